@@ -44,7 +44,8 @@ fn is_draft_ascii(Draft { venues, accounts, strategies, .. }: &Draft) -> bool {
     let of_strategies =
         strategies.iter().flat_map(|strategy| strategy.symbols.iter().chain(strategy.symbol_limits.keys()));
 
-    instruments.all(|(symbol, instrument)| {
+    let are_instruments_ascii = instruments.all(|(symbol, instrument)| {
         symbol.is_ascii() && instrument.base.is_ascii() && instrument.quote.is_ascii()
-    }) && of_accounts.chain(of_strategies).all(Symbol::is_ascii)
+    });
+    are_instruments_ascii && of_accounts.chain(of_strategies).all(Symbol::is_ascii)
 }

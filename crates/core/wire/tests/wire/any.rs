@@ -1,4 +1,7 @@
 //! Proptest strategies for commands, outcomes, payloads and images.
+//!
+//! The values must only be encodable. They need not be ones that the state machine would accept or produce.
+//! An *image* is the content of the state as plain data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,6 +30,7 @@ pub(crate) mod orders;
 mod reliability;
 pub(crate) mod trading;
 
+/// Generates the bytes of a value: mostly a few, and sometimes 2,000.
 fn value() -> impl Strategy<Value = Arc<[u8]>> {
     prop_oneof![9 => vec(any::<u8>(), 0..20), 1 => vec(any::<u8>(), 2000)].prop_map(Arc::from)
 }
@@ -54,15 +58,15 @@ pub(crate) fn audit() -> impl Strategy<Value = Audit> {
 }
 
 pub(crate) fn history_record() -> impl Strategy<Value = HistoryRecord> {
-    let what = prop_oneof![
+    let event = prop_oneof![
         audit().prop_map(HistoryEvent::Audit),
         orders::order().prop_map(|order| HistoryEvent::Order(Arc::new(order))),
     ];
-    (any::<u64>(), any::<u64>(), time(), what).prop_map(|(serial, term, time, what)| HistoryRecord {
+    (any::<u64>(), any::<u64>(), time(), event).prop_map(|(serial, term, time, event)| HistoryRecord {
         serial: Serial(serial),
         term,
         time,
-        event: what,
+        event,
     })
 }
 
@@ -122,8 +126,8 @@ fn expire_condition() -> impl Strategy<Value = ExpireCondition> {
 }
 
 fn tenure() -> impl Strategy<Value = Tenure> {
-    let who = (any::<u64>(), node(), option::of(node()), prop::sample::select(Cause::ALL.to_vec()));
-    (who, any::<[u64; 5]>(), any::<i64>()).prop_map(|((term, node, from, cause), offsets, wall_ms)| {
+    let change = (any::<u64>(), node(), option::of(node()), prop::sample::select(Cause::ALL.to_vec()));
+    (change, any::<[u64; 5]>(), any::<i64>()).prop_map(|((term, node, from, cause), offsets, wall_ms)| {
         let [detected_ms, elected_ms, applied_ms, reconciled_ms, active_ms] = offsets;
         Tenure {
             term,
@@ -175,6 +179,7 @@ fn action() -> BoxedStrategy<Action> {
             (option::of(any::<u8>()), audit())
                 .prop_map(|(database, audit)| Action::Flush { database, audit: Box::new(audit) }),
         ];
+
     let leases = prop_oneof![
         (key(), value(), any::<u64>(), any::<bool>())
             .prop_map(|(key, holder, ttl_ms, take_over)| Action::Acquire { key, holder, ttl_ms, take_over }),
@@ -183,6 +188,7 @@ fn action() -> BoxedStrategy<Action> {
         (key(), value(), option::of(token()), any::<bool>())
             .prop_map(|(key, holder, token, is_failure)| Action::Release { is_failure, key, holder, token }),
     ];
+
     let cluster =
         prop_oneof![
             Just(Action::Tick),
@@ -203,11 +209,14 @@ fn action() -> BoxedStrategy<Action> {
                 }
             }),
         ];
+
     let publish = (value(), value(), any::<bool>())
         .prop_map(|(channel, message, sharded)| Action::Publish(Published { channel, message, sharded }));
     let scripts = prop_oneof![script().prop_map(Action::LoadScript), Just(Action::FlushScripts)];
     let order = orders::order_action().prop_map(|action| Action::Order(Box::new(action)));
     let trading = trading::trading_action().prop_map(|action| Action::Trading(Box::new(action)));
+
+    // These actions also occur inside the generated transactions.
     let parts = prop_oneof![8 => keys, 3 => leases, 1 => publish, 1 => scripts, 4 => order].boxed();
     let transaction = (vec(guard(), 0..4), vec(parts.clone(), 0..4))
         .prop_map(|(guards, actions)| Action::Transaction { guards, actions });
@@ -276,8 +285,8 @@ fn score() -> impl Strategy<Value = Score> {
     any::<f64>().prop_filter_map("not a number", Score::new)
 }
 
-/// Generates a value of any type.
-fn held() -> impl Strategy<Value = Value> {
+/// Generates the value of a key: a string, or a collection that is not empty.
+fn key_value() -> impl Strategy<Value = Value> {
     prop_oneof![
         4 => value().prop_map(Value::from),
         1 => vec((value(), value()), 1..5).prop_map(|fields| fields.into_iter().collect::<domain::Hash>().into()),
@@ -330,12 +339,14 @@ pub(crate) const REFUSALS: [Refusal; 15] = [
     Refusal::ReusedId,
 ];
 
+/// Generates the answer of a command or of a transaction.
 fn answer() -> BoxedStrategy<Answer> {
     let one = one_answer().boxed();
     let all = vec(one.clone(), 0..4).prop_map(Answer::All);
     prop_oneof![9 => one, 1 => all, 1 => Just(Answer::Conflict)].boxed()
 }
 
+/// Generates the answer of a single action.
 fn one_answer() -> impl Strategy<Value = Answer> {
     prop_oneof![
         Just(Answer::Done),
@@ -357,6 +368,7 @@ fn one_answer() -> impl Strategy<Value = Answer> {
     ]
 }
 
+/// Generates the position at which a command ran: its serial, and the index and term of its entry.
 fn made() -> impl Strategy<Value = Made> {
     any::<(u64, u64, u64)>().prop_map(|(serial, index, term)| Made { serial: Serial(serial), index, term })
 }
@@ -386,12 +398,12 @@ pub(crate) fn payload() -> impl Strategy<Value = Payload> {
 }
 
 fn entry() -> impl Strategy<Value = Entry> {
-    (held(), token(), any::<u64>(), option::of(time()), option::of(any::<u64>())).prop_map(
-        |(value, token, revision, end, ttl_ms)| Entry {
+    (key_value(), token(), any::<u64>(), option::of(time()), option::of(any::<u64>())).prop_map(
+        |(value, token, revision, expires_at, ttl_ms)| Entry {
             value,
             token,
             revision: Serial(revision),
-            expires_at: end,
+            expires_at,
             ttl_ms,
         },
     )
@@ -429,7 +441,7 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
         (0_u16..512, any::<[u64; 2]>(), clock, members(), any::<u128>(), option::of(traces()), level);
     let checkpoint = (any::<u64>(), btree_map(node(), any::<u128>(), 0..4))
         .prop_map(|(index, reports)| Checkpoint { index, reports });
-    let remembered = (made(), answer(), time(), fingerprint(), any::<bool>()).prop_map(
+    let stored_outcome = (made(), answer(), time(), fingerprint(), any::<bool>()).prop_map(
         |(made, answer, until, fingerprint, is_lasting)| StoredOutcome {
             made,
             answer,
@@ -438,15 +450,16 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
             is_lasting,
         },
     );
+
     let rows = (
         btree_map(key(), entry(), 0..300),
-        btree_map(request_id(), remembered, 0..10),
+        btree_map(request_id(), stored_outcome, 0..10),
         vec(tenure(), 0..5),
         vec(sealed(), 0..4),
         vec(history_record(), 0..5),
         vec(script(), 0..4),
     );
-    let of_trading = (
+    let later_rows = (
         option::of(trading::configured()),
         trading::trading(),
         vec(orders::order(), 0..4),
@@ -455,13 +468,16 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
         reliability::reliability(),
         bots::lease_states(),
     );
-    (single, checkpoint, rows, of_trading)
-        .prop_map(|(single, checkpoint, rows, of_trading)| {
+
+    (single, checkpoint, rows, later_rows)
+        .prop_map(|(single, checkpoint, rows, later_rows)| {
             let (epoch, [serial, flushed], (now, term_clock), members, chain, traces, level) = single;
             let (keys, outcomes, tenures, sealed, tail, scripts) = rows;
+
+            // Scripts and tombstones must be distinct and ascending.
             let scripts: BTreeMap<Sha1, Script> =
                 scripts.into_iter().map(|script| (script.sha(), script)).collect();
-            let (configured, trading, orders, tombstones, access, reliability, lease_states) = of_trading;
+            let (configured, trading, orders, tombstones, access, reliability, lease_states) = later_rows;
             let tombstones: BTreeMap<StrategyKey, Tombstone> = tombstones.into_iter().collect();
             Image {
                 epoch: Epoch::new(epoch).expect("below 512"),
@@ -483,7 +499,8 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
                 lease_states,
                 configured,
                 trading,
-                orders: in_order(orders),
+                orders: distinct_orders(orders),
+                // Arbitrary values, taken from the tombstones so that they need no generator.
                 watermarks: tombstones
                     .iter()
                     .filter_map(|((strategy, _), row)| {
@@ -499,7 +516,7 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
 }
 
 /// Sorts orders by id, and removes those whose id or key is taken.
-fn in_order(orders: Vec<Order>) -> Vec<Arc<Order>> {
+fn distinct_orders(orders: Vec<Order>) -> Vec<Arc<Order>> {
     let mut keys = BTreeSet::new();
     let is_new = |order: &Order| order.strategy_key().is_none_or(|key| keys.insert(key));
     let orders: Vec<Order> = orders.into_iter().filter(is_new).collect();
@@ -507,7 +524,8 @@ fn in_order(orders: Vec<Order>) -> Vec<Arc<Order>> {
     by_id.into_values().map(Arc::new).collect()
 }
 
-/// Returns the digest of the state with this image.
+/// Returns the digest of the state with this image. `from_image` computes it to verify the one that it is
+/// given, and returns it in the error if they differ.
 pub(crate) fn digest_of(image: &Image) -> Digest {
     match State::from_image(image.clone(), Digest(0)) {
         Ok(state) => state.digest(),

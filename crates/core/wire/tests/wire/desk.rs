@@ -1,4 +1,7 @@
 //! Fixtures: one small example of each type of orders and trading.
+//!
+//! The golden files contain their encodings, so no value here must change. The values are arbitrary, and need
+//! not make sense together.
 
 use std::collections::BTreeMap;
 
@@ -137,6 +140,7 @@ pub(crate) fn evidence() -> Evidence {
     }
 }
 
+/// Returns an authorised order of a bot, with every kind of evidence from the venue.
 pub(crate) fn order() -> Order {
     Order {
         id: OrderId(Serial(3)),
@@ -172,6 +176,7 @@ pub(crate) fn order() -> Order {
     }
 }
 
+/// Returns the record that keeps the idempotency key of an archived order, with that key.
 pub(crate) fn tombstone() -> (StrategyKey, Tombstone) {
     let tombstone = Tombstone {
         payload: 0xab,
@@ -199,6 +204,7 @@ pub(crate) fn limits() -> Limits {
     }
 }
 
+/// Returns a valid configuration with one venue, one account and one strategy.
 pub(crate) fn draft() -> Draft {
     let instrument = Instrument {
         base: name("BTC"),
@@ -259,6 +265,7 @@ pub(crate) fn configured() -> Configured {
     }
 }
 
+/// Returns trading records with an entry in each table that format 3 has.
 pub(crate) fn trading() -> TradingRecords {
     use domain::orders::reason::Mode;
     let note =

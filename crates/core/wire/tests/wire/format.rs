@@ -1,4 +1,7 @@
 //! Golden tests of the encoding of each format version. It is on disks: any change needs a new version.
+//!
+//! Each test encodes fixed examples, and compares them with a text file that has one line for each: a name,
+//! and the bytes in hexadecimal.
 
 use domain::Audit;
 use domain::deduplication::StoredOutcome;
@@ -13,6 +16,7 @@ use std::sync::Arc;
 
 use wire::Payload;
 
+/// Returns a log entry with these commands, at a fixed term and log time.
 pub(crate) fn batch(commands: Vec<Command>) -> Payload {
     Payload::Batch { stamp: Stamp { term: 2, time: LogTime::from_ms(1) }, commands }
 }
@@ -53,6 +57,7 @@ fn payloads() -> Vec<(&'static str, Payload)> {
         valid_until,
         fingerprint: None,
     };
+
     let actions = vec![
         ("tick", Action::Tick),
         (
@@ -89,6 +94,7 @@ fn payloads() -> Vec<(&'static str, Payload)> {
         ("report-digest", Action::ReportDigest { node: NodeId(2), checkpoint: 8, digest: 0xab }),
         ("audit", Action::Audit(audit())),
     ];
+
     let mut payloads = vec![
         ("blank", Payload::Blank),
         (
@@ -124,7 +130,7 @@ fn image() -> Image {
     let made = Made { serial: Serial(9), index: 5, term: 2 };
     let lease = entry.lease(LogTime::from_ms(1)).expect("it is a string");
     let granted = Answer::Lease { granted: true, lease: Some(lease) };
-    let remembered = StoredOutcome {
+    let stored_outcome = StoredOutcome {
         made,
         answer: granted,
         until: LogTime::from_ms(41),
@@ -138,7 +144,7 @@ fn image() -> Image {
         now: LogTime::from_ms(1),
         keys: vec![(Key::new(1, *b"k"), entry)],
         traces: None,
-        outcomes: vec![(id, remembered)],
+        outcomes: vec![(id, stored_outcome)],
         members: Members {
             voters: [NodeId(1), NodeId(2)].into(),
             learners: [NodeId(3)].into(),
@@ -163,18 +169,28 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
+/// Returns the line of a golden file for a log entry with this one action, which has no request id.
+pub(crate) fn entry_line(name: &str, action: Action) -> String {
+    let entry = wire::encode_payload(&batch(vec![Command::harmless(action)]));
+    format!("{name} {}\n", hex(&entry))
+}
+
+/// Returns the lines of a golden file for a snapshot, one for each block. The digest is only stored, so it can be any.
+pub(crate) fn state_lines(image: &Image, digest: Digest) -> String {
+    wire::encode_state(image, digest).map(|block| format!("state {}\n", hex(&block))).collect()
+}
+
+/// Covers version 1: every kind of entry and of command, a snapshot, and a record of the history.
 #[test]
 fn encoding_is_stable() {
-    let mut now: String = payloads()
+    let mut encoded: String = payloads()
         .into_iter()
         .map(|(name, payload)| format!("{name} {}\n", hex(&wire::encode_payload(&payload))))
         .collect();
     let image = image();
-    for block in wire::encode_state(&image, Digest(0xab)) {
-        now.push_str(&format!("state {}\n", hex(&block)));
-    }
-    now.push_str(&format!("audit-record {}\n", hex(&wire::encode_history_record(&image.tail[0]))));
-    assert_eq!(now, include_str!("format_1.txt"), "the encoding has changed:\n{now}");
+    encoded.push_str(&state_lines(&image, Digest(0xab)));
+    encoded.push_str(&format!("audit-record {}\n", hex(&wire::encode_history_record(&image.tail[0]))));
+    assert_eq!(encoded, include_str!("format_1.txt"), "the encoding has changed:\n{encoded}");
 }
 
 /// Covers what version 2 adds, apart from collections: transactions, copies, messages and scripts.
@@ -185,8 +201,9 @@ fn encoding_of_version_2_is_stable() {
         vec![Guard::Key { key: key(), as_of: Serial(7) }, Guard::Database { database: 3, as_of: Serial(8) }];
     let actions = vec![Action::Take { key: key() }, Action::Increment { key: key(), by: -2 }];
     let transaction = batch(vec![Command::harmless(Action::Transaction { guards, actions })]);
+
     let made = Made { serial: Serial(9), index: 5, term: 2 };
-    let remembered = |sequence, answer| {
+    let stored_outcome = |sequence, answer| {
         let id = RequestId::Node { incarnation: 5, sequence };
         (
             id,
@@ -200,34 +217,28 @@ fn encoding_of_version_2_is_stable() {
             databases: [(1, Serial(6))].into(),
         }),
         outcomes: vec![
-            remembered(1, Answer::All(vec![Answer::Count(2), Answer::Refused(Refusal::NotOnKeys)])),
-            remembered(2, Answer::Conflict),
+            stored_outcome(1, Answer::All(vec![Answer::Count(2), Answer::Refused(Refusal::NotOnKeys)])),
+            stored_outcome(2, Answer::Conflict),
         ],
         scripts: vec![Script::new(*b"s")],
         scripts_flushed: Serial(3),
         ..Image::default()
     };
-    let mut now = format!("transaction {}\n", hex(&wire::encode_payload(&transaction)));
+
+    let mut encoded = format!("transaction {}\n", hex(&wire::encode_payload(&transaction)));
     let copy = Action::Copy { from: key(), to: Key::new(0, *b"l"), if_absent: true, moves: true };
-    now.push_str(&format!("copy {}\n", hex(&wire::encode_payload(&batch(vec![Command::harmless(copy)])))));
+    encoded.push_str(&entry_line("copy", copy));
     let publish =
         Action::Publish(Published { channel: (*b"c").into(), message: (*b"m").into(), sharded: true });
-    now.push_str(&format!(
-        "publish {}\n",
-        hex(&wire::encode_payload(&batch(vec![Command::harmless(publish)])))
-    ));
-    for (name, action) in
-        [("load-script", Action::LoadScript(Script::new(*b"s"))), ("flush-scripts", Action::FlushScripts)]
-    {
-        let payload = batch(vec![Command::harmless(action)]);
-        now.push_str(&format!("{name} {}\n", hex(&wire::encode_payload(&payload))));
-    }
-    for block in wire::encode_state(&image, Digest(0xab)) {
-        now.push_str(&format!("state {}\n", hex(&block)));
-    }
-    assert_eq!(now, include_str!("format_2.txt"), "the encoding has changed:\n{now}");
+    encoded.push_str(&entry_line("publish", publish));
+    encoded.push_str(&entry_line("load-script", Action::LoadScript(Script::new(*b"s"))));
+    encoded.push_str(&entry_line("flush-scripts", Action::FlushScripts));
+    encoded.push_str(&state_lines(&image, Digest(0xab)));
+    assert_eq!(encoded, include_str!("format_2.txt"), "the encoding has changed:\n{encoded}");
 }
 
+/// Returns one example of each change of a hash, a list, a set and a sorted set, with its name in the golden
+/// file.
 fn alterations() -> Vec<(&'static str, Alteration)> {
     let text = |text: &[u8]| Arc::<[u8]>::from(text);
     let elements = vec![text(b"a"), text(b"")];
@@ -269,6 +280,7 @@ fn alterations() -> Vec<(&'static str, Alteration)> {
         ("sorted-set-remove-by-rank", SortedSetChange::RemoveByRank { start: 1, stop: -2 }),
         ("sorted-set-pop", SortedSetChange::Pop { greatest: true, count: 3 }),
     ];
+
     let set = set.map(|(name, change)| (name, Alteration::Set(change)));
     let sorted_set = sorted_set.map(|(name, change)| (name, Alteration::SortedSet(change)));
     let hash = hash.map(|(name, change)| (name, Alteration::Hash(change)));
@@ -290,7 +302,7 @@ fn encoding_of_collections_is_stable() {
         let (token, revision) = (Token::from_u64(9).expect("small"), Serial(10));
         (Key::new(1, name), Entry { value, token, revision, expires_at: None, ttl_ms: None })
     };
-    let remembered = |sequence, answer| {
+    let stored_outcome = |sequence, answer| {
         let made = Made { serial: Serial(9), index: 5, term: 2 };
         let id = RequestId::Node { incarnation: 5, sequence };
         (
@@ -298,6 +310,7 @@ fn encoding_of_collections_is_stable() {
             StoredOutcome { made, answer, until: LogTime::from_ms(41), fingerprint: None, is_lasting: false },
         )
     };
+
     let image = Image {
         keys: vec![
             row(b"h", hash.into()),
@@ -306,25 +319,21 @@ fn encoding_of_collections_is_stable() {
             row(b"z", sorted_set.into()),
         ],
         outcomes: vec![
-            remembered(1, Answer::Values(None)),
-            remembered(2, Answer::Values(Some(vec![text(b"a"), text(b"")]))),
-            remembered(3, Answer::Refused(Refusal::WrongKind)),
-            remembered(4, Answer::Score(None)),
-            remembered(5, Answer::Score(Score::new(0.0))),
-            remembered(6, Answer::Scored(members.into())),
+            stored_outcome(1, Answer::Values(None)),
+            stored_outcome(2, Answer::Values(Some(vec![text(b"a"), text(b"")]))),
+            stored_outcome(3, Answer::Refused(Refusal::WrongKind)),
+            stored_outcome(4, Answer::Score(None)),
+            stored_outcome(5, Answer::Score(Score::new(0.0))),
+            stored_outcome(6, Answer::Scored(members.into())),
         ],
         ..Image::default()
     };
-    let mut now = String::new();
+
+    let mut encoded = String::new();
     for (name, alteration) in alterations() {
         let action = Action::Alter { key: Key::new(1, *b"k"), alteration };
-        now.push_str(&format!(
-            "{name} {}\n",
-            hex(&wire::encode_payload(&batch(vec![Command::harmless(action)])))
-        ));
+        encoded.push_str(&entry_line(name, action));
     }
-    for block in wire::encode_state(&image, Digest(0xab)) {
-        now.push_str(&format!("state {}\n", hex(&block)));
-    }
-    assert_eq!(now, include_str!("format_2_elements.txt"), "the encoding has changed:\n{now}");
+    encoded.push_str(&state_lines(&image, Digest(0xab)));
+    assert_eq!(encoded, include_str!("format_2_elements.txt"), "the encoding has changed:\n{encoded}");
 }

@@ -1,4 +1,7 @@
 //! Golden tests of format version 3, which adds orders and trading controls.
+//!
+//! The examples are encoded, and compared with a text file that has one line for each. It is the format on
+//! disks, and must never change.
 
 use std::sync::Arc;
 
@@ -24,7 +27,7 @@ use prost::Message;
 use wire::{Payload, log};
 
 use crate::desk;
-use crate::format::{batch, hex};
+use crate::format::{batch, entry_line, hex, state_lines};
 
 fn submit() -> Submit {
     Submit {
@@ -55,6 +58,7 @@ fn signing() -> Signing {
     Signing { client_order_id: Some(client), wall_ms: -5, window_ms: 2000 }
 }
 
+/// Returns one example of each order command and of each fact in a report, with its name in the golden file.
 fn order_actions() -> Vec<(&'static str, OrderAction)> {
     let token = Token::from_u64(9).expect("small");
     let cancel = |by| Cancel { order: OrderId(Serial(3)), sender: Sender::Cluster, by, wall_ms: Some(-6) };
@@ -76,6 +80,7 @@ fn order_actions() -> Vec<(&'static str, OrderAction)> {
         ("acknowledged", OrderAction::Report(described)),
         ("not-sent", OrderAction::Report(by_venue_name)),
     ];
+
     let status = |status| Fact::Status { status, cumulative: desk::number("0.50") };
     let cancel = |outcome| Fact::Cancel { cancel: Serial(5), outcome };
     let facts = [
@@ -96,6 +101,7 @@ fn order_actions() -> Vec<(&'static str, OrderAction)> {
     actions
 }
 
+/// Returns one example of each trading command of version 3, with its name in the golden file.
 fn trading_actions() -> Vec<(&'static str, TradingAction)> {
     let audit = desk::audit;
     let subject = || Subject::Venue(desk::name("sim"));
@@ -129,6 +135,7 @@ fn trading_actions() -> Vec<(&'static str, TradingAction)> {
     ]
 }
 
+/// Returns every reason to refuse an order that version 3 has.
 fn reasons() -> Vec<Reason> {
     let number = desk::number;
     let scope = LimitScope::StrategySymbol;
@@ -145,12 +152,14 @@ fn reasons() -> Vec<Reason> {
         Fault::WouldNotReduce,
         Fault::NotAsReplaced,
     ];
+
+    // The fields from `Commission` on, and the limit `DailyLoss`, belong to later versions.
     let fields = Field::ALL.into_iter().filter(|field| *field < Field::Commission);
     let mut reasons: Vec<Reason> = fields.map(Reason::Unknown).collect();
     reasons.extend(faults.map(|fault| Reason::Invalid(Field::Price, fault)));
     reasons.extend(Scope::ALL.map(Reason::Killed));
     reasons.extend(Mode::ALL.map(|mode| Reason::Mode(Scope::All, mode)));
-    reasons.extend(Limit::ALL.into_iter().filter(|it| *it != Limit::DailyLoss).map(|limit| {
+    reasons.extend(Limit::ALL.into_iter().filter(|limit| *limit != Limit::DailyLoss).map(|limit| {
         // A computed value can have more digits than a request allows.
         let found = Decimal::exact("9999999999999999999999999.50").expect("96 bits hold it");
         Reason::Limit { limit, scope, allowed: number("1"), found }
@@ -175,6 +184,8 @@ fn reasons() -> Vec<Reason> {
     reasons
 }
 
+/// Returns one example of each answer to an order command or a trading command, with its name in the golden
+/// file.
 fn answers() -> Vec<(&'static str, Answer)> {
     let order = OrderId(Serial(3));
     let orders = [
@@ -212,7 +223,9 @@ fn answers() -> Vec<(&'static str, Answer)> {
     orders.into_iter().chain(trading).collect()
 }
 
-fn external(denial: Denial) -> Order {
+/// Returns an order that takes the other branches of the encoding than `desk::order()`: it is external and
+/// denied, and has only hints.
+fn denied_external_order(denial: Denial) -> Order {
     let origin = Origin::External(External {
         account: desk::name("acc"),
         symbol: desk::name("BTC"),
@@ -236,10 +249,11 @@ fn external(denial: Denial) -> Order {
     }
 }
 
+/// Returns a state with a row of each kind that version 3 adds.
 fn image() -> Image {
     let made = Made { serial: Serial(9), index: 5, term: 2 };
     let reported = OrderAnswer::Reported { order: OrderId(Serial(3)) };
-    let remembered = StoredOutcome {
+    let stored_outcome = StoredOutcome {
         made,
         answer: Answer::Order(Box::new(reported)),
         until: LogTime::from_ms(41),
@@ -247,38 +261,42 @@ fn image() -> Image {
         is_lasting: false,
     };
     Image {
-        outcomes: vec![(RequestId::Node { incarnation: 5, sequence: 1 }, remembered)],
+        outcomes: vec![(RequestId::Node { incarnation: 5, sequence: 1 }, stored_outcome)],
         configured: Some(desk::configured()),
         trading: desk::trading(),
-        orders: vec![Arc::new(desk::order()), Arc::new(external(Denial::Refused(vec![Reason::Full])))],
+        orders: vec![
+            Arc::new(desk::order()),
+            Arc::new(denied_external_order(Denial::Refused(vec![Reason::Full]))),
+        ],
         tombstones: vec![desk::tombstone()],
         ..Image::default()
     }
 }
 
 #[test]
-fn the_encoding_of_version_3_is_the_one_on_disks() {
-    let orders = order_actions().into_iter().map(|(name, it)| (name, Action::Order(Box::new(it))));
-    let trading = trading_actions().into_iter().map(|(name, it)| (name, Action::Trading(Box::new(it))));
-    let mut now = String::new();
+fn version_3_encoding_is_unchanged() {
+    let orders = order_actions().into_iter().map(|(name, action)| (name, Action::Order(Box::new(action))));
+    let trading =
+        trading_actions().into_iter().map(|(name, action)| (name, Action::Trading(Box::new(action))));
+
+    let mut encoded = String::new();
     for (name, action) in orders.chain(trading) {
-        let payload = batch(vec![Command::harmless(action)]);
-        now.push_str(&format!("{name} {}\n", hex(&wire::encode_payload(&payload))));
+        encoded.push_str(&entry_line(name, action));
     }
     for (name, answer) in answers() {
-        now.push_str(&format!("{name} {}\n", hex(&log::Answer::from(&answer).encode_to_vec())));
+        encoded.push_str(&format!("{name} {}\n", hex(&log::Answer::from(&answer).encode_to_vec())));
     }
-    for block in wire::encode_state(&image(), Digest(0xab)) {
-        now.push_str(&format!("state {}\n", hex(&block)));
-    }
+    encoded.push_str(&state_lines(&image(), Digest(0xab)));
     for denial in [Denial::Withdrawn, Denial::Expired] {
-        let what = HistoryEvent::Order(Arc::new(external(denial)));
-        let record = HistoryRecord { serial: Serial(9), term: 2, time: LogTime::from_ms(1), event: what };
-        now.push_str(&format!("order-record {}\n", hex(&wire::encode_history_record(&record))));
+        let event = HistoryEvent::Order(Arc::new(denied_external_order(denial)));
+        let record = HistoryRecord { serial: Serial(9), term: 2, time: LogTime::from_ms(1), event };
+        encoded.push_str(&format!("order-record {}\n", hex(&wire::encode_history_record(&record))));
     }
-    assert_eq!(now, include_str!("format_3.txt"), "the encoding has changed:\n{now}");
+    assert_eq!(encoded, include_str!("format_3.txt"), "the encoding has changed:\n{encoded}");
 }
 
+/// An entry has the version of its newest command, also inside a transaction: 1 for keys, 2 for elements and
+/// transactions, and 3 for orders and trading.
 #[test]
 fn entry_uses_oldest_possible_version() {
     let take = || Action::Take { key: Key::new(1, *b"k") };
@@ -288,6 +306,7 @@ fn entry_uses_oldest_possible_version() {
     let roll = || Action::Trading(Box::new(TradingAction::RollDay(Day(1))));
     let transaction = |actions| Action::Transaction { guards: vec![], actions };
     let version = |payload: Payload| log::Entry::decode(wire::encode_payload(&payload)).unwrap().version;
+
     assert_eq!(version(Payload::Blank), 1);
     assert_eq!(version(Payload::Membership(log::Membership::default())), 1);
     for (actions, expected) in [

@@ -1,9 +1,11 @@
 //! Golden tests of format version 4, which adds feature levels, automatic circuit breakers, account ledgers, market prices, the
 //! wall-clock time of changes, token epochs, and users.
+//!
+//! The examples are encoded, and compared with a text file that has one line for each. It is the format on
+//! disks, and must never change.
 
 use std::sync::Arc;
 
-use domain::Audit;
 use domain::image::TradingRecords;
 use domain::orders::Order;
 use domain::orders::order::Denial;
@@ -19,34 +21,29 @@ use domain::{
 };
 use wire::{FORMAT_VERSION, required_level};
 
-use crate::desk::{self, name, number};
-use crate::format::{batch, hex};
+use crate::desk::{self, audit, name, number};
+use crate::format::{batch, entry_line, hex, state_lines};
 
-fn raise(level: u32) -> Action {
-    let text = |text: &str| text.to_owned();
-    let audit =
-        Audit { wall_ms: -1, actor: text("a"), action: text("b"), subject: text("c"), reason: text("d") };
-    Action::RaiseLevel { level: FeatureLevel(level), audit: Box::new(audit) }
+fn raise_level(level: u32) -> Action {
+    Action::RaiseLevel { level: FeatureLevel(level), audit: audit() }
 }
 
-fn turn() -> Action {
-    let Action::RaiseLevel { audit, .. } = raise(4) else { unreachable!("it raises") };
+fn turn_breaker() -> Action {
     let turn = BreakerTransition { phase: Phase::Open, pause_ms: 2, openings: 3 };
     Action::Trading(Box::new(TradingAction::TurnBreaker {
         venue: name("sim"),
         expected: Serial(1),
         turn,
-        audit,
+        audit: audit(),
     }))
 }
 
 fn begin_epoch() -> Action {
-    let Action::RaiseLevel { audit, .. } = raise(4) else { unreachable!("it raises") };
     let share = EpochShare { number: 2, of: 3 };
-    Action::BeginEpoch { after: Epoch::new(1).expect("small"), share, audit }
+    Action::BeginEpoch { after: Epoch::new(1).expect("small"), share, audit: audit() }
 }
 
-fn learnt(entry: LedgerEntry) -> Action {
+fn record_ledger(entry: LedgerEntry) -> Action {
     Action::Trading(Box::new(TradingAction::RecordLedger { account: name("main"), entry }))
 }
 
@@ -54,9 +51,12 @@ fn market_price() -> MarketPrice {
     MarketPrice { price: number("20.5"), venue_ms: -7 }
 }
 
-fn priced() -> Action {
-    let (venue, symbol, price) = (name("sim"), name("BTC"), market_price());
-    Action::Trading(Box::new(TradingAction::RecordPrice { venue, symbol, price }))
+fn record_price() -> Action {
+    Action::Trading(Box::new(TradingAction::RecordPrice {
+        venue: name("sim"),
+        symbol: name("BTC"),
+        price: market_price(),
+    }))
 }
 
 fn collar() -> Reason {
@@ -82,18 +82,16 @@ fn breaker() -> Breaker {
 
 #[test]
 fn version_4_encoding_is_unchanged() {
-    let entry = wire::encode_payload(&batch(vec![Command::harmless(raise(4))]));
-    let mut now = format!("raise-level {}\n", hex(&entry));
-    let entry = wire::encode_payload(&batch(vec![Command::harmless(turn())]));
-    now.push_str(&format!("turn-breaker {}\n", hex(&entry)));
+    let mut encoded = entry_line("raise-level", raise_level(4));
+    encoded.push_str(&entry_line("turn-breaker", turn_breaker()));
     for entry in
         [LedgerEntry::Number(name("7")), LedgerEntry::ReadTo { symbol: name("BTC"), cursor: name("8") }]
     {
-        let entry = wire::encode_payload(&batch(vec![Command::harmless(learnt(entry))]));
-        now.push_str(&format!("record-ledger {}\n", hex(&entry)));
+        encoded.push_str(&entry_line("record-ledger", record_ledger(entry)));
     }
-    let entry = wire::encode_payload(&batch(vec![Command::harmless(priced())]));
-    now.push_str(&format!("record-price {}\n", hex(&entry)));
+    encoded.push_str(&entry_line("record-price", record_price()));
+
+    // A state with every record that version 4 adds, but for the users.
     let breakers = [(name("sim"), breaker())].into();
     let market_prices = MarketPrices([((name("sim"), name("BTC")), market_price())].into());
     let trading = TradingRecords { breakers, ledgers: ledgers(), market_prices, ..TradingRecords::default() };
@@ -102,12 +100,10 @@ fn version_4_encoding_is_unchanged() {
     let order = Order { denial, updated_ms: Some(-4), ..desk::order() };
     let orders = vec![Arc::new(order)];
     let image = Image { level: FeatureLevel(4), trading, term_clock, orders, ..Image::default() };
-    for block in wire::encode_state(&image, Digest(0xab)) {
-        now.push_str(&format!("state {}\n", hex(&block)));
-    }
-    let entry = wire::encode_payload(&batch(vec![Command::harmless(begin_epoch())]));
-    now.push_str(&format!("begin-epoch {}\n", hex(&entry)));
-    assert_eq!(now, include_str!("format_4.txt"), "the encoding has changed:\n{now}");
+    encoded.push_str(&state_lines(&image, Digest(0xab)));
+
+    encoded.push_str(&entry_line("begin-epoch", begin_epoch()));
+    assert_eq!(encoded, include_str!("format_4.txt"), "the encoding has changed:\n{encoded}");
 }
 
 /// Returns a user with a token, each with everything that it can have.
@@ -123,11 +119,8 @@ fn access() -> Access {
     }
 }
 
+/// Returns one example of each command on users and tokens.
 fn access_actions() -> Vec<AccessAction> {
-    let audit = || {
-        let Action::RaiseLevel { audit, .. } = raise(4) else { unreachable!("it raises") };
-        audit
-    };
     let (user, rights) = (name::<UserName>("bot"), access().users[&name("bot")].rights.clone());
     let change = RightsChange {
         role: Some(Role::Admin),
@@ -150,37 +143,38 @@ fn access_actions() -> Vec<AccessAction> {
 
 #[test]
 fn encoding_of_users_is_unchanged() {
-    let mut now = String::new();
+    let mut encoded = String::new();
     for action in access_actions() {
         let action = Action::Access(Box::new(action));
         assert_eq!(required_level(&action), FeatureLevel(4));
-        now.push_str(&format!("{}\n", hex(&wire::encode_payload(&batch(vec![Command::harmless(action)])))));
+        encoded
+            .push_str(&format!("{}\n", hex(&wire::encode_payload(&batch(vec![Command::harmless(action)])))));
     }
     let image = Image { level: FeatureLevel(4), access: Arc::new(access()), ..Image::default() };
-    for block in wire::encode_state(&image, Digest(0xab)) {
-        now.push_str(&format!("state {}\n", hex(&block)));
-    }
-    assert_eq!(now, include_str!("format_4_users.txt"), "the encoding has changed:\n{now}");
+    encoded.push_str(&state_lines(&image, Digest(0xab)));
+    assert_eq!(encoded, include_str!("format_4_users.txt"), "the encoding has changed:\n{encoded}");
 }
 
-/// An older build must stop at the entry that raises the level.
+/// An older build must stop at the entry that raises the level. Here this build is the older one.
 #[test]
 fn raise_has_the_format_of_its_level() {
-    let entry = wire::encode_payload(&batch(vec![Command::harmless(raise(FORMAT_VERSION + 1))]));
+    let entry = wire::encode_payload(&batch(vec![Command::harmless(raise_level(FORMAT_VERSION + 1))]));
     let refused = wire::decode_payload(&entry).unwrap_err();
     assert!(matches!(refused, wire::DecodeError::NewerFormat { found, .. } if found == FORMAT_VERSION + 1));
 }
 
+/// `UNRECORDED` is the level of a group that has never raised it. The command that raises it must be allowed
+/// there too.
 #[test]
 fn released_commands_need_no_recorded_level() {
     assert_eq!(required_level(&Action::FlushScripts), FeatureLevel::UNRECORDED);
-    assert_eq!(required_level(&raise(4)), FeatureLevel::UNRECORDED);
+    assert_eq!(required_level(&raise_level(4)), FeatureLevel::UNRECORDED);
 }
 
 #[test]
 fn newer_records_need_raised_level() {
-    assert_eq!(required_level(&turn()), FeatureLevel(4));
-    assert_eq!(required_level(&learnt(LedgerEntry::Number(name("7")))), FeatureLevel(4));
-    assert_eq!(required_level(&priced()), FeatureLevel(4));
+    assert_eq!(required_level(&turn_breaker()), FeatureLevel(4));
+    assert_eq!(required_level(&record_ledger(LedgerEntry::Number(name("7")))), FeatureLevel(4));
+    assert_eq!(required_level(&record_price()), FeatureLevel(4));
     assert_eq!(required_level(&begin_epoch()), FeatureLevel(4));
 }

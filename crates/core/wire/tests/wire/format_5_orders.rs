@@ -1,4 +1,7 @@
 //! Golden tests of the orders in format version 5: resolutions, causes, summed fills, and names beyond ASCII.
+//!
+//! The examples are encoded, and compared with a text file that has one line for each. It is the format on
+//! disks, and must never change.
 
 use std::sync::Arc;
 
@@ -16,14 +19,14 @@ use domain::{Action, Command, FeatureLevel, Image};
 use wire::required_level;
 
 use crate::desk::{self, audit, name, number};
-use crate::format::{batch, hex};
+use crate::format::{batch, entry_line, state_lines};
 
 fn report(fact: Fact) -> Report {
     Report::of(&desk::order(), ReportSource::Venue, fact)
 }
 
 /// Returns an order in which every field of format 5 is set.
-fn resolved() -> Order {
+fn resolved_order() -> Order {
     let (key, fill) = desk::trade();
     let mut fills = Fills::from_iter([(key, KeptFill { fill, is_disputed: true })]);
     fills.layout = Layout::Summed;
@@ -36,7 +39,7 @@ fn resolved() -> Order {
 
 #[test]
 fn encoding_and_digest_are_unchanged() {
-    let mut now = String::new();
+    let mut encoded = String::new();
     for (kind, action) in [
         ("withheld", OrderAction::Report(report(Fact::Withheld(Text::new("w"))))),
         ("forgotten", OrderAction::Report(report(Fact::Forgotten))),
@@ -44,17 +47,16 @@ fn encoding_and_digest_are_unchanged() {
     ] {
         let action = Action::Order(Box::new(action));
         assert_eq!(required_level(&action), FeatureLevel(5));
-        let entry = wire::encode_payload(&batch(vec![Command::harmless(action)]));
-        now.push_str(&format!("{kind} {}\n", hex(&entry)));
+        encoded.push_str(&entry_line(kind, action));
     }
-    let image = Image { level: FeatureLevel(5), orders: vec![Arc::new(resolved())], ..Image::default() };
-    for block in wire::encode_state(&image, resolved().digest()) {
-        now.push_str(&format!("state {}\n", hex(&block)));
-    }
-    assert_eq!(now, include_str!("format_5_orders.txt"), "the encoding has changed:\n{now}");
+
+    let image =
+        Image { level: FeatureLevel(5), orders: vec![Arc::new(resolved_order())], ..Image::default() };
+    encoded.push_str(&state_lines(&image, resolved_order().digest()));
+    assert_eq!(encoded, include_str!("format_5_orders.txt"), "the encoding has changed:\n{encoded}");
 }
 
-/// Returns an order command for each place that has a symbol or an asset.
+/// Returns an order command for each place that has a symbol or an asset, with the name `text` in that place.
 fn orders_naming(text: &str) -> [OrderAction; 4] {
     let intent = Intent { symbol: name(text), ..desk::intent() };
     let submit = Submit { intent, sender: Sender::Bot, hold_ms: 0, wall_ms: None, state: Default::default() };
@@ -68,7 +70,8 @@ fn orders_naming(text: &str) -> [OrderAction; 4] {
     ]
 }
 
-/// Returns a trading command for each place that has a symbol or an asset.
+/// Returns a trading command for each place that has a symbol or an asset, with the name `text` in that
+/// place.
 fn trading_naming(text: &str) -> [TradingAction; 10] {
     let configure = |change: &dyn Fn(&mut Draft)| {
         let mut draft = desk::draft();
@@ -76,15 +79,20 @@ fn trading_naming(text: &str) -> [TradingAction; 10] {
         TradingAction::Configure { draft, expected: None, tag: desk::tag(), audit: audit() }
     };
     let (_, instrument) = desk::draft().venues[0].symbols.pop_first().expect("it has a symbol");
-    let (subject, price) = (Subject::Symbol(name(text)), MarketPrice { price: number("1"), venue_ms: 0 });
+    let subject = Subject::Symbol(name(text));
+    let price = MarketPrice { price: number("1"), venue_ms: 0 };
     let entry = LedgerEntry::ReadTo { symbol: name(text), cursor: name("1") };
     [
-        configure(&|it| _ = it.venues[0].symbols.insert(name(text), instrument.clone())),
-        configure(&|it| it.venues[0].symbols.values_mut().for_each(|it| it.base = name(text))),
-        configure(&|it| it.venues[0].symbols.values_mut().for_each(|it| it.quote = name(text))),
-        configure(&|it| _ = it.accounts[0].symbol_limits.insert(name(text), desk::limits())),
-        configure(&|it| _ = it.strategies[0].symbol_limits.insert(name(text), desk::limits())),
-        configure(&|it| _ = it.strategies[0].symbols.insert(name(text))),
+        configure(&|draft| _ = draft.venues[0].symbols.insert(name(text), instrument.clone())),
+        configure(&|draft| {
+            draft.venues[0].symbols.values_mut().for_each(|instrument| instrument.base = name(text))
+        }),
+        configure(&|draft| {
+            draft.venues[0].symbols.values_mut().for_each(|instrument| instrument.quote = name(text))
+        }),
+        configure(&|draft| _ = draft.accounts[0].symbol_limits.insert(name(text), desk::limits())),
+        configure(&|draft| _ = draft.strategies[0].symbol_limits.insert(name(text), desk::limits())),
+        configure(&|draft| _ = draft.strategies[0].symbols.insert(name(text))),
         TradingAction::SetKillSwitch { subject: subject.clone(), engaged: true, audit: audit() },
         TradingAction::SetMode { subject, mode: Mode::Halted, audit: audit() },
         TradingAction::RecordLedger { account: name("main"), entry },
@@ -92,12 +100,14 @@ fn trading_naming(text: &str) -> [TradingAction; 10] {
     ]
 }
 
+/// The same commands stay below level 5 with an ASCII name, and need it with a Chinese one. Both survive a
+/// round trip.
 #[test]
 fn names_beyond_ascii_need_level_5() {
     for text in ["COIN", "币安"] {
-        let orders = orders_naming(text).map(|it| Action::Order(Box::new(it)));
+        let orders = orders_naming(text).map(|action| Action::Order(Box::new(action)));
         let transaction = Action::Transaction { guards: vec![], actions: orders.to_vec() };
-        let trading = trading_naming(text).map(|it| Action::Trading(Box::new(it)));
+        let trading = trading_naming(text).map(|action| Action::Trading(Box::new(action)));
         for action in orders.into_iter().chain(trading).chain([transaction]) {
             assert_eq!(required_level(&action) < FeatureLevel(5), text.is_ascii(), "{action:?}");
             let payload = batch(vec![Command::harmless(action)]);

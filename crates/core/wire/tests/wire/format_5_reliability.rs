@@ -1,4 +1,7 @@
 //! Golden tests of the records of outages, backups and drills in format version 5.
+//!
+//! The examples are encoded, and compared with a text file that has one line for each. It is the format on
+//! disks, and must never change.
 
 use std::sync::Arc;
 
@@ -6,19 +9,21 @@ use domain::limits::{JOB_SUMMARY_BYTES_MAX, OUTAGES_MAX};
 use domain::reliability::jobs::LastJob;
 use domain::reliability::uptime::Interruption;
 use domain::{
-    Action, Changes, ClockReading, Command, Digest, FeatureLevel, Image, Job, JobKind, NodeId, Outage,
-    OutageCause, Reliability, TermClock, Uptime, WallClockOffset,
+    Action, Changes, ClockReading, Digest, FeatureLevel, Image, Job, JobKind, NodeId, Outage, OutageCause,
+    Reliability, TermClock, Uptime, WallClockOffset,
 };
 use wire::required_level;
 
 use crate::any::digest_of;
 use crate::desk::audit;
-use crate::format::{batch, hex};
+use crate::format::{entry_line, state_lines};
 
 fn job(kind: JobKind, summary: &str) -> Job {
     Job { kind, passed: true, duration_ms: 1, summary: summary.into(), wall_ms: 2 }
 }
 
+/// Returns a state with these outages, and with a last job of each kind that has this summary. The other
+/// numbers are arbitrary.
 fn image(outages: impl IntoIterator<Item = Outage>, summary: &str) -> Image {
     let uptime = Uptime {
         since_ms: 3,
@@ -39,23 +44,23 @@ fn image(outages: impl IntoIterator<Item = Outage>, summary: &str) -> Image {
 #[test]
 fn encoding_and_digest_are_unchanged() {
     let reading = ClockReading { wall_ms: 1, ahead_ms: [(NodeId(2), -3)].into(), paused_ms: 4 };
-    let mut now = String::new();
+    let mut encoded = String::new();
     for (kind, action) in [
         ("clock", Action::RecordClock(Box::new(reading))),
         ("job", Action::RecordJob { job: Box::new(job(JobKind::RestoreDrill, "s")), audit: Some(audit()) }),
     ] {
         assert_eq!(required_level(&action), FeatureLevel(5));
-        let entry = wire::encode_payload(&batch(vec![Command::harmless(action)]));
-        now.push_str(&format!("{kind} {}\n", hex(&entry)));
+        encoded.push_str(&entry_line(kind, action));
     }
+
     let image =
         image(OutageCause::ALL.map(|cause| Outage { start_ms: 10, end_ms: 11, cause, term: 12 }), "s");
-    for block in wire::encode_state(&image, digest_of(&image)) {
-        now.push_str(&format!("state {}\n", hex(&block)));
-    }
-    assert_eq!(now, include_str!("format_5_reliability.txt"), "the encoding has changed:\n{now}");
+    encoded.push_str(&state_lines(&image, digest_of(&image)));
+    assert_eq!(encoded, include_str!("format_5_reliability.txt"), "the encoding has changed:\n{encoded}");
 }
 
+/// These records are not split into parts. So with the most outages and the longest summaries they must still
+/// fit one value of the state store.
 #[test]
 fn full_records_fit_one_stored_row() {
     let outage = Outage { start_ms: i64::MIN, end_ms: i64::MAX, cause: OutageCause::Clock, term: u64::MAX };

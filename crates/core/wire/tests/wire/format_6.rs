@@ -10,6 +10,8 @@ use wire::{Payload, encode_payload, log, required_level, required_level_of_comma
 
 use crate::desk::{audit, draft};
 
+/// Returns the command that configures the example desk after `change`. Without a change it needs no level
+/// above 3.
 pub(crate) fn configure(change: fn(&mut Draft)) -> Action {
     let mut draft = draft();
     change(&mut draft);
@@ -17,6 +19,7 @@ pub(crate) fn configure(change: fn(&mut Draft)) -> Action {
     Action::Trading(Box::new(TradingAction::Configure { draft, expected: None, tag, audit: audit() }))
 }
 
+/// Returns the release of a lease. `is_failure` is new in format 6.
 fn release(is_failure: bool) -> Action {
     Action::Release {
         key: Key::new(0, b"desk".as_slice()),
@@ -26,6 +29,7 @@ fn release(is_failure: bool) -> Action {
     }
 }
 
+/// Returns a kill switch that cancels all orders. `keep_stops` is new in format 6.
 fn kill(keep_stops: bool) -> Action {
     Action::Trading(Box::new(TradingAction::KillAndCancel {
         subject: Subject::All,
@@ -74,12 +78,14 @@ proptest! {
 }
 
 #[test]
-fn commands_without_them_keep_their_level() {
+fn commands_without_new_fields_keep_their_level() {
     for action in [configure(|_| ()), release(false), kill(false)] {
         assert!(required_level(&action) < FeatureLevel(6), "{action:?}");
     }
 }
 
+/// The same old command needs level 6, and is written in format 6, only if its request id has a fingerprint.
+/// Otherwise it has format 1 and level 3, the lowest level.
 #[test]
 fn fingerprint_needs_level_6() {
     for (fingerprint, level, format) in [(Some(Fingerprint::of(b"release")), 6, 6), (None, 3, 1)] {

@@ -22,6 +22,8 @@ fn new_fields_need_level_7() {
     }
 }
 
+/// A report of the exchange must be recorded at any level. So `fit_to` removes its conditions, here
+/// `reduce_only`, which only format 7 has.
 #[test]
 fn report_drops_conditions_below_level_7() {
     let level_of =

@@ -1,4 +1,7 @@
 //! Tests of rows that are split into parts: orders with many fills, configurations and counters.
+//!
+//! A row that can exceed the largest value of the state store is stored in parts of 60 KiB. When it shrinks
+//! or is removed, its old parts must be deleted too.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,6 +39,7 @@ const STORE_VALUE_BYTES_MAX: usize = 68 * 1024;
 struct Store(BTreeMap<(usize, Vec<u8>), Vec<u8>>);
 
 impl Store {
+    /// Writes and deletes the rows of the changes, and asserts that each value fits the store.
     fn apply(&mut self, changes: &Changes) {
         for StoredRow { table, key, value } in wire::encode_changes(changes, Digest(0)) {
             let table = wire::TABLES.iter().position(|known| *known == table).expect("a table");
@@ -49,16 +53,18 @@ impl Store {
         }
     }
 
+    /// Returns the number of stored rows in a table.
     fn parts_of(&self, table: &str) -> usize {
         self.0.keys().filter(|(known, _)| wire::TABLES[*known] == table).count()
     }
 
+    /// Reads the state back, as a node does when it starts.
     fn image(&self) -> Image {
-        decoded(self.0.values().cloned().map(Bytes::from))
+        decode_image(self.0.values().cloned().map(Bytes::from))
     }
 }
 
-fn decoded(blocks: impl Iterator<Item = Bytes>) -> Image {
+fn decode_image(blocks: impl Iterator<Item = Bytes>) -> Image {
     let mut decoder = StateDecoder::new();
     blocks.for_each(|block| decoder.push(&block).expect("whole rows"));
     decoder.finish().expect("all rows").0
@@ -87,6 +93,7 @@ fn many_fills() -> Fills {
     (0..FILLS_PER_ORDER_MAX).map(fill).collect()
 }
 
+/// Returns an order with the maximum number of fills twice: reported by the venue, and by a bot.
 fn large_order(id: u64) -> Order {
     let evidence = || Evidence { fills: many_fills(), ..Evidence::default() };
     let intent = Intent { key: desk::name("large"), ..desk::intent() };
@@ -100,7 +107,7 @@ fn largest_order_fits_blocks_and_store() {
     let image = Image { orders, ..Image::default() };
     let blocks: Vec<Bytes> = wire::encode_state(&image, Digest(0)).collect();
     assert!(blocks.iter().all(|block| block.len() <= BLOCK_BYTES));
-    assert_eq!(decoded(blocks.into_iter()), image);
+    assert_eq!(decode_image(blocks.into_iter()), image);
 
     let mut store = Store::default();
     store.apply(&Changes::from(image.clone()));
@@ -108,6 +115,8 @@ fn largest_order_fits_blocks_and_store() {
     assert_eq!(store.image(), image);
 }
 
+/// The store has a small order in one part, and a large one in many. After the large one is removed, only
+/// that one part is left.
 #[test]
 fn removed_order_leaves_no_parts() {
     let small = Arc::new(desk::order());
@@ -115,12 +124,12 @@ fn removed_order_leaves_no_parts() {
     let mut store = Store::default();
     let image = Image { orders: vec![small.clone(), large.clone()], ..Image::default() };
     store.apply(&Changes::from(image));
-    let single = Image::default();
+
     let counts = RowCounts { orders: 1, ..RowCounts::default() };
     store.apply(&Changes {
         orders: vec![(large.id, None)],
         removed_order_bytes_max: large.bytes(),
-        single,
+        single: Image::default(),
         counts,
         ..Changes::default()
     });
@@ -128,6 +137,7 @@ fn removed_order_leaves_no_parts() {
     assert_eq!(store.image().orders, [small]);
 }
 
+/// Returns a configuration with this many symbols, each with a name of the maximum length.
 fn configured(symbols: usize) -> Configured {
     let number = || desk::number("0.000000000000000001");
     let instrument = Instrument {
@@ -143,13 +153,14 @@ fn configured(symbols: usize) -> Configured {
         contract_size: number(),
         market: Market::Spot,
     };
-    let symbols = (0..symbols).map(|it| (desk::name(&format!("{it:064}")), instrument.clone()));
+    let symbols = (0..symbols).map(|index| (desk::name(&format!("{index:064}")), instrument.clone()));
     let venue = Venue { id: desk::name("sim"), kind: desk::name("sim"), symbols: symbols.collect() };
     let draft = Draft { venues: vec![venue], ..Draft::default() };
     let configuration = Arc::new(Configuration::try_from(draft).expect("nothing is wrong with it"));
     Configured { tag: desk::tag(), configuration }
 }
 
+/// Returns trading records with this many positions, each of an account with a name of the maximum length.
 fn trading(positions: usize) -> TradingRecords {
     let mut trading = TradingRecords::default();
     trading.counters.positions = (0..positions)
@@ -166,11 +177,14 @@ fn trading(positions: usize) -> TradingRecords {
     trading
 }
 
+/// The configuration and the trading records grow and shrink in one store. Each step has a size, and the
+/// number of parts that both rows must then have.
 #[test]
 fn shortened_row_leaves_no_parts() {
     let mut store = Store::default();
     for (rows, parts) in [(1500, 3), (1, 1), (1000, 2), (1, 1)] {
-        let (configured, trading) = (configured(rows / 2), trading(rows));
+        let configured = configured(rows / 2);
+        let trading = trading(rows);
         let image = Image { configured: Some(configured), trading, ..Image::default() };
         let changes = Changes { everything: store.0.is_empty(), ..Changes::from(image.clone()) };
         store.apply(&changes);
@@ -180,6 +194,8 @@ fn shortened_row_leaves_no_parts() {
     }
 }
 
+/// A snapshot leaves empty trading records out, but the store must write them, or it would keep the old
+/// position.
 #[test]
 fn reset_counters_replace_old_ones() {
     let mut store = Store::default();
@@ -188,6 +204,8 @@ fn reset_counters_replace_old_ones() {
         store.apply(&Changes { everything: false, ..Changes::from(image.clone()) });
         assert_eq!(store.image(), image);
     }
+
+    // `None` means that the records have not changed.
     let nothing_new = Changes { trading: None, everything: false, ..Changes::from(Image::default()) };
     store.apply(&nothing_new);
     assert_eq!(store.parts_of("trading"), 1, "the row stays if nothing was written");
@@ -196,7 +214,9 @@ fn reset_counters_replace_old_ones() {
 /// Size that `consensus` adds to that of an action when it fills an entry with commands.
 const COMMAND_BYTES: usize = 64;
 
-fn holds_what_it_counts_for(action: Action) {
+/// Asserts that the encoded command is no longer than the size that `consensus` counts for it when it fills
+/// an entry.
+fn assert_fits_counted_size(action: Action) {
     let counted = COMMAND_BYTES + action.bytes();
     let encoded = log::Command::from(&Command::harmless(action)).encoded_len();
     assert!(encoded <= counted, "{encoded} bytes, but counted as {counted}");
@@ -226,9 +246,11 @@ fn largest_commands_fit_their_counted_size() {
         }),
         fact: Fact::Trades(trades),
     };
-    holds_what_it_counts_for(Action::Order(Box::new(OrderAction::Report(report))));
+    assert_fits_counted_size(Action::Order(Box::new(OrderAction::Report(report))));
+
     let configured = configured(500);
-    let (draft, tag) = (configured.configuration.draft(), configured.tag);
+    let draft = configured.configuration.draft();
+    let tag = configured.tag;
     let audit = Box::new(Audit {
         wall_ms: i64::MIN,
         actor: String::new(),
@@ -237,13 +259,13 @@ fn largest_commands_fit_their_counted_size() {
         reason: String::new(),
     });
     let configure = TradingAction::Configure { draft, expected: Some(Revision(u128::MAX)), tag, audit };
-    holds_what_it_counts_for(Action::Trading(Box::new(configure)));
+    assert_fits_counted_size(Action::Trading(Box::new(configure)));
 }
 
 proptest! {
     #[test]
     fn order_command_fits_counted_size(action in any::orders::order_action()) {
-        holds_what_it_counts_for(Action::Order(Box::new(action)));
+        assert_fits_counted_size(Action::Order(Box::new(action)));
     }
 
     #[test]
@@ -251,6 +273,6 @@ proptest! {
         let text = String::new;
         let audit = Box::new(Audit { wall_ms: 0, actor: text(), action: text(), subject: text(), reason: text() });
         let configure = TradingAction::Configure { draft, expected: None, tag: Tag::of(7), audit };
-        holds_what_it_counts_for(Action::Trading(Box::new(configure)));
+        assert_fits_counted_size(Action::Trading(Box::new(configure)));
     }
 }

@@ -86,9 +86,11 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
+    /// All rows of a state are written to a model of the state store. Read back in the order of tables and
+    /// keys, they must decode as a snapshot of that state.
     #[test]
     fn stored_rows_form_a_snapshot(mut image in any::image()) {
-        // Sorted as in a state.
+        // The store returns these rows by their keys, so they must be sorted and distinct, as in a real state.
         image.tenures.sort_by_key(|tenure| tenure.term);
         image.tenures.dedup_by_key(|tenure| tenure.term);
         image.sealed.sort_by_key(|file| file.number);
@@ -96,18 +98,22 @@ proptest! {
         image.tail.sort_by_key(|record| record.serial);
         image.tail.dedup_by_key(|record| record.serial);
         let digest = any::digest_of(&image);
+
         let changes = Changes::from(image.clone());
-        let mut kept: BTreeMap<(usize, Vec<u8>), Vec<u8>> = BTreeMap::new();
+        let mut store: BTreeMap<(usize, Vec<u8>), Vec<u8>> = BTreeMap::new();
         for StoredRow { table, key, value } in wire::encode_changes(&changes, digest) {
             let table = wire::TABLES.iter().position(|known| *known == table).unwrap();
-            prop_assert_eq!(kept.insert((table, key), value.unwrap()), None);
+            prop_assert_eq!(store.insert((table, key), value.unwrap()), None);
         }
-        prop_assert_eq!(kept.len(), 1 + changes.rows());
-        let blocks: Vec<Bytes> = kept.into_values().map(Bytes::from).collect();
+        // The one further row is the head.
+        prop_assert_eq!(store.len(), 1 + changes.rows());
+
+        let blocks: Vec<Bytes> = store.into_values().map(Bytes::from).collect();
         prop_assert_eq!(decode_state(&blocks).unwrap(), (image, digest));
     }
 }
 
+/// The first row is the head. The stored key of the second is the number of the database, and then the name.
 #[test]
 fn deleted_row_has_no_value() {
     let changes = Changes { keys: vec![(Key::new(3, *b"k"), None)], ..Changes::default() };
@@ -125,6 +131,7 @@ fn empty_state_is_one_block() {
     assert_eq!(State::from_image(image, digest).unwrap().image(), state.image());
 }
 
+/// 1,000 keys of 10 kB must be packed into as few blocks of 256 KiB as can hold them.
 #[test]
 fn large_state_fills_its_blocks() {
     let keys = (0..1000_u32).map(|number| {

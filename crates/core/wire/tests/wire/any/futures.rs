@@ -99,9 +99,10 @@ fn outcome() -> impl Strategy<Value = AmendOutcome> {
     ]
 }
 
+/// Generates an amendment, or an order by which a kill switch closes a position.
 pub(super) fn order_action() -> BoxedStrategy<OrderAction> {
-    let halves = (option::of(decimal()), option::of(decimal()));
-    let amend = (order_id(), name(), halves, lease_name(), token(), any::<Option<i64>>()).prop_map(
+    let new_size = (option::of(decimal()), option::of(decimal()));
+    let amend = (order_id(), name(), new_size, lease_name(), token(), any::<Option<i64>>()).prop_map(
         |(order, account, (quantity, price), lease, token, wall_ms)| Amend {
             order,
             account,
@@ -207,7 +208,8 @@ pub(super) fn flatten() -> BoxedStrategy<Flatten> {
         .boxed()
 }
 
-/// Returns the commands of a flatten that need format 7.
+/// Generates the commands that need format 7 of a kill switch that closes positions: a step on a stop order,
+/// or its end with a rest of a new kind.
 pub(crate) fn protecting_action() -> BoxedStrategy<Action> {
     let step = (order_id(), position_key(), option::of(subject()), any::<Option<i64>>()).prop_map(
         |(stop, position, lift_for, wall_ms)| {
@@ -234,6 +236,7 @@ pub(super) fn lifted_stop() -> BoxedStrategy<LiftedStop> {
         .boxed()
 }
 
+/// Generates a part of a position that a kill switch has not closed, of the kind that format 6 has.
 fn rest() -> impl Strategy<Value = Rest> {
     (position_name(), total(), text()).prop_map(|((symbol, position_side), quantity, cause)| Rest {
         kind: RestKind::Final,

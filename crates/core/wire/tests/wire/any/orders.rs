@@ -1,4 +1,6 @@
 //! Proptest strategies for orders: commands, reports, evidence and answers.
+//!
+//! The values must only be encodable: the fields of an order need not agree with each other.
 
 use std::str::FromStr;
 
@@ -34,6 +36,7 @@ use proptest::sample::select;
 
 use super::{audit, futures, time, token};
 
+/// Generates a name of any type: mostly a short one, and sometimes one of the maximum length.
 pub(super) fn name<T: FromStr<Err: std::fmt::Debug> + std::fmt::Debug>() -> impl Strategy<Value = T> {
     let text = prop_oneof![9 => "[a-zA-Z0-9._:/-]{1,6}", 1 => "[a-z]{64}"];
     text.prop_map(|text| text.parse().expect("it is a name"))
@@ -44,6 +47,7 @@ pub(super) fn decimal() -> impl Strategy<Value = Decimal> {
     let short = (-1_000_000_i128..1_000_000, 0_usize..5);
     let long = (-(1_i128 << 96) + 1..1_i128 << 96, 0_usize..=28);
     prop_oneof![9 => short, 1 => long].prop_map(|(mantissa, scale)| {
+        // `scale` is the number of digits after the point. Leading zeros give at least one before it.
         let digits = format!("{:0width$}", mantissa.unsigned_abs(), width = scale + 1);
         let (whole, fraction) = digits.split_at(digits.len() - scale);
         let sign = if mantissa < 0 { "-" } else { "" };
@@ -155,6 +159,7 @@ fn options() -> BoxedStrategy<Options> {
         .boxed()
 }
 
+/// Generates the take-profit leg of an OCO list, from the fields of an arbitrary order.
 fn target() -> impl Strategy<Value = Target> {
     intent().prop_map(|Intent { key, order_type, time_in_force, price, stop_price, options, .. }| {
         let Options { trailing_delta_bps, venue_strategy_id, venue_strategy_type, .. } = options;
@@ -204,10 +209,10 @@ fn report() -> BoxedStrategy<Report> {
         name().prop_map(OrderName::Venue),
     ];
     let by = select(vec![ReportSource::Venue, ReportSource::Bot]);
-    let said = (option::of(any::<i64>()), option::of(name()), option::of(terms()), fact());
-    (name(), name(), order, by, said)
-        .prop_map(|(account, symbol, order, by, said)| {
-            let (venue_ms, venue_order_id, terms, fact) = said;
+    let content = (option::of(any::<i64>()), option::of(name()), option::of(terms()), fact());
+    (name(), name(), order, by, content)
+        .prop_map(|(account, symbol, order, by, content)| {
+            let (venue_ms, venue_order_id, terms, fact) = content;
             Report { account, symbol, order, by, venue_ms, venue_order_id, terms, fact }
         })
         .boxed()
@@ -298,6 +303,7 @@ fn fill() -> BoxedStrategy<Fill> {
         .boxed()
 }
 
+/// Generates fills in either layout. Only the summed one can have disputed fills and an overflow.
 fn fills() -> BoxedStrategy<Fills> {
     let overflow =
         (name(), decimal(), decimal()).prop_map(|(last, traded, busted)| Overflow { last, traded, busted });
@@ -322,18 +328,19 @@ fn resolution() -> BoxedStrategy<Box<Resolution>> {
         .boxed()
 }
 
+/// Generates the joined reports about an order.
 pub(crate) fn evidence() -> BoxedStrategy<Evidence> {
     let ends = (any::<bool>(), any::<bool>(), option::of(text()), option::of(rejection()))
         .prop_map(|(filled, canceled, expired, rejected)| Ends { filled, canceled, expired, rejected });
     let cancel = (any::<bool>(), option::of(rejection()), any::<bool>())
         .prop_map(|(unknown, refused, done)| CancelEvidence { unknown, refused, done });
-    let before = (any::<[bool; 3]>(), option::of(rejection()), btree_set(unknown_cause(), 0..3));
+    let submission = (any::<[bool; 3]>(), option::of(rejection()), btree_set(unknown_cause(), 0..3));
     let numbers = (option::of(decimal()), option::of(decimal()), option::of(any::<i64>()));
-    let described = option::of((option::of(any::<i64>()), terms()));
+    let terms_with_time = option::of((option::of(any::<i64>()), terms()));
     let rows = (btree_set(name(), 0..3), fills(), btree_map(serial(), cancel, 0..3));
-    (before, ends, numbers, described, rows, option::of(text()))
-        .prop_map(|(before, ends, numbers, terms, rows, withheld)| {
-            let ([acknowledged, absent, not_sent], refused, unknown) = before;
+    (submission, ends, numbers, terms_with_time, rows, option::of(text()))
+        .prop_map(|(submission, ends, numbers, terms, rows, withheld)| {
+            let ([acknowledged, absent, not_sent], refused, unknown) = submission;
             let (cumulative, final_quantity, venue_ms) = numbers;
             let (venue_order_ids, fills, cancels) = rows;
             Evidence {
@@ -356,6 +363,7 @@ pub(crate) fn evidence() -> BoxedStrategy<Evidence> {
         .boxed()
 }
 
+/// Generates the origin of an order that the cluster has only found at the exchange.
 fn external() -> impl Strategy<Value = External> {
     (
         name(),
@@ -403,30 +411,39 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
         contract_size,
         quote,
     });
-    let asked = (order_id(), origin, option::of(authorization()), option::of(denial), epoch());
-    let said = prop_oneof![1 => Just(Evidence::default()), 3 => evidence()];
+    let identity = (order_id(), origin, option::of(authorization()), option::of(denial), epoch());
+    let venue_evidence = prop_oneof![1 => Just(Evidence::default()), 3 => evidence()];
     let hints = prop_oneof![2 => Just(Evidence::default()), 1 => evidence()];
-    let stands = (serial(), time(), option::of(time()), option::of(time()), option::of(valuation));
+    let bookkeeping = (serial(), time(), option::of(time()), option::of(time()), option::of(valuation));
     let wall = (option::of(any::<i64>()), option::of(any::<i64>()));
     let chain = (order_id(), option::of(order_id()))
         .prop_map(|(first, replaces)| Box::new(Chain { first, replaces }));
     let presence = select(vec![Presence::AsReported, Presence::Forgotten, Presence::Gone, Presence::Ended]);
     (
-        asked,
+        identity,
         btree_set(serial(), 0..3),
-        said,
+        venue_evidence,
         hints,
-        stands,
+        bookkeeping,
         wall,
         (presence, option::of(resolution()), option::of(chain), option::of(order_id())),
         (select(&Market::ALL), any::<bool>(), option::of(futures::amendment())),
     )
         .prop_map(
-            |(asked, cancels, venue, hints, stands, (recorded_ms, updated_ms), resolved, of_futures)| {
+            |(
+                identity,
+                cancels,
+                venue,
+                hints,
+                bookkeeping,
+                (recorded_ms, updated_ms),
+                resolved,
+                of_futures,
+            )| {
                 let (market, is_closing, amendment) = of_futures;
                 let (presence, resolution, chain, stop) = resolved;
-                let (id, origin, authorization, denial, epoch) = asked;
-                let (revision, updated_at, settled_at, held_until, valuation) = stands;
+                let (id, origin, authorization, denial, epoch) = identity;
+                let (revision, updated_at, settled_at, held_until, valuation) = bookkeeping;
                 Order {
                     id,
                     origin,

@@ -137,6 +137,8 @@ fn account() -> BoxedStrategy<Account> {
         .boxed()
 }
 
+/// Generates a strategy of the desk. The type is imported as `Trader`, because `Strategy` is proptest's
+/// trait.
 fn trader() -> BoxedStrategy<Trader> {
     let on = (btree_set(name(), 0..3), btree_set(name(), 0..3));
     let all_limits = (limits(), btree_map(name(), limits(), 0..2));
@@ -167,7 +169,7 @@ fn trader() -> BoxedStrategy<Trader> {
         .boxed()
 }
 
-/// Generates a draft that can have any problem.
+/// Generates a configuration that has not been validated, and can have any problem.
 pub(crate) fn draft() -> BoxedStrategy<Draft> {
     (vec(venue(), 0..3), vec(account(), 0..3), vec(trader(), 0..3), any::<i32>())
         .prop_map(|(venues, accounts, strategies, day_offset_minutes)| Draft {
@@ -179,14 +181,15 @@ pub(crate) fn draft() -> BoxedStrategy<Draft> {
         .boxed()
 }
 
-/// Generates a valid configuration: one venue, its accounts, and strategies on all of them.
+/// Generates a valid configuration: one venue, its accounts, and strategies on all of them. It begins with
+/// arbitrary parts, and overwrites whatever validation could refuse.
 fn configuration() -> BoxedStrategy<Configuration> {
     let accounts = btree_map(name::<AccountId>(), account(), 1..3);
     let traders = btree_map(name::<StrategyId>(), trader(), 0..3);
     (venue(), accounts, traders, any::<i32>())
         .prop_map(|(mut venue, accounts, traders, minutes)| {
             for instrument in venue.symbols.values_mut() {
-                mend_instrument(instrument);
+                make_instrument_valid(instrument);
             }
             let symbols: BTreeSet<Symbol> = venue.symbols.keys().cloned().collect();
             let ids: BTreeSet<AccountId> = accounts.keys().cloned().collect();
@@ -198,11 +201,11 @@ fn configuration() -> BoxedStrategy<Configuration> {
                 futures: None,
                 close_on_unknown: account.close_on_unknown && account.mode == AccountMode::Gateway,
                 window_ms: 1 + account.window_ms % 60_000,
-                limits: mended(account.limits),
+                limits: valid_limits(account.limits),
                 symbol_limits: symbols
                     .iter()
                     .cloned()
-                    .zip(account.symbol_limits.into_values().map(mended))
+                    .zip(account.symbol_limits.into_values().map(valid_limits))
                     .collect(),
                 ..account
             });
@@ -215,11 +218,11 @@ fn configuration() -> BoxedStrategy<Configuration> {
                 stop_required: false,
                 standbys_min: 0,
                 symbols: if trader.symbols.is_empty() { BTreeSet::new() } else { symbols.clone() },
-                limits: mended(trader.limits),
+                limits: valid_limits(trader.limits),
                 symbol_limits: symbols
                     .iter()
                     .cloned()
-                    .zip(trader.symbol_limits.into_values().map(mended))
+                    .zip(trader.symbol_limits.into_values().map(valid_limits))
                     .collect(),
                 ..trader
             });
@@ -231,7 +234,9 @@ fn configuration() -> BoxedStrategy<Configuration> {
         .boxed()
 }
 
-fn mend_instrument(instrument: &mut Instrument) {
+/// Makes an arbitrary instrument valid: its numbers positive, its minimum quantity at most its maximum, and
+/// limit orders allowed.
+fn make_instrument_valid(instrument: &mut Instrument) {
     let Instrument { tick, step, quantity_min, quantity_max, notional_min, contract_size, .. } = instrument;
     for number in [&mut *tick, step, &mut *quantity_min, quantity_max, notional_min, contract_size] {
         *number = positive(*number);
@@ -247,20 +252,21 @@ fn positive(number: domain::Decimal) -> domain::Decimal {
     if number.is_zero() { domain::Decimal::ONE } else { number.absolute() }
 }
 
-fn mended(limits: Limits) -> Limits {
+/// Moves each arbitrary limit that is set into the range that a configuration allows.
+fn valid_limits(limits: Limits) -> Limits {
     let rate = |MessageRate { count, per_ms }| MessageRate {
         count: 2 + count % 999_999,
         per_ms: 1 + per_ms % 86_400_000,
     };
     Limits {
-        price_collar_bps: limits.price_collar_bps.map(|it| 1 + it % 100_000),
+        price_collar_bps: limits.price_collar_bps.map(|bps| 1 + bps % 100_000),
         quantity_max: limits.quantity_max.map(positive),
         notional_max: limits.notional_max.map(positive),
         position_max: limits.position_max.map(positive),
-        open_orders_max: limits.open_orders_max.map(|it| it.max(1)),
+        open_orders_max: limits.open_orders_max.map(|count| count.max(1)),
         message_rate: limits.message_rate.map(rate),
         daily_notional_max: limits.daily_notional_max.map(positive),
-        duplicate_window_ms: limits.duplicate_window_ms.map(|it| 1 + it % 3_600_000),
+        duplicate_window_ms: limits.duplicate_window_ms.map(|window_ms| 1 + window_ms % 3_600_000),
         daily_loss_max: limits.daily_loss_max.map(positive),
         ..limits
     }
@@ -474,7 +480,7 @@ fn accounting_action() -> BoxedStrategy<TradingAction> {
         }),
         Just(BalanceEntry::Confirmed),
         assets().prop_map(BalanceEntry::Actual),
-        (name(), option::of(difference())).prop_map(|(asset, it)| BalanceEntry::Difference(asset, it)),
+        (name(), option::of(difference())).prop_map(|(asset, found)| BalanceEntry::Difference(asset, found)),
         transfer().prop_map(BalanceEntry::Transfer),
     ];
     let from = option::of(select(&[Unassigned::ByHand, Unassigned::Restored]));
@@ -544,6 +550,8 @@ fn breaker() -> BoxedStrategy<Breaker> {
         .boxed()
 }
 
+/// Generates the trading records of a state. A third of them are empty, because a snapshot then has no row
+/// for them.
 pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
     let switches =
         (
@@ -586,7 +594,9 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
         });
     let breakers = btree_map(name(), breaker(), 0..3);
     let market_prices = btree_map((name(), name()), market_price(), 0..3).prop_map(MarketPrices);
-    let any = (
+
+    // Proptest takes tuples only up to a certain length, so the last records are nested.
+    let records = (
         switches,
         reconciled,
         counters,
@@ -642,7 +652,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                 }
             },
         );
-    prop_oneof![1 => Just(TradingRecords::default()), 2 => any].boxed()
+    prop_oneof![1 => Just(TradingRecords::default()), 2 => records].boxed()
 }
 
 fn protection() -> BoxedStrategy<Protection> {
@@ -703,6 +713,7 @@ fn lease_loss() -> BoxedStrategy<LeaseLoss> {
     (time(), option::of(grant)).prop_map(|(since, grant)| LeaseLoss { since, grant }).boxed()
 }
 
+/// Generates a delayed kill switch, a reading of several prices, or a counted rejection.
 fn action_of_level_7() -> BoxedStrategy<TradingAction> {
     let request = option::of(any::<[u8; 16]>().prop_map(|id| (id, domain::Fingerprint::of(&id))));
     let delayed = (subject(), any::<[bool; 2]>(), serial(), request, audit().prop_map(Box::new)).prop_map(
