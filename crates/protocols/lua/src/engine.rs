@@ -82,10 +82,10 @@ impl Engine {
         match outcome {
             Ok(Outcome::Result(value)) => Ok(value),
             Ok(Outcome::Raised(raised)) => Err(Error::Raised(raised.error_line(script.sha()))),
-            Err(cause_text) => {
+            Err(description) => {
                 // The Lua state may be inconsistent.
                 self.machine = None;
-                Err(Error::Internal(cause_text))
+                Err(Error::Internal(description))
             }
         }
     }
