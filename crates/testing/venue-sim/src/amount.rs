@@ -24,6 +24,7 @@ words! {
 }
 
 impl Rounding {
+    /// Rounds an amount to [`PLACES`] decimal places.
     pub(crate) fn apply(self, amount: Decimal) -> Decimal {
         let strategy = match self {
             Rounding::Down => RoundingStrategy::ToZero,
@@ -73,7 +74,7 @@ pub(crate) fn share(amount: Decimal, rate: Decimal) -> Decimal {
     Rounding::Down.apply(mul(amount, rate))
 }
 
-/// Returns the largest multiple of `step` that is at most `amount / price`.
+/// Returns the quantity that `amount` buys at `price`, rounded down to a multiple of `step`. With a price of one, it rounds `amount` itself down to the step.
 pub(crate) fn lots(amount: Decimal, price: Decimal, step: Decimal) -> Decimal {
     mul(div(amount, mul(price, step)).floor(), step)
 }

@@ -76,15 +76,16 @@ impl Interval {
 pub(crate) struct Candles(BTreeMap<String, BTreeMap<i64, Candle>>);
 
 impl Candles {
-    pub(crate) fn learn(&mut self, trade: &Trade) {
+    pub(crate) fn record(&mut self, trade: &Trade) {
         self.merge(&trade.symbol, trade.at_ms, Candle::of(trade));
     }
 
     /// Records a price without volume.
-    pub(crate) fn learn_price(&mut self, symbol: &str, at_ms: i64, price: Decimal) {
+    pub(crate) fn record_price(&mut self, symbol: &str, at_ms: i64, price: Decimal) {
         self.merge(symbol, at_ms, Candle::flat(price));
     }
 
+    /// Merges `next` into the symbol's candle for the minute of `at_ms`. Drops the oldest minute beyond the limit.
     fn merge(&mut self, symbol: &str, at_ms: i64, next: Candle) {
         let minutes = self.0.entry(symbol.into()).or_default();
         let minute = at_ms - at_ms.rem_euclid(MINUTE_MS);
@@ -94,7 +95,7 @@ impl Candles {
         }
     }
 
-    /// Returns the candle that starts at `begin_ms`. A candle without trades is flat at the last price before it.
+    /// Returns the candle that starts at `begin_ms`. A candle without trades is flat at the last price before it, or at `opening` if there is none.
     pub(crate) fn at(&self, symbol: &str, begin_ms: i64, interval: Interval, opening: Decimal) -> Candle {
         let Some(minutes) = self.0.get(symbol) else { return Candle::flat(opening) };
         let mut within = minutes.range(begin_ms..begin_ms + interval.length_ms).map(|(_, candle)| candle);
@@ -113,6 +114,7 @@ impl Candle {
         Candle { open: price, high: price, low: price, close: price, ..Candle::default() }
     }
 
+    /// Returns the candle of a single trade.
     fn of(trade: &Trade) -> Candle {
         let taken = |amount| if trade.is_buyer_maker { Decimal::ZERO } else { amount };
         Candle {
@@ -154,8 +156,10 @@ mod tests {
         for (at_ms, price, is_buyer_maker) in
             [(1_000, 10, false), (2_000, 14, true), (61_000, 8, false), (200_000, 9, false)]
         {
-            candles.learn(&trade(at_ms, price, is_buyer_maker));
+            candles.record(&trade(at_ms, price, is_buyer_maker));
         }
+
+        // Returns "open high low close", the number of trades, and the volume that takers bought.
         let at = |begin_ms, word| {
             let interval = Interval::parse(word).unwrap();
             let candle = candles.at("S", begin_ms, interval, Decimal::ONE);

@@ -28,11 +28,13 @@ pub struct Identity {
 /// `account3` has the API key `account3HmacKey` with the secret `account3HmacSecret`, and `account3Ed25519Key` with
 /// [`ED25519_PRIVATE_KEY`].
 pub fn accounts(count: usize) -> Vec<Identity> {
+    // An identity borrows its names for the life of the program, so they are built once.
     static NAMES: LazyLock<Vec<[String; 4]>> = LazyLock::new(|| {
         let names =
             |number| ["", "HmacKey", "HmacSecret", "Ed25519Key"].map(|end| format!("account{number}{end}"));
         (ACCOUNTS.len() + 1..=ACCOUNTS_MAX).map(names).collect()
     });
+
     let [first, last] = ACCOUNTS;
     let numbered =
         NAMES.iter().zip(last.uid + 1..).map(|([account, api_key, secret, ed25519_api_key], uid)| Identity {

@@ -1,4 +1,4 @@
-//! The ledger of order requests: what the exchange really did with each, whatever the caller was told.
+//! The ledger of order requests: what the exchange really did with each, whatever answer the caller got.
 //!
 //! Each request is recorded when it arrives, and its result when it is executed. Tests read the ledger over the control API and
 //! compare it with the client's view. Beyond [`HISTORY_ROWS_MAX`] the oldest requests are dropped and counted.
@@ -65,11 +65,11 @@ impl Ledger {
         self.numbers
     }
 
-    /// Records the result of a request.
+    /// Records the result of a request. Does nothing if its row is already dropped.
     pub(crate) fn executed(&mut self, number: u64, at_ms: i64, status: u16, code: Option<i64>) {
         let forgotten = self.forgotten();
-        let place = number.checked_sub(forgotten + 1).and_then(|place| usize::try_from(place).ok());
-        if let Some(row) = place.and_then(|place| self.requests.get_mut(place)) {
+        let index = number.checked_sub(forgotten + 1).and_then(|index| usize::try_from(index).ok());
+        if let Some(row) = index.and_then(|index| self.requests.get_mut(index)) {
             row.executed_ms = Some(at_ms);
             row.status = Some(status);
             row.code = code;

@@ -1,7 +1,7 @@
 //! A simulated exchange with the wire format of Binance, Spot and USD-M futures, over REST and WebSocket.
 //!
 //! Adapters and foreign clients connect to it unchanged. Tests inject faults through the control API and then read the ledger,
-//! which records what really happened, whatever a client was told. `tenure venue-sim` and `tenure dev` run it with
+//! which records what really happened, whatever answer a client got. `tenure venue-sim` and `tenure dev` run it with
 //! [`serve_venue`].
 //!
 //! Read in this order:
@@ -78,7 +78,7 @@
 //!
 //! # Restarts
 //! With a [`Journal`], an exchange continues where it stopped, also after `kill -9`: every order, list, trade, balance, position,
-//! account setting, pinned mark price, countdown, and row of income or of the wallet's histories that a client was told of is still there. New ids are above all earlier
+//! account setting, pinned mark price, countdown, and row of income or of the wallet's histories that a client has seen is still there. New ids are above all earlier
 //! ones, with a gap. A restart loses the market maker's orders, market trades, candles and funding rates, `requests` of the ledger, faults,
 //! settings, limits and bans, sessions, listen keys, and requests that a fault holds back from the engine.
 //!
@@ -89,7 +89,7 @@
 //! | request | body | answer |
 //! |---|---|---|
 //! | `GET /identity` | | `accounts`, each with `account`, `uid`, `api_key`, `secret`, `ed25519_api_key` and `ed25519_private_key`; the same fields of `sim` at the top; `symbols`, `futures_symbols` |
-//! | `GET /ledger` | | `now_ms`, `seed`, `requests` for orders in order of arrival (with `fault`, `executed_ms`, and the real `status` and `code`, whatever the caller was told), all `orders`, all `trades`, the number of dropped rows of each as `…_forgotten`, `lists`, the rows of the `wallet`, `requests_while_banned`, `balances` of `sim`, `accounts` with the `balances` of each, `faults`; `futures` with its own `orders` and `trades`, `algo_orders`, `income`, `mark_prices`, and `accounts`, each with `wallet`, `hedge_mode`, `multi_assets` and `positions` by symbol, whose `sides` has `BOTH`, `LONG` and `SHORT`. Each request, order and trade names its `account` |
+//! | `GET /ledger` | | `now_ms`, `seed`, `requests` for orders in order of arrival (with `fault`, `executed_ms`, and the real `status` and `code`, whatever answer the caller got), all `orders`, all `trades`, the number of dropped rows of each as `…_forgotten`, `lists`, the rows of the `wallet`, `requests_while_banned`, `balances` of `sim`, `accounts` with the `balances` of each, `faults`; `futures` with its own `orders` and `trades`, `algo_orders`, `income`, `mark_prices`, and `accounts`, each with `wallet`, `hedge_mode`, `multi_assets` and `positions` by symbol, whose `sides` has `BOTH`, `LONG` and `SHORT`. Each request, order and trade names its `account` |
 //! | `POST /faults` | `{"faults": [FAULT, …]}`, all or none | `{"ids": […]}` |
 //! | `GET /faults` | | `{"faults": […]}`, each with `seen` (matches) and `met` (matches that the fault affected) |
 //! | `DELETE /faults[?name=N]` | | `{"forgotten": n}`, the number of deleted faults |

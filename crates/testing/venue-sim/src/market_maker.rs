@@ -39,7 +39,7 @@ impl Default for Quoting {
 #[derive(Clone, Debug)]
 pub(crate) struct MarketMaker {
     quoting: Quoting,
-    chance: Random,
+    rng: Random,
     prices: BTreeMap<String, Decimal>,
     next_ms: i64,
     /// The number of times that any symbol was quoted.
@@ -49,8 +49,8 @@ pub(crate) struct MarketMaker {
 }
 
 impl MarketMaker {
-    pub(crate) fn new(quoting: Quoting, chance: Random) -> MarketMaker {
-        MarketMaker { quoting, chance, prices: BTreeMap::new(), next_ms: i64::MIN, turns: 0, orders: 0 }
+    pub(crate) fn new(quoting: Quoting, rng: Random) -> MarketMaker {
+        MarketMaker { quoting, rng, prices: BTreeMap::new(), next_ms: i64::MIN, turns: 0, orders: 0 }
     }
 
     /// Continues from the prices before a restart.
@@ -77,7 +77,7 @@ impl MarketMaker {
 
     /// Returns the commands that replace all quotes on a symbol.
     pub(crate) fn quotes(&mut self, symbol: &Symbol) -> Vec<Command> {
-        let price = self.wander(symbol);
+        let price = self.next_price(symbol);
         let mut commands = self.quotes_around(symbol, price);
         commands.extend(self.trade(symbol, price).map(Command::Place));
         commands
@@ -88,44 +88,47 @@ impl MarketMaker {
         self.prices.insert(symbol.name.clone(), price);
         let mut commands = vec![cancel_quotes(symbol)];
         for level in 0..self.quoting.levels {
-            let away = self.quoting.half_spread + level * self.quoting.gap;
+            let distance = self.quoting.half_spread + level * self.quoting.gap;
             for side in [Side::Buy, Side::Sell] {
-                let price = beside(price, side, away, symbol.price.step);
+                let price = quote_price(price, side, distance, symbol.price.step);
                 commands.extend(self.order(symbol, side, price).map(Command::Place));
             }
         }
         commands
     }
 
-    /// Takes a small part of its own quotes, so that the last price follows them.
+    /// Returns a small market order that takes a part of the market maker's own quotes, so that the last price follows them.
     fn trade(&mut self, symbol: &Symbol, price: Decimal) -> Option<NewOrder> {
-        let side = if self.chance.below(2) == 0 { Side::Buy } else { Side::Sell };
-        let little = lots(add(symbol.notional_min, symbol.notional_min), price, symbol.lot.step);
-        let little = little.max(symbol.lot.min);
-        let order = self.new_order(symbol, side, price, little)?;
+        let side = if self.rng.below(2) == 0 { Side::Buy } else { Side::Sell };
+        let twice_notional_min = add(symbol.notional_min, symbol.notional_min);
+        let quantity = lots(twice_notional_min, price, symbol.lot.step).max(symbol.lot.min);
+        let order = self.new_order(symbol, side, price, quantity)?;
         Some(NewOrder { order_type: OrderType::Market, price: Decimal::ZERO, ..order })
     }
 
-    /// Moves the price by one random step, between half and twice the opening price.
-    fn wander(&mut self, symbol: &Symbol) -> Decimal {
+    /// Returns the next price of the random walk, between half and twice the opening price.
+    fn next_price(&mut self, symbol: &Symbol) -> Decimal {
         let opening = symbol.opening_price;
         let price = *self.prices.get(&symbol.name).unwrap_or(&opening);
+
+        // The move is uniform from `-step` to `step` basis points.
         let step = i64::from(self.quoting.step);
-        let drawn = self.chance.below(step.unsigned_abs() * 2 + 1);
-        let parts = i64::try_from(drawn).expect("a few parts") - step;
-        let moved = add(price, part(price, parts));
+        let drawn = self.rng.below(step.unsigned_abs() * 2 + 1);
+        let basis_points = i64::try_from(drawn).expect("a few parts") - step;
+        let moved = add(price, basis_points_of(price, basis_points));
         let (lowest, highest) = price_range(symbol);
 
         // Rounding down to a tick of a basis point or more would undo the steps up, and the price would only fall.
-        let is_coarse = symbol.price.step >= part(opening, 1);
+        let is_coarse = symbol.price.step >= basis_points_of(opening, 1);
         let grid = if is_coarse { Decimal::new(1, PLACES) } else { symbol.price.step };
         lots(moved.clamp(lowest, highest), Decimal::ONE, grid)
     }
 
+    /// Returns a quote with a random size, from 20 % to 100 % of the maximum notional; `None` if that is too small for the filters.
     fn order(&mut self, symbol: &Symbol, side: Side, price: Decimal) -> Option<NewOrder> {
-        let most = lots(Decimal::from(self.quoting.value_max), price, symbol.lot.step);
-        let percent = Decimal::from(20 + self.chance.below(81));
-        let quantity = lots(mul(most, percent), Decimal::ONE_HUNDRED, symbol.lot.step);
+        let quantity_max = lots(Decimal::from(self.quoting.value_max), price, symbol.lot.step);
+        let percent = Decimal::from(20 + self.rng.below(81));
+        let quantity = lots(mul(quantity_max, percent), Decimal::ONE_HUNDRED, symbol.lot.step);
         self.new_order(symbol, side, price, quantity.min(symbol.lot.max))
     }
 
@@ -156,17 +159,18 @@ pub(crate) fn cancel_quotes(symbol: &Symbol) -> Command {
     Command::CancelAll { account: HOUSE.into(), symbol: symbol.name.clone(), cancel_id: "requote".into() }
 }
 
-/// Returns the price `parts` basis points below `price` for a bid, or above it for an ask, rounded away from it to the tick size.
-fn beside(price: Decimal, side: Side, parts: u32, tick: Decimal) -> Decimal {
-    let away = part(price, i64::from(parts));
+/// Returns the price `basis_points` below `price` for a bid, or above it for an ask, rounded away from it to the tick size.
+fn quote_price(price: Decimal, side: Side, basis_points: u32, tick: Decimal) -> Decimal {
+    let distance = basis_points_of(price, i64::from(basis_points));
     match side {
-        Side::Buy => lots(sub(price, away), Decimal::ONE, tick),
-        Side::Sell => add(lots(add(price, away), Decimal::ONE, tick), tick),
+        Side::Buy => lots(sub(price, distance), Decimal::ONE, tick),
+        Side::Sell => add(lots(add(price, distance), Decimal::ONE, tick), tick),
     }
 }
 
-fn part(amount: Decimal, parts: i64) -> Decimal {
-    mul(amount, Decimal::new(parts, 4))
+/// Returns that many basis points of an amount.
+fn basis_points_of(amount: Decimal, basis_points: i64) -> Decimal {
+    mul(amount, Decimal::new(basis_points, 4))
 }
 
 #[cfg(test)]
@@ -179,11 +183,11 @@ mod tests {
 
         for symbol in [Symbol::btcusdt(), Symbol::ethbtc(), Symbol::of_asset("A")] {
             let mut house = MarketMaker::new(Quoting::default(), Random::new(1, 1));
-            let last = (0..STEPS_AN_HOUR).fold(Decimal::ZERO, |_, _| house.wander(&symbol));
+            let last = (0..STEPS_AN_HOUR).fold(Decimal::ZERO, |_, _| house.next_price(&symbol));
 
             // Rounding down at each step loses up to 18 % an hour. The random steps move the price by about 1 %.
             let change = sub(last, symbol.opening_price).abs();
-            assert!(change < part(symbol.opening_price, 500), "{}: {last}", symbol.name);
+            assert!(change < basis_points_of(symbol.opening_price, 500), "{}: {last}", symbol.name);
         }
     }
 }

@@ -30,7 +30,8 @@ pub struct Memory {
 impl Memory {
     /// Returns the handle and the exchange itself, which runs while that future is polled.
     pub fn new(options: Options, clock: Clock) -> (Self, impl Future<Output = ()> + Send) {
-        let ((exchange, clients), (control, operators)) = (unbounded_channel(), unbounded_channel());
+        let (exchange, clients) = unbounded_channel();
+        let (control, operators) = unbounded_channel();
         let venue = Venue::new(options, clock());
         let network = venue.network();
         let run = async {
@@ -64,10 +65,12 @@ impl Memory {
         let request = format!(
             "{method} {path} HTTP/1.1\r\nhost: sim\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}"
         );
+
         let mut socket = connect(&self.control, "operator");
         socket.write_all(request.as_bytes()).await?;
         let mut answer = String::new();
         socket.read_to_string(&mut answer).await?;
+
         match answer.split_once("\r\n\r\n") {
             Some((head, body)) if head.starts_with("HTTP/1.1 200") => Ok(serde_json::from_str(body)?),
             _ => Err(io::Error::other(answer)),
@@ -75,13 +78,15 @@ impl Memory {
     }
 }
 
+/// Creates a connection, passes one end to a listener, and returns the client's end.
 fn connect(to: &UnboundedSender<Connection>, address: &str) -> DuplexStream {
-    let (here, there) = duplex(BUFFER_BYTES);
-    // If the exchange has stopped, `there` is dropped, which closes the connection.
-    let _ = to.send(Connection { address: address.into(), socket: Box::new(there) });
-    here
+    let (client_end, server_end) = duplex(BUFFER_BYTES);
+    // If the exchange has stopped, its end is dropped, which closes the connection.
+    let _ = to.send(Connection { address: address.into(), socket: Box::new(server_end) });
+    client_end
 }
 
+/// Turns a channel of connections into the listener that the server expects.
 fn accept(
     connections: UnboundedReceiver<Connection>,
 ) -> impl Stream<Item = io::Result<Connection>> + Send + Unpin {

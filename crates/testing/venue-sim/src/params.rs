@@ -60,6 +60,7 @@ impl Params {
         self.0.get(name).map(String::as_str)
     }
 
+    /// Returns an optional parameter. Refuses an empty value.
     pub(crate) fn text(&self, name: &str) -> Result<Option<&str>, Refusal> {
         match self.raw(name) {
             Some("") => Err(Refusal::empty(name)),
@@ -67,11 +68,12 @@ impl Params {
         }
     }
 
+    /// Returns a required parameter. Refuses a missing or empty one.
     pub(crate) fn need(&self, name: &str) -> Result<&str, Refusal> {
         self.raw(name).filter(|text| !text.is_empty()).ok_or_else(|| Refusal::missing(name))
     }
 
-    /// Returns a price or a quantity.
+    /// Returns an optional price or quantity. Refuses one that is malformed, too precise or too large.
     pub(crate) fn amount(&self, name: &str) -> Result<Option<Decimal>, Refusal> {
         let Some(text) = self.text(name)? else { return Ok(None) };
         let amount = amount::parse(text).ok_or_else(|| Refusal::illegal(name, AMOUNT_RANGE))?.normalize();
@@ -84,6 +86,7 @@ impl Params {
         Ok(Some(amount))
     }
 
+    /// Returns an optional integer. Only digits are allowed, so it is never negative.
     pub(crate) fn number(&self, name: &str) -> Result<Option<i64>, Refusal> {
         let Some(text) = self.text(name)? else { return Ok(None) };
         if text.len() > NUMBER_DIGITS_MAX || !text.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -98,11 +101,13 @@ impl Params {
 
     /// Returns a time in milliseconds. The request may send it in milliseconds or in microseconds.
     pub(crate) fn time_ms(&self, name: &str) -> Result<Option<i64>, Refusal> {
+        // As milliseconds this would be after the year 5000, and as microseconds it is in 1973.
         const FIRST_IN_MICROSECONDS: i64 = 100_000_000_000_000;
         let in_ms = |time: i64| if time >= FIRST_IN_MICROSECONDS { time / 1000 } else { time };
         Ok(self.number(name)?.map(in_ms))
     }
 
+    /// Returns an optional client order id of spot. Refuses one that is too long, or has other characters than letters, digits, `-` and `_`.
     pub(crate) fn client_order_id(&self, name: &str) -> Result<Option<String>, Refusal> {
         let Some(text) = self.text(name)? else { return Ok(None) };
         let legal = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
@@ -121,13 +126,14 @@ impl Params {
         }
     }
 
-    /// Returns the requested number of rows, at most `most`.
+    /// Returns the parameter `limit`, clamped to between 1 and `most`; `default` without it.
     pub(crate) fn limit(&self, default: usize, most: usize) -> Result<usize, Refusal> {
         let wanted = self.id("limit")?.map_or(default as u64, |wanted| wanted.max(1));
         Ok(usize::try_from(wanted).unwrap_or(most).min(most))
     }
 }
 
+/// Parses and decodes `name=value` pairs that are separated by `&`. Refuses a name that occurs twice.
 fn pairs(text: &str) -> Result<BTreeMap<String, String>, Refusal> {
     let mut pairs = BTreeMap::new();
     for pair in text.split('&').filter(|pair| !pair.is_empty()) {
@@ -139,6 +145,7 @@ fn pairs(text: &str) -> Result<BTreeMap<String, String>, Refusal> {
     Ok(pairs)
 }
 
+/// Decodes a name or a value of a form: `+` is a space, and `%XX` is a byte of UTF-8.
 fn decoded(text: &str) -> Result<String, Refusal> {
     let text = text.replace('+', " ");
     let decoded = percent_decode_str(&text).decode_utf8();

@@ -14,8 +14,8 @@ impl Random {
     }
 
     /// Continues at the state that [`Random::state`] returned.
-    pub(crate) fn at(place: u64) -> Random {
-        Random(place)
+    pub(crate) fn at(state: u64) -> Random {
+        Random(state)
     }
 
     pub(crate) fn state(&self) -> u64 {
@@ -54,8 +54,8 @@ mod tests {
 
     #[test]
     fn sequence_matches_the_paper() {
-        let mut chance = Random(1_234_567);
-        let drawn: Vec<u64> = (0..3).map(|_| chance.next()).collect();
+        let mut rng = Random(1_234_567);
+        let drawn: Vec<u64> = (0..3).map(|_| rng.next()).collect();
         assert_eq!(drawn, [6_457_827_717_110_365_317, 3_203_168_211_198_807_973, 9_817_491_932_198_370_423]);
     }
 }

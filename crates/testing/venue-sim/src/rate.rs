@@ -95,6 +95,7 @@ struct Count {
 }
 
 impl Count {
+    /// Returns the counter of the interval that contains `at_ms`. It starts at zero in each new interval.
     fn at(&mut self, at_ms: i64, length_ms: i64) -> &mut u32 {
         let interval = at_ms.div_euclid(length_ms);
         if self.interval != interval {
@@ -104,10 +105,12 @@ impl Count {
     }
 }
 
+/// The usage of one client address, and its bans.
 #[derive(Clone, Copy, Debug, Default)]
 struct Address {
     weight: Count,
     requests: Count,
+    /// Requests beyond a limit in the current minute.
     violations: Count,
     banned_until_ms: i64,
     bans: u32,
@@ -133,16 +136,21 @@ impl Usage {
         if at_ms < address.banned_until_ms {
             return Err(Refusal::banned(address.banned_until_ms));
         }
+
+        // A request counts even if it is then refused for exceeding a limit.
         self.weight_total += u64::from(weight);
         let used = address.weight.at(at_ms, MINUTE_MS);
         *used = used.saturating_add(weight);
         let is_too_heavy = *used > limit;
+
         let requests = address.requests.at(at_ms, FIVE_MINUTES_MS);
         *requests = requests.saturating_add(1);
         let are_too_many = *requests > requests_max;
         if !is_too_heavy && !are_too_many {
             return Ok(());
         }
+
+        // The first requests beyond a limit get 429. A client that keeps sending is banned.
         let violations = address.violations.at(at_ms, MINUTE_MS);
         *violations += 1;
         if *violations <= VIOLATIONS_BEFORE_BAN {
@@ -152,6 +160,8 @@ impl Usage {
                 Refusal::too_many_requests(next(at_ms, FIVE_MINUTES_MS))
             });
         }
+
+        // Each ban is twice as long as the one before. The cap on the exponent keeps the shift from overflowing.
         let ban_ms = BAN_MS_MIN.saturating_mul(1 << address.bans.min(16)).min(BAN_MS_MAX);
         address.ban(at_ms + ban_ms);
         Err(Refusal::banned(address.banned_until_ms))
@@ -173,6 +183,7 @@ impl Usage {
         self.addresses.get(address).is_some_and(|address| at_ms < address.banned_until_ms)
     }
 
+    /// Returns the weight that an address has used in the current minute.
     pub(crate) fn weight(&mut self, address: &str, at_ms: i64) -> u32 {
         *self.addresses.entry(address.into()).or_default().weight.at(at_ms, MINUTE_MS)
     }
@@ -187,12 +198,15 @@ impl Usage {
     ) -> Result<(), Refusal> {
         let limits = self.allowance.orders();
         let counts = self.accounts.entry(account.into()).or_default();
+
+        // Both intervals are checked before either count changes.
         for (count, (interval, limit)) in counts.iter_mut().zip(limits) {
             if count.at(at_ms, interval.length_ms).saturating_add(orders) > limit {
                 let name = format!("{} {}", interval.number, interval.unit);
                 return Err(Refusal::too_many_orders(product, limit, &name, next(at_ms, interval.length_ms)));
             }
         }
+
         for (count, (interval, _)) in counts.iter_mut().zip(limits) {
             *count.at(at_ms, interval.length_ms) += orders;
         }
@@ -218,10 +232,11 @@ impl Usage {
         }
     }
 
+    /// Returns an account's order counts: in the current ten seconds, and in the current day (spot) or minute (futures).
     pub(crate) fn orders(&mut self, account: &str, at_ms: i64) -> [u32; 2] {
         let limits = self.allowance.orders();
         let counts = self.accounts.entry(account.into()).or_default();
-        std::array::from_fn(|place| *counts[place].at(at_ms, limits[place].0.length_ms))
+        std::array::from_fn(|index| *counts[index].at(at_ms, limits[index].0.length_ms))
     }
 }
 
@@ -234,6 +249,7 @@ pub(crate) fn next(at_ms: i64, length_ms: i64) -> i64 {
 mod tests {
     use super::*;
 
+    /// The address `a` uses up its weight in the second minute. It gets 429 with the end of that minute, then a ban (418) when it keeps sending. The address `b` is not affected.
     #[test]
     fn excess_weight_is_refused_then_banned() {
         let mut usage = Usage::default();
@@ -270,9 +286,13 @@ mod tests {
         }
         let refusal = usage.count_orders(Product::Spot, "sim", 5_000, 1).unwrap_err();
         assert!(refusal.msg.contains("100 non-trading orders per 10 SECOND. Unable"), "{}", refusal.msg);
+
+        // A fill makes room for one order, and not for two.
         usage.filled("sim", 6_000);
         usage.count_orders(Product::Spot, "sim", 7_000, 2).unwrap_err();
         usage.count_orders(Product::Spot, "sim", 7_000, 1).unwrap();
+
+        // The next ten seconds start at zero, and the count of the day stays.
         assert_eq!(usage.orders("sim", 10_000), [0, ORDERS_PER_10_SECONDS]);
     }
 }

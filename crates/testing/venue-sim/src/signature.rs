@@ -24,6 +24,7 @@ impl Scheme {
         self.verified(payload, signature).is_some()
     }
 
+    /// Returns `Some` for a valid signature, and `None` for a wrong or malformed one.
     fn verified(self, payload: &str, signature: &str) -> Option<()> {
         match self {
             Scheme::Hmac(secret) => {
@@ -49,6 +50,7 @@ pub(crate) fn payload(query: &str, body: &str) -> String {
     unsigned(query) + &unsigned(body)
 }
 
+/// Decodes hexadecimal text in either case; `None` if it is malformed.
 fn from_hex(text: &str) -> Option<Vec<u8>> {
     if !text.is_ascii() || !text.len().is_multiple_of(2) {
         return None;
@@ -111,6 +113,7 @@ mod tests {
         for identity in identity::ACCOUNTS {
             let pem = identity.ed25519_private_key;
             let der = STANDARD.decode(pem.lines().nth(1).unwrap()).unwrap();
+            // In PKCS#8 the Ed25519 secret is the last 32 bytes.
             let secret: [u8; 32] = der[der.len() - 32..].try_into().unwrap();
             let public = ed25519_dalek::SigningKey::from_bytes(&secret).verifying_key();
             assert_eq!(public.to_bytes(), identity.ed25519_public_key, "{}", identity.account);

@@ -1,6 +1,6 @@
 //! The orders, fills and balances of all accounts, built from the engine's events, for queries.
 //!
-//! Views are built from events, and the endpoints read them. A [`View`] is current; a [`LaggingView`] one shows events only after
+//! Views are built from events, and the endpoints read them. A [`View`] is current; a [`LaggingView`] shows events only after
 //! a delay, as the memory or the database of a real exchange does. A view never changes the engine. The oldest closed orders and
 //! fills are dropped beyond [`HISTORY_ROWS_MAX`] and counted.
 
@@ -46,16 +46,17 @@ impl View {
         View { rows_max: HISTORY_ROWS_MAX, ..View::default() }
     }
 
-    pub(crate) fn learn(&mut self, event: &Event) {
+    /// Applies an event of the engine. A rejected order leaves no trace.
+    pub(crate) fn record(&mut self, event: &Event) {
         match event {
             Event::Report(report) if report.execution != Execution::Rejected => {
-                self.learn_order(&report.order);
+                self.record_order(&report.order);
                 if let Some(fill) = &report.fill {
-                    self.learn_fill(fill);
+                    self.record_fill(fill);
                 }
             }
-            Event::List(list) => self.learn_list(list),
-            Event::Trailed(order) => self.learn_order(order),
+            Event::List(list) => self.record_list(list),
+            Event::Trailed(order) => self.record_order(order),
             Event::Account { account, at_ms, balances, positions, .. } => {
                 let holdings = self.accounts.entry(account.clone()).or_default();
                 holdings.updated_ms = *at_ms;
@@ -69,37 +70,44 @@ impl View {
             Event::Modes { account, modes, .. } => {
                 self.accounts.entry(account.clone()).or_default().modes = *modes
             }
-            Event::Algo(algo) => self.learn_algo(algo),
-            Event::Income(income) => self.learn_income(income),
+            Event::Algo(algo) => self.record_algo(algo),
+            Event::Income(income) => self.record_income(income),
             Event::Report(_) | Event::Transfer { .. } | Event::Trade(_) => {}
         }
     }
 
-    pub(crate) fn learn_order(&mut self, order: &Order) {
-        let newest = self.by_client_id.entry(names(order)).or_default();
+    /// Stores the new state of an order. If it has closed and the limit is exceeded, drops the order that closed first.
+    pub(crate) fn record_order(&mut self, order: &Order) {
+        // A client order id is free again once its order has closed, and then names the newest order.
+        let newest = self.by_client_id.entry(client_id_key(order)).or_default();
         *newest = order.id.max(*newest);
-        let place = (order.symbol.clone(), order.id);
-        let before = self.orders.insert(place.clone(), order.clone());
+        let key = (order.symbol.clone(), order.id);
+        let before = self.orders.insert(key.clone(), order.clone());
+
+        // After an amendment, the old client order id no longer finds the order.
         if let Some(amended) = before.filter(|before| before.client_order_id != order.client_order_id) {
-            self.by_client_id.remove(&names(&amended));
+            self.by_client_id.remove(&client_id_key(&amended));
         }
+
         if order.status.is_open() {
-            self.open.insert(place);
+            self.open.insert(key);
             return;
         }
-        self.open.remove(&place);
-        self.closed.push_back(place);
+
+        self.open.remove(&key);
+        self.closed.push_back(key);
         if self.closed.len() > self.rows_max {
-            let oldest = self.closed.pop_front().and_then(|place| self.orders.remove(&place));
+            let oldest = self.closed.pop_front().and_then(|key| self.orders.remove(&key));
             let oldest = oldest.expect("an order closes once, and is kept until then");
-            if self.by_client_id.get(&names(&oldest)) == Some(&oldest.id) {
-                self.by_client_id.remove(&names(&oldest));
+            if self.by_client_id.get(&client_id_key(&oldest)) == Some(&oldest.id) {
+                self.by_client_id.remove(&client_id_key(&oldest));
             }
             self.forgotten.orders += 1;
         }
     }
 
-    pub(crate) fn learn_list(&mut self, list: &OrderList) {
+    /// Stores the new state of a list. Beyond the limit, drops the oldest list that is done.
+    pub(crate) fn record_list(&mut self, list: &OrderList) {
         self.lists.insert(list.id, list.clone());
         if self.lists.len() > self.rows_max
             && let Some(oldest) = self.lists.values().find(|list| list.is_done).map(|list| list.id)
@@ -108,27 +116,33 @@ impl View {
         }
     }
 
-    pub(crate) fn learn_algo(&mut self, algo: &AlgoOrder) {
+    /// Stores the new state of an algo order. Beyond the limit, drops the oldest one with a final status.
+    pub(crate) fn record_algo(&mut self, algo: &AlgoOrder) {
         self.algo_orders.insert(algo.stop.id, algo.clone());
         if self.algo_orders.len() > self.rows_max {
             let oldest = self.algo_orders().find(|algo| algo.status.is_final()).map(|algo| algo.stop.id);
-            oldest.and_then(|id| self.algo_orders.remove(&id));
+            if let Some(id) = oldest {
+                self.algo_orders.remove(&id);
+            }
         }
     }
 
-    pub(crate) fn learn_income(&mut self, income: &Income) {
+    pub(crate) fn record_income(&mut self, income: &Income) {
         self.income.push_back(income.clone());
         if self.income.len() > self.rows_max {
             self.income.pop_front();
         }
     }
 
-    pub(crate) fn learn_fill(&mut self, fill: &Fill) {
-        let place = (fill.symbol.clone(), fill.trade_id, fill.order_id);
-        self.fills.insert(place.clone(), fill.clone());
-        self.filled.push_back(place);
+    /// Stores a fill. Beyond the limit, drops the oldest one and counts it.
+    pub(crate) fn record_fill(&mut self, fill: &Fill) {
+        let key = (fill.symbol.clone(), fill.trade_id, fill.order_id);
+        self.fills.insert(key.clone(), fill.clone());
+        self.filled.push_back(key);
         if self.filled.len() > self.rows_max {
-            self.filled.pop_front().and_then(|place| self.fills.remove(&place));
+            if let Some(oldest) = self.filled.pop_front() {
+                self.fills.remove(&oldest);
+            }
             self.forgotten.fills += 1;
         }
     }
@@ -161,12 +175,12 @@ impl View {
 
     /// Returns closed orders in the order in which they closed, then open ones.
     pub(crate) fn orders_as_closed(&self) -> impl Iterator<Item = &Order> {
-        self.closed.iter().chain(&self.open).map(|place| &self.orders[place])
+        self.closed.iter().chain(&self.open).map(|key| &self.orders[key])
     }
 
     /// Returns fills in the order in which they happened.
     pub(crate) fn fills_as_filled(&self) -> impl Iterator<Item = &Fill> {
-        self.filled.iter().map(|place| &self.fills[place])
+        self.filled.iter().map(|key| &self.fills[key])
     }
 
     pub(crate) fn all_holdings(&self) -> impl Iterator<Item = (String, Holdings)> {
@@ -181,6 +195,7 @@ impl View {
         self.orders.get(&(symbol.to_owned(), id))
     }
 
+    /// Returns the account's newest order with this client order id, open or closed.
     pub(crate) fn find(&self, account: &str, symbol: &str, client_order_id: &str) -> Option<&Order> {
         let names = (account.to_owned(), symbol.to_owned(), client_order_id.to_owned());
         self.order(symbol, *self.by_client_id.get(&names)?)
@@ -188,7 +203,7 @@ impl View {
 
     /// Returns open orders, sorted by symbol and id.
     pub(crate) fn open_orders(&self) -> impl Iterator<Item = &Order> {
-        self.open.iter().map(|place| &self.orders[place])
+        self.open.iter().map(|key| &self.orders[key])
     }
 
     /// Returns all orders, sorted by symbol and id.
@@ -236,7 +251,8 @@ impl View {
     }
 }
 
-fn names(order: &Order) -> (String, String, String) {
+/// Returns the key of an order in the index of client order ids: account, symbol and client order id.
+fn client_id_key(order: &Order) -> (String, String, String) {
     (order.account.clone(), order.symbol.clone(), order.client_order_id.clone())
 }
 
@@ -259,7 +275,8 @@ impl LaggingView {
         self.view = view;
     }
 
-    pub(crate) fn tell(&mut self, at_ms: i64, event: &Arc<Event>) {
+    /// Queues an event that happened at `at_ms`. It becomes visible after the lag.
+    pub(crate) fn enqueue(&mut self, at_ms: i64, event: &Arc<Event>) {
         self.pending.push_back((at_ms + self.lag_ms, event.clone()));
     }
 
@@ -279,7 +296,7 @@ impl LaggingView {
     pub(crate) fn at(&mut self, at_ms: i64) -> &View {
         while self.pending.front().is_some_and(|(due_ms, _)| *due_ms <= at_ms) {
             let (_, event) = self.pending.pop_front().expect("the loop condition has found an event");
-            self.view.learn(&event);
+            self.view.record(&event);
         }
         &self.view
     }
@@ -298,6 +315,7 @@ mod tests {
         TimeInForce,
     };
 
+    /// Places an order of the account `a`, and an opposite one of the market maker that fills it.
     fn place(engine: &mut Engine, side: Side) {
         let limit = NewOrder {
             account: "a".into(),
@@ -321,6 +339,7 @@ mod tests {
         }
     }
 
+    /// The account's orders 1, 3 and 5 fill under one client order id, in a view with room for two. The first order and its fill must be dropped.
     #[test]
     fn oldest_closed_rows_are_dropped_and_counted() {
         let mut engine = Engine::new(Product::Spot, vec![Symbol::btcusdt()], &["a"], Commission::default());
@@ -334,7 +353,7 @@ mod tests {
             place(&mut engine, side);
         }
         for event in engine.take_events().iter().filter(|event| !is_of_house(event)) {
-            view.learn(event);
+            view.record(event);
         }
         let kept: Vec<u64> = view.orders().map(|order| order.id).collect();
         assert_eq!(kept, [3, 5]);

@@ -52,7 +52,9 @@ impl EventFilter {
         Ok(filter)
     }
 
+    /// Returns whether an event, in its wire format, is sent to the subscriber.
     pub(crate) fn passes(&self, event: &Value) -> bool {
+        // `outboundAccountPosition` lists its balances in `B`, and passes if one of their assets does.
         let has_asset = match event["B"].as_array() {
             Some(balances) => balances.iter().any(|balance| allows(self.assets.as_ref(), &balance["a"])),
             None => allows(self.assets.as_ref(), &event["a"]),
@@ -64,6 +66,10 @@ impl EventFilter {
     }
 }
 
+/// Returns whether a list contains the value of a property. A missing list or a missing property passes.
 fn allows(list: Option<&BTreeSet<String>>, property: &Value) -> bool {
-    list.zip(property.as_str()).is_none_or(|(list, value)| list.contains(value))
+    match (list, property.as_str()) {
+        (Some(list), Some(value)) => list.contains(value),
+        _ => true,
+    }
 }

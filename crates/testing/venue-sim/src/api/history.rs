@@ -14,7 +14,8 @@ use crate::wallet::{Movement, MovementKind, MovementStatus};
 /// The address of every deposit and withdrawal.
 const ADDRESS: &str = "simulated";
 
-pub(crate) fn deposits(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+/// Lists the account's deposits. Only a completed one has `completeTime`.
+pub(crate) fn deposits(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let deposit = |movement: &Movement| {
         let is_completed = movement.status == MovementStatus::Completed;
         let mut row = json!({
@@ -37,10 +38,11 @@ pub(crate) fn deposits(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Va
         }
         row
     };
-    Ok(page(venue, visitor, MovementKind::Deposit)?.into_iter().map(deposit).collect())
+    Ok(page(venue, request, MovementKind::Deposit)?.into_iter().map(deposit).collect())
 }
 
-pub(crate) fn withdrawals(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+/// Lists the account's withdrawals. Only a completed one has `txId` and `completeTime`.
+pub(crate) fn withdrawals(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let withdrawal = |movement: &Movement| {
         let mut row = json!({
             "id": format!("{:032x}", movement.id),
@@ -61,10 +63,11 @@ pub(crate) fn withdrawals(venue: &Venue, visitor: &RequestContext<'_>) -> Result
         }
         row
     };
-    Ok(page(venue, visitor, MovementKind::Withdrawal)?.into_iter().map(withdrawal).collect())
+    Ok(page(venue, request, MovementKind::Withdrawal)?.into_iter().map(withdrawal).collect())
 }
 
-pub(crate) fn dust_log(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+/// Lists the account's dust conversions: exchanges of a small balance for BNB.
+pub(crate) fn dust_log(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let conversion = |movement: &Movement| {
         json!({
             "operateTime": movement.created_ms,
@@ -82,21 +85,21 @@ pub(crate) fn dust_log(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Va
         })
     };
 
-    let from_ms = visitor.params.time_ms("startTime")?.unwrap_or(0);
-    let to_ms = visitor.params.time_ms("endTime")?.unwrap_or(i64::MAX);
-    let in_range = newest_first(venue, visitor.account(), MovementKind::Dust)
+    let from_ms = request.params.time_ms("startTime")?.unwrap_or(0);
+    let to_ms = request.params.time_ms("endTime")?.unwrap_or(i64::MAX);
+    let in_range = newest_first(venue, request.account(), MovementKind::Dust)
         .filter(|movement| (from_ms..=to_ms).contains(&movement.created_ms));
     let rows: Vec<Value> = in_range.take(DUST_ROWS_MAX).map(conversion).collect();
     Ok(json!({"total": rows.len(), "userAssetDribblets": rows}))
 }
 
-/// Returns the deposits or withdrawals that a request selects.
+/// Returns the deposits or withdrawals that a request selects, newest first. The time range is at most 90 days, by default the last 90.
 fn page<'a>(
     venue: &'a Venue,
-    visitor: &RequestContext<'_>,
+    request: &RequestContext<'_>,
     kind: MovementKind,
 ) -> Result<Vec<&'a Movement>, Refusal> {
-    let params = visitor.params;
+    let params = request.params;
     let to_ms = params.time_ms("endTime")?.unwrap_or(venue.now_ms());
     let from_ms = params.time_ms("startTime")?.unwrap_or(to_ms - WALLET_HISTORY_MS_MAX);
     if !(0..=WALLET_HISTORY_MS_MAX).contains(&to_ms.saturating_sub(from_ms)) {
@@ -104,7 +107,7 @@ fn page<'a>(
     }
 
     let (coin, status) = (params.text("coin")?, params.number("status")?);
-    let selected = newest_first(venue, visitor.account(), kind).filter(|movement| {
+    let selected = newest_first(venue, request.account(), kind).filter(|movement| {
         (from_ms..=to_ms).contains(&movement.created_ms)
             && coin.is_none_or(|coin| coin == movement.asset)
             && status.is_none_or(|status| status == status_code(movement))
@@ -113,6 +116,7 @@ fn page<'a>(
     Ok(selected.skip(offset).take(params.limit(ROWS_MAX, ROWS_MAX)?).collect())
 }
 
+/// Returns an account's movements of one kind, newest first.
 fn newest_first<'a>(
     venue: &'a Venue,
     account: &'static str,
@@ -145,7 +149,10 @@ pub(super) fn plain(amount: Decimal) -> String {
 
 /// Formats a time since 1970 such as `2023-11-14 22:13:20`.
 fn utc_text(at_ms: i64) -> String {
-    let (mut days, seconds) = (at_ms / 1000 / 86_400, at_ms / 1000 % 86_400);
+    let mut days = at_ms / 1000 / 86_400;
+    let seconds = at_ms / 1000 % 86_400;
+
+    // Takes whole months off `days`, which leaves the days that have passed in the last month.
     let (mut year, mut month) = (1970, 1);
     while days >= days_of_month(year, month) {
         days -= days_of_month(year, month);

@@ -22,9 +22,9 @@ enum Place {
 }
 
 /// Handles `orderList/oco`.
-pub(crate) fn place(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
-    let params = visitor.params;
-    let basis = OrderBasis::of(venue, visitor)?;
+pub(crate) fn place(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
+    let params = request.params;
+    let basis = OrderBasis::of(venue, request)?;
     let (above_type, below_type) = (leg_type(params, "aboveType")?, leg_type(params, "belowType")?);
     if (above_type, below_type) == (OrderType::LimitMaker, OrderType::LimitMaker) {
         return Err(Refusal::new(400, -1168, "At least one OCO order must be contingent."));
@@ -34,16 +34,18 @@ pub(crate) fn place(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<E
 
     let above = basis.order(venue, params, above_type, &order_fields::ABOVE)?;
     let below = basis.order(venue, params, below_type, &order_fields::BELOW)?;
+
+    // The stop loss is the leg on the losing side: above the price for a buy, below it for a sell.
     match basis.side {
-        Side::Buy => submit(venue, visitor, above, below),
-        Side::Sell => submit(venue, visitor, below, above),
+        Side::Buy => submit(venue, request, above, below),
+        Side::Sell => submit(venue, request, below, above),
     }
 }
 
 /// Handles the older `order/oco`, whose legs are a `LIMIT_MAKER` and a stop loss.
-pub(crate) fn place_older(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
-    let params = visitor.params;
-    let basis = OrderBasis::of(venue, visitor)?;
+pub(crate) fn place_older(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
+    let params = request.params;
+    let basis = OrderBasis::of(venue, request)?;
     let FieldNames { price, time_in_force, .. } = order_fields::STOP;
     let has_limit = params.raw(price).is_some();
     if has_limit && params.raw(time_in_force).is_none() {
@@ -53,16 +55,17 @@ pub(crate) fn place_older(venue: &mut Venue, visitor: &RequestContext<'_>) -> Re
     let stop_type = if has_limit { OrderType::StopLossLimit } else { OrderType::StopLoss };
     let stop_loss = basis.order(venue, params, stop_type, &order_fields::STOP)?;
     let take_profit = basis.order(venue, params, OrderType::LimitMaker, &order_fields::LIMIT)?;
-    submit(venue, visitor, stop_loss, take_profit)
+    submit(venue, request, stop_loss, take_profit)
 }
 
-pub(crate) fn cancel(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
-    let params = visitor.params;
-    let symbol = symbol(venue, visitor)?;
+/// Returns the step in which the engine cancels the open legs of a list. The answer is the list, with a report for each leg.
+pub(crate) fn cancel(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
+    let params = request.params;
+    let symbol = symbol(venue, request)?;
     let which = which(params, "listClientOrderId")?;
     let cancel_id =
         params.client_order_id("newClientOrderId")?.unwrap_or_else(|| venue.draw_client_order_id());
-    let account = visitor.account().into();
+    let account = request.account().into();
     let command = Command::CancelList { account, symbol, which, cancel_id: cancel_id.clone() };
     Ok(Box::new(move |venue| {
         let outcome = venue.command(Product::Spot, command).map_err(Refusal::of_cancel)?;
@@ -82,19 +85,20 @@ pub(super) fn which(params: &Params, client_id: &str) -> Result<ListSelector, Re
     Ok(which)
 }
 
+/// Counts both legs towards the order limits and checks the filters. Returns the step in which the engine places the list.
 fn submit(
     venue: &mut Venue,
-    visitor: &RequestContext<'_>,
+    request: &RequestContext<'_>,
     stop_loss: NewOrder,
     take_profit: NewOrder,
 ) -> Result<EngineStep, Refusal> {
-    let params = visitor.params;
+    let params = request.params;
     let client_id =
         params.client_order_id("listClientOrderId")?.unwrap_or_else(|| venue.draw_client_order_id());
     let response_type = response_type(params)?.unwrap_or(ResponseType::Full);
     let list = NewList { client_id, stop_loss, take_profit };
 
-    venue.count_orders(visitor, 2)?;
+    venue.count_orders(request, 2)?;
     venue.engine(Product::Spot).examine_list(venue.now_ms(), &list).map_err(Refusal::of_order)?;
 
     Ok(Box::new(move |venue| {
@@ -106,6 +110,7 @@ fn submit(
     }))
 }
 
+/// Parses the type of a leg from the parameter `name`. A plain limit or market order cannot be a leg.
 fn leg_type(params: &Params, name: &str) -> Result<OrderType, Refusal> {
     match OrderType::parse(params.need(name)?).ok_or_else(Refusal::bad_order_type)? {
         OrderType::Limit | OrderType::Market => {

@@ -6,7 +6,7 @@
 use rust_decimal::Decimal;
 use serde_json::{Value, json};
 
-use super::symbols::named;
+use super::symbols::requested_symbols;
 use super::trading::symbol;
 use crate::amount::{add, mul, show, sub};
 use crate::engine::{Engine, Trade};
@@ -16,10 +16,11 @@ use crate::venue::{RequestContext, Venue};
 
 const DAY_MS: i64 = 24 * 3600 * 1000;
 
-pub(crate) fn depth(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let symbol = symbol(venue, visitor)?;
-    let limit = visitor.params.limit(LEVELS_DEFAULT, LEVELS_MAX)?;
-    let depth = venue.engine(visitor.product).depth(&symbol, limit).ok_or_else(Refusal::bad_symbol)?;
+/// Returns the best price levels of each side of the order book.
+pub(crate) fn depth(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, request)?;
+    let limit = request.params.limit(LEVELS_DEFAULT, LEVELS_MAX)?;
+    let depth = venue.engine(request.product).depth(&symbol, limit).ok_or_else(Refusal::bad_symbol)?;
     Ok(json!({
         "lastUpdateId": depth.update_id,
         "bids": levels(&depth.bids),
@@ -32,10 +33,11 @@ pub(crate) fn levels(levels: &[(Decimal, Decimal)]) -> Vec<[String; 2]> {
     levels.iter().map(|(price, quantity)| [show(*price), show(*quantity)]).collect()
 }
 
-pub(crate) fn trades(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let symbol = symbol(venue, visitor)?;
-    let limit = visitor.params.limit(ROWS_DEFAULT, ROWS_MAX)?;
-    let engine = venue.engine(visitor.product);
+/// Returns the newest public trades of a symbol, oldest first.
+pub(crate) fn trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, request)?;
+    let limit = request.params.limit(ROWS_DEFAULT, ROWS_MAX)?;
+    let engine = venue.engine(request.product);
     let mut newest: Vec<Value> = engine.trades(&symbol).rev().take(limit).map(trade).collect();
     newest.reverse();
     Ok(Value::Array(newest))
@@ -54,12 +56,12 @@ fn trade(trade: &Trade) -> Value {
 }
 
 /// Returns older trades, as far as they are stored.
-pub(crate) fn old_trades(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    Ok(from_oldest_or_newest(venue, visitor)?.into_iter().map(trade).collect())
+pub(crate) fn old_trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    Ok(from_oldest_or_newest(venue, request)?.into_iter().map(trade).collect())
 }
 
 /// Returns aggregate trades. Each trade is an aggregate of its own.
-pub(crate) fn aggregate_trades(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+pub(crate) fn aggregate_trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let aggregate = |trade: &Trade| {
         json!({
             "a": trade.id,
@@ -72,24 +74,26 @@ pub(crate) fn aggregate_trades(venue: &mut Venue, visitor: &RequestContext<'_>) 
             "M": true,
         })
     };
-    Ok(from_oldest_or_newest(venue, visitor)?.into_iter().map(aggregate).collect())
+    Ok(from_oldest_or_newest(venue, request)?.into_iter().map(aggregate).collect())
 }
 
 /// Returns the oldest matching trades if the request sets a start, otherwise the newest.
 fn from_oldest_or_newest<'a>(
     venue: &'a Venue,
-    visitor: &RequestContext<'_>,
+    request: &RequestContext<'_>,
 ) -> Result<Vec<&'a Trade>, Refusal> {
-    let symbol = symbol(venue, visitor)?;
-    let limit = visitor.params.limit(ROWS_DEFAULT, ROWS_MAX)?;
-    let first = visitor.params.id("fromId")?;
-    let (from_ms, to_ms) = (visitor.params.time_ms("startTime")?, visitor.params.time_ms("endTime")?);
-    let mut wanted: Vec<&Trade> = venue.engine(visitor.product).trades(&symbol).collect();
+    let symbol = symbol(venue, request)?;
+    let limit = request.params.limit(ROWS_DEFAULT, ROWS_MAX)?;
+    let first = request.params.id("fromId")?;
+    let (from_ms, to_ms) = (request.params.time_ms("startTime")?, request.params.time_ms("endTime")?);
+
+    let mut wanted: Vec<&Trade> = venue.engine(request.product).trades(&symbol).collect();
     wanted.retain(|trade| {
         first.is_none_or(|id| trade.id >= id)
             && from_ms.is_none_or(|from_ms| trade.at_ms >= from_ms)
             && to_ms.is_none_or(|to_ms| trade.at_ms <= to_ms)
     });
+
     if first.is_none() && from_ms.is_none() {
         let surplus = wanted.len().saturating_sub(limit);
         wanted.drain(..surplus);
@@ -98,24 +102,25 @@ fn from_oldest_or_newest<'a>(
     Ok(wanted)
 }
 
-pub(crate) fn average_price(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let symbol = symbol(venue, visitor)?;
+/// Returns the volume-weighted average price of the last minutes, with the time of the last trade.
+pub(crate) fn average_price(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, request)?;
     let now_ms = venue.now_ms();
     let price =
-        venue.engine(visitor.product).average_price(&symbol, now_ms).ok_or_else(Refusal::bad_symbol)?;
-    let last = venue.engine(visitor.product).trades(&symbol).next_back().map_or(now_ms, |trade| trade.at_ms);
+        venue.engine(request.product).average_price(&symbol, now_ms).ok_or_else(Refusal::bad_symbol)?;
+    let last = venue.engine(request.product).trades(&symbol).next_back().map_or(now_ms, |trade| trade.at_ms);
     Ok(json!({"mins": AVERAGE_MINUTES, "price": show(price), "closeTime": last}))
 }
 
-pub(crate) fn ticker_price(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    each(venue, visitor, |engine, symbol| {
+pub(crate) fn ticker_price(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    each(venue, request, |engine, symbol| {
         let price = engine.last_price(symbol).unwrap_or_default();
         json!({"symbol": symbol, "price": show(price)})
     })
 }
 
-pub(crate) fn ticker_book(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    each(venue, visitor, |engine, symbol| {
+pub(crate) fn ticker_book(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    each(venue, request, |engine, symbol| {
         let depth = engine.depth(symbol, 1).unwrap_or_default();
         let ((bid, bid_quantity), (ask, ask_quantity)) = (depth.best_bid(), depth.best_ask());
         json!({
@@ -129,11 +134,12 @@ pub(crate) fn ticker_book(venue: &mut Venue, visitor: &RequestContext<'_>) -> Re
 }
 
 /// Returns the ticker of the last 24 hours, as far as trades are stored.
-pub(crate) fn ticker_day(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+pub(crate) fn ticker_day(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let now_ms = venue.now_ms();
-    each(venue, visitor, |engine, symbol| day_ticker(engine, symbol, now_ms))
+    each(venue, request, |engine, symbol| day_ticker(engine, symbol, now_ms))
 }
 
+/// Formats the statistics of a symbol's stored trades in the last 24 hours. Without trades, open, high and low are the last price, and the trade ids are -1.
 pub(super) fn day_ticker(engine: &Engine, symbol: &str, now_ms: i64) -> Value {
     let recent: Vec<&Trade> = engine.trades(symbol).filter(|trade| trade.at_ms >= now_ms - DAY_MS).collect();
     let last = engine.last_price(symbol).unwrap_or_default();
@@ -144,6 +150,7 @@ pub(super) fn day_ticker(engine: &Engine, symbol: &str, now_ms: i64) -> Value {
     let quote_volume = recent.iter().map(|trade| trade.quote).fold(Decimal::ZERO, add);
     let change = sub(last, open);
     let percent = mul(change, Decimal::ONE_HUNDRED).checked_div(open).unwrap_or_default();
+
     let depth = engine.depth(symbol, 1).unwrap_or_default();
     let ((bid, bid_quantity), (ask, ask_quantity)) = (depth.best_bid(), depth.best_ask());
     let id = |trade: Option<&&Trade>| trade.map_or(json!(-1), |trade| json!(trade.id));
@@ -172,15 +179,15 @@ pub(super) fn day_ticker(engine: &Engine, symbol: &str, now_ms: i64) -> Value {
     })
 }
 
-/// Returns one object if the request has `symbol`, otherwise a list.
+/// Formats the requested symbols with `row`, by default all. Returns one object if the request has `symbol`, otherwise a list.
 pub(crate) fn each(
     venue: &Venue,
-    visitor: &RequestContext<'_>,
+    request: &RequestContext<'_>,
     row: impl Fn(&Engine, &str) -> Value,
 ) -> Result<Value, Refusal> {
-    let engine = venue.engine(visitor.product);
-    let names = named(venue, visitor)?;
-    if visitor.params.raw("symbol").is_some() {
+    let engine = venue.engine(request.product);
+    let names = requested_symbols(venue, request)?;
+    if request.params.raw("symbol").is_some() {
         return Ok(names.iter().flatten().map(|name| row(engine, name)).next().unwrap_or_default());
     }
     let all = || engine.symbols().map(|(symbol, _)| symbol.name.clone()).collect();

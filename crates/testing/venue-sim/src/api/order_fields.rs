@@ -114,10 +114,10 @@ impl FieldNames {
 }
 
 /// Parses the order of a request that places a single one.
-pub(super) fn new_order(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<NewOrder, Refusal> {
-    let basis = OrderBasis::of(venue, visitor)?;
-    let order_type = OrderType::parse(visitor.params.need("type")?).ok_or_else(Refusal::bad_order_type)?;
-    basis.order(venue, visitor.params, order_type, &ORDER)
+pub(super) fn new_order(venue: &mut Venue, request: &RequestContext<'_>) -> Result<NewOrder, Refusal> {
+    let basis = OrderBasis::of(venue, request)?;
+    let order_type = OrderType::parse(request.params.need("type")?).ok_or_else(Refusal::bad_order_type)?;
+    basis.order(venue, request.params, order_type, &ORDER)
 }
 
 /// The fields that all orders of a request share.
@@ -128,10 +128,11 @@ pub(super) struct OrderBasis {
 }
 
 impl OrderBasis {
-    pub(super) fn of(venue: &Venue, visitor: &RequestContext<'_>) -> Result<OrderBasis, Refusal> {
-        let symbol = symbol(venue, visitor)?;
-        let side = Side::parse(visitor.params.need("side")?).ok_or_else(Refusal::bad_side)?;
-        Ok(OrderBasis { account: visitor.account(), symbol, side })
+    /// Reads the account, the symbol and the side of a request.
+    pub(super) fn of(venue: &Venue, request: &RequestContext<'_>) -> Result<OrderBasis, Refusal> {
+        let symbol = symbol(venue, request)?;
+        let side = Side::parse(request.params.need("side")?).ok_or_else(Refusal::bad_side)?;
+        Ok(OrderBasis { account: request.account(), symbol, side })
     }
 
     /// Parses the order whose parameters have these names.
@@ -168,6 +169,7 @@ impl OrderBasis {
     }
 }
 
+/// Refuses iceberg and pegged orders, as Binance does on a symbol that does not allow them.
 fn refuse_unsupported(params: &Params, names: &FieldNames) -> Result<(), Refusal> {
     if params.raw(names.iceberg).is_some() {
         return Err(Refusal::new(400, -2010, "Iceberg orders are not supported for this symbol."));
@@ -178,6 +180,7 @@ fn refuse_unsupported(params: &Params, names: &FieldNames) -> Result<(), Refusal
     Ok(())
 }
 
+/// Parses the time in force, which the order type either requires or forbids. Without one it is GTC. Only futures have GTX.
 fn time_in_force(params: &Params, name: &str, order_type: OrderType) -> Result<TimeInForce, Refusal> {
     if !order_type.has_time_in_force() {
         return match params.raw(name) {
@@ -207,7 +210,7 @@ fn trigger(
     }
 }
 
-/// Returns an amount that is either required or forbidden.
+/// Parses an amount that is required if `is_wanted`, and forbidden otherwise. A required one must be above zero; an absent one is returned as zero.
 fn if_wanted(params: &Params, name: &str, is_wanted: bool) -> Result<Decimal, Refusal> {
     match (params.amount(name)?, is_wanted) {
         (Some(amount), true) if amount.is_zero() => Err(Refusal::message(format!("Invalid {name}."))),
@@ -245,6 +248,7 @@ fn self_trade_prevention(venue: &Venue, params: &Params) -> Result<SelfTradePrev
             SelfTradePrevention::parse(word).ok_or_else(|| Refusal::invalid("selfTradePreventionMode"))?,
         ),
     };
+
     let allowed = mode.filter(|mode| rules.allowed.contains(mode));
     let not_allowed = "This symbol does not allow the specified self-trade prevention mode.";
     allowed.ok_or_else(|| Refusal::message(not_allowed))

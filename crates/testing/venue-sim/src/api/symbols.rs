@@ -1,6 +1,6 @@
 //! The endpoint `exchangeInfo`: symbols, filters and rate limits.
 //!
-//! Other endpoints read their parameters `symbol` and `symbols` with [`named`]. An unknown symbol is refused with -1121.
+//! Other endpoints read their parameters `symbol` and `symbols` with [`requested_symbols`]. An unknown symbol is refused with -1121.
 
 use serde_json::{Value, json};
 
@@ -54,9 +54,10 @@ pub(super) fn self_trade_rules(venue: &Venue) -> &'static SelfTradeRules {
     if venue.allows_self_trades() { &SELF_TRADES_ALLOWED } else { &SELF_TRADES_PREVENTED }
 }
 
-pub(crate) fn exchange_info(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let wanted = named(venue, visitor)?;
-    let status = match visitor.params.text("symbolStatus")? {
+/// Returns the rate limits, and the rules of the symbols that a request selects by name or by status, but not both.
+pub(crate) fn exchange_info(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let wanted = requested_symbols(venue, request)?;
+    let status = match request.params.text("symbolStatus")? {
         Some(word) => {
             let no_such = || Refusal::new(400, -1122, "Invalid symbolStatus.");
             Some(SymbolStatus::parse(word).ok_or_else(no_such)?)
@@ -66,20 +67,22 @@ pub(crate) fn exchange_info(venue: &mut Venue, visitor: &RequestContext<'_>) -> 
     if status.is_some() && wanted.is_some() {
         return Err(Refusal::bad_combination());
     }
-    let symbols = venue.engine(visitor.product).symbols().filter(|(symbol, of_symbol)| {
+
+    let symbols = venue.engine(request.product).symbols().filter(|(symbol, symbol_status)| {
         let is_named = wanted.as_ref().is_none_or(|names| names.contains(&symbol.name));
-        is_named && status.is_none_or(|status| status == *of_symbol)
+        is_named && status.is_none_or(|status| status == *symbol_status)
     });
     let mut symbols: Vec<Value> = symbols.map(|(symbol, status)| rules(venue, symbol, status)).collect();
-    if visitor.params.flag("showPermissionSets")? == Some(false) {
+    if request.params.flag("showPermissionSets")? == Some(false) {
         for symbol in &mut symbols {
             symbol["permissionSets"] = json!([]);
         }
     }
+
     let mut info = json!({
         "timezone": "UTC",
         "serverTime": venue.now_ms(),
-        "rateLimits": rate_limits(venue, visitor.product),
+        "rateLimits": rate_limits(venue, request.product),
         "exchangeFilters": [],
     });
     // `json!` would copy the rules of all symbols.
@@ -88,8 +91,11 @@ pub(crate) fn exchange_info(venue: &mut Venue, visitor: &RequestContext<'_>) -> 
 }
 
 /// Returns the symbols of the parameters `symbol` or `symbols`; `None` if neither was sent. Refuses an unknown symbol.
-pub(crate) fn named(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Option<Vec<String>>, Refusal> {
-    let names: Vec<String> = match (visitor.params.text("symbol")?, visitor.params.text("symbols")?) {
+pub(crate) fn requested_symbols(
+    venue: &Venue,
+    request: &RequestContext<'_>,
+) -> Result<Option<Vec<String>>, Refusal> {
+    let names: Vec<String> = match (request.params.text("symbol")?, request.params.text("symbols")?) {
         (Some(_), Some(_)) => return Err(Refusal::bad_combination()),
         (None, None) => return Ok(None),
         (Some(name), None) => vec![name.into()],
@@ -97,12 +103,13 @@ pub(crate) fn named(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Optio
             Refusal::illegal("symbols", r#"^\["[A-Z0-9-_.]{1,20}"(,"[A-Z0-9-_.]{1,20}"){0,}\]$"#)
         })?,
     };
-    if names.iter().any(|name| venue.engine(visitor.product).symbol(name).is_none()) {
+    if names.iter().any(|name| venue.engine(request.product).symbol(name).is_none()) {
         return Err(Refusal::bad_symbol());
     }
     Ok(Some(names))
 }
 
+/// Formats the rate limits of a product: request weight, raw requests if they are limited, and orders.
 pub(crate) fn rate_limits(venue: &Venue, product: Product) -> Vec<Value> {
     let limits = venue.allowance(product);
     let mut rows = vec![json!({
@@ -125,6 +132,7 @@ pub(crate) fn rate_limits(venue: &Venue, product: Product) -> Vec<Value> {
     rows
 }
 
+/// Formats one symbol of `exchangeInfo`.
 fn rules(venue: &Venue, symbol: &Symbol, status: SymbolStatus) -> Value {
     let prevention = self_trade_rules(venue);
     json!({
@@ -158,6 +166,7 @@ fn rules(venue: &Venue, symbol: &Symbol, status: SymbolStatus) -> Value {
     })
 }
 
+/// Formats the limits on a symbol's orders, which Binance calls filters.
 fn filters(symbol: &Symbol) -> Value {
     let lot = |filter: &str, range: &Range| {
         json!({

@@ -3,6 +3,8 @@
 //! Parameters, order limits and filters are checked here. Balances, duplicates and matching are the engine's: it runs the
 //! [`EngineStep`] that a handler returns. A refused request changes no order, with one exception: a cancel-replace can cancel the
 //! old order and fail to place the new one.
+//!
+//! A *deviation* is a planted difference from Binance, which a test can switch on.
 
 use serde_json::{Value, json};
 
@@ -15,26 +17,30 @@ use crate::params::Params;
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
 
-pub(crate) fn place(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
-    let order = new_order(venue, visitor)?;
-    let telling = telling(visitor.params, order.order_type)?;
-    venue.count_orders(visitor, 1)?;
-    let product = visitor.product;
+/// Checks a new order and counts it towards the order limits. Returns the step in which the engine places it.
+pub(crate) fn place(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
+    let order = new_order(venue, request)?;
+    let detail = response_detail(request.params, order.order_type)?;
+    venue.count_orders(request, 1)?;
+    let product = request.product;
     venue.examine(product, &order).map_err(Refusal::of_order)?;
+
     Ok(Box::new(move |venue| {
         let outcome = venue.command(product, Command::Place(order)).map_err(Refusal::of_order)?;
-        Ok(answer(&outcome, telling))
+        Ok(answer(&outcome, detail))
     }))
 }
 
-pub(crate) fn test(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let order = new_order(venue, visitor)?;
-    telling(visitor.params, order.order_type)?;
-    venue.examine(visitor.product, &order).map_err(Refusal::of_order)?;
-    if visitor.params.flag("computeCommissionRates")? != Some(true) {
+/// Checks an order's parameters and filters without placing it. The answer is empty, unless the request asks for the commission rates.
+pub(crate) fn test(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let order = new_order(venue, request)?;
+    response_detail(request.params, order.order_type)?;
+    venue.examine(request.product, &order).map_err(Refusal::of_order)?;
+    if request.params.flag("computeCommissionRates")? != Some(true) {
         return Ok(json!({}));
     }
-    let rates = venue.engine(visitor.product).commission();
+
+    let rates = venue.engine(request.product).commission();
     let (maker, taker) = (crate::amount::show(rates.maker), crate::amount::show(rates.taker));
     let none = json!({"maker": "0.00000000", "taker": "0.00000000"});
     Ok(json!({
@@ -45,22 +51,25 @@ pub(crate) fn test(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Va
     }))
 }
 
-pub(crate) fn cancel(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
-    let params = visitor.params;
-    let symbol = symbol(venue, visitor)?;
+/// Returns the step in which the engine cancels an order, and with a leg its whole list. A spot cancel has a client id of its own, by default a generated one.
+pub(crate) fn cancel(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
+    let params = request.params;
+    let symbol = symbol(venue, request)?;
     let which = which(params, "orderId", "origClientOrderId")?;
     let restriction = restriction(params)?;
     let cancel_id =
         params.client_order_id("newClientOrderId")?.unwrap_or_else(|| venue.draw_client_order_id());
     let command = Command::Cancel {
-        account: visitor.account().into(),
+        account: request.account().into(),
         symbol,
         which,
         cancel_id: cancel_id.clone(),
         restriction,
     };
-    let product = visitor.product;
+
+    let product = request.product;
     Ok(Box::new(move |venue| {
+        // With this deviation a copy of the engine cancels, so the answer confirms the cancel and the order stays open.
         let outcome = if venue.segment_mut(product).engine.take_deviation(Deviation::CancelLeavesOrder) {
             venue.engine(product).clone().apply(venue.now_ms(), command)
         } else {
@@ -70,12 +79,14 @@ pub(crate) fn cancel(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<
     }))
 }
 
-pub(crate) fn cancel_all(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
-    let symbol = symbol(venue, visitor)?;
+/// Returns the step in which the engine cancels all open orders of the account on a symbol. The step fails if there are none.
+pub(crate) fn cancel_all(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
+    let symbol = symbol(venue, request)?;
+
     let cancel_id = venue.draw_client_order_id();
-    let account = visitor.account().into();
+    let account = request.account().into();
     let command = Command::CancelAll { account, symbol, cancel_id: cancel_id.clone() };
-    let product = visitor.product;
+    let product = request.product;
     Ok(Box::new(move |venue| {
         let outcome = venue.command(product, command).map_err(Refusal::of_cancel)?;
         Ok(Value::Array(canceled(venue, &outcome, &cancel_id)))
@@ -97,9 +108,9 @@ pub(super) fn canceled(venue: &Venue, outcome: &Outcome, cancel_id: &str) -> Vec
 }
 
 /// Cancels an order, then places another. The answer reports both results.
-pub(crate) fn cancel_replace(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
-    let params = visitor.params;
-    let goes_on = match params.need("cancelReplaceMode")? {
+pub(crate) fn cancel_replace(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
+    let params = request.params;
+    let places_after_failed_cancel = match params.need("cancelReplaceMode")? {
         "STOP_ON_FAILURE" => venue.deviates(Deviation::ReplaceDespiteFailedCancel),
         "ALLOW_FAILURE" => true,
         _ => return Err(Refusal::invalid("cancelReplaceMode")),
@@ -109,12 +120,15 @@ pub(crate) fn cancel_replace(venue: &mut Venue, visitor: &RequestContext<'_>) ->
         Some("CANCEL_ONLY") => true,
         Some(_) => return Err(Refusal::invalid("orderRateLimitExceededMode")),
     };
-    let order = new_order(venue, visitor)?;
-    let telling = telling(params, order.order_type)?;
+
+    let order = new_order(venue, request)?;
+    let detail = response_detail(params, order.order_type)?;
     let which = which(params, "cancelOrderId", "cancelOrigClientOrderId")?;
     let restriction = restriction(params)?;
-    venue.examine(visitor.product, &order).map_err(Refusal::of_order)?;
-    let beyond_limit = venue.count_orders(visitor, 1).err();
+    venue.examine(request.product, &order).map_err(Refusal::of_order)?;
+
+    // Beyond the order limit, `CANCEL_ONLY` still cancels the old order, and reports the new one as refused.
+    let beyond_limit = venue.count_orders(request, 1).err();
     if let Some(refusal) = &beyond_limit
         && !cancels_beyond_limit
     {
@@ -123,37 +137,46 @@ pub(crate) fn cancel_replace(venue: &mut Venue, visitor: &RequestContext<'_>) ->
     let cancel_id =
         params.client_order_id("cancelNewClientOrderId")?.unwrap_or_else(|| venue.draw_client_order_id());
     let command = Command::Cancel {
-        account: visitor.account().into(),
+        account: request.account().into(),
         symbol: order.symbol.clone(),
         which,
         cancel_id: cancel_id.clone(),
         restriction,
     };
-    let product = visitor.product;
+
+    let product = request.product;
     Ok(Box::new(move |venue| {
         let outcome = venue.command(product, command).map_err(Refusal::of_cancel);
         let canceled = outcome.map(|outcome| canceled(venue, &outcome, &cancel_id).remove(0));
+
+        // `Replace` differs from `Place` only in that the account's stream reports a rejection.
         let mut place = |command| Some(venue.command(product, command).map_err(Refusal::of_order));
         let placed = match (&canceled, beyond_limit) {
             (Ok(_), Some(refusal)) => Some(Err(refusal)),
             (Ok(_), None) => place(Command::Replace(order)),
-            (Err(_), None) if goes_on => place(Command::Place(order)),
+            (Err(_), None) if places_after_failed_cancel => place(Command::Place(order)),
             (Err(_), _) => None,
         };
-        both(canceled, placed.map(|placed| placed.map(|outcome| answer(&outcome, telling))))
+        combine_results(canceled, placed.map(|placed| placed.map(|outcome| answer(&outcome, detail))))
     }))
 }
 
-/// Combines the two results into one answer. `placed` is `None` if the new order was not attempted.
-fn both(canceled: Result<Value, Refusal>, placed: Option<Result<Value, Refusal>>) -> Result<Value, Refusal> {
+/// Combines the results of a cancel-replace into one answer. `placed` is `None` if the new order was not attempted. Unless both succeeded, the answer is an error with both results in its `data`.
+fn combine_results(
+    canceled: Result<Value, Refusal>,
+    placed: Option<Result<Value, Refusal>>,
+) -> Result<Value, Refusal> {
     let word = |is_ok: bool| if is_ok { "SUCCESS" } else { "FAILURE" };
     let (is_canceled, is_placed) = (canceled.is_ok(), matches!(placed, Some(Ok(_))));
+
+    // The status of an error: 429 for the order limit, 409 if only one half has succeeded, 400 if neither has.
     let status = match &placed {
         Some(Err(refusal)) if refusal.status == 429 => 429,
         _ if is_canceled != is_placed => 409,
         _ => 400,
     };
     let retry_at_ms = placed.as_ref().and_then(|placed| placed.as_ref().err()?.retry_at_ms);
+
     let body = json!({
         "cancelResult": word(is_canceled),
         "newOrderResult": placed.as_ref().map_or("NOT_ATTEMPTED", |placed| word(placed.is_ok())),
@@ -163,6 +186,7 @@ fn both(canceled: Result<Value, Refusal>, placed: Option<Result<Value, Refusal>>
     if is_canceled && is_placed {
         return Ok(body);
     }
+
     let (code, msg) = if is_canceled != is_placed {
         (-2021, "Order cancel-replace partially failed.")
     } else {
@@ -171,16 +195,18 @@ fn both(canceled: Result<Value, Refusal>, placed: Option<Result<Value, Refusal>>
     Err(Refusal { data: Some(body), retry_at_ms, ..Refusal::new(status, code, msg) })
 }
 
-fn answer(outcome: &Outcome, telling: ResponseType) -> Value {
-    wire::placed(&outcome.orders[0], &outcome.fills, telling)
+/// Formats the answer to a new order from the engine's outcome.
+fn answer(outcome: &Outcome, detail: ResponseType) -> Value {
+    wire::placed(&outcome.orders[0], &outcome.fills, detail)
 }
 
 /// Returns the symbol of the request. Refuses an unknown one.
-pub(crate) fn symbol(venue: &Venue, visitor: &RequestContext<'_>) -> Result<String, Refusal> {
-    let symbol = venue.engine(visitor.product).symbol(visitor.params.need("symbol")?);
+pub(crate) fn symbol(venue: &Venue, request: &RequestContext<'_>) -> Result<String, Refusal> {
+    let symbol = venue.engine(request.product).symbol(request.params.need("symbol")?);
     symbol.map(|symbol| symbol.name.clone()).ok_or_else(Refusal::bad_symbol)
 }
 
+/// Reads the order that a request names. `id` and `client_order_id` are the names of the two parameters, of which at least one must be sent.
 pub(crate) fn which(params: &Params, id: &str, client_order_id: &str) -> Result<OrderSelector, Refusal> {
     let which = OrderSelector {
         order_id: params.id(id)?,
@@ -198,12 +224,13 @@ fn restriction(params: &Params) -> Result<Option<CancelRestriction>, Refusal> {
 }
 
 /// Returns the requested level of detail, by default that of the order type.
-fn telling(params: &Params, order_type: OrderType) -> Result<ResponseType, Refusal> {
+fn response_detail(params: &Params, order_type: OrderType) -> Result<ResponseType, Refusal> {
     let is_plain = matches!(order_type, OrderType::Limit | OrderType::Market);
     let default = if is_plain { ResponseType::Full } else { ResponseType::Ack };
     Ok(response_type(params)?.unwrap_or(default))
 }
 
+/// Parses `newOrderRespType`; `None` if it was not sent.
 pub(super) fn response_type(params: &Params) -> Result<Option<ResponseType>, Refusal> {
     match params.text("newOrderRespType")? {
         Some("ACK") => Ok(Some(ResponseType::Ack)),

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::history::plain;
-use super::symbols::named;
+use super::symbols::requested_symbols;
 use crate::amount::{add, show};
 use crate::engine::{Balance, Product, Symbol};
 use crate::refusal::Refusal;
@@ -22,11 +22,11 @@ pub(crate) fn system_status(venue: &Venue) -> Value {
 }
 
 /// Returns every asset, without networks, because nothing can be withdrawn.
-pub(crate) fn coins(venue: &mut Venue, visitor: &RequestContext<'_>) -> Value {
+pub(crate) fn coins(venue: &mut Venue, request: &RequestContext<'_>) -> Value {
     let symbols = venue.engine(Product::Spot).symbols();
     let assets: BTreeSet<String> =
         symbols.flat_map(|(symbol, _)| [symbol.base.clone(), symbol.quote.clone()]).collect();
-    let holdings = venue.memory(Product::Spot).holdings(visitor.account()).cloned().unwrap_or_default();
+    let holdings = venue.memory(Product::Spot).holdings(request.account()).cloned().unwrap_or_default();
     let coin = |asset: &String| {
         let balance = holdings.balances.get(asset).copied().unwrap_or_default();
         json!({
@@ -50,8 +50,8 @@ pub(crate) fn coins(venue: &mut Venue, visitor: &RequestContext<'_>) -> Value {
 }
 
 /// Returns the commission rates of all symbols, or of the requested one.
-pub(crate) fn trade_fees(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let wanted = named(venue, visitor)?;
+pub(crate) fn trade_fees(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let wanted = requested_symbols(venue, request)?;
     let rates = venue.engine(Product::Spot).commission();
     let fees = |symbol: &Symbol| {
         json!({
@@ -68,7 +68,7 @@ pub(crate) fn trade_fees(venue: &Venue, visitor: &RequestContext<'_>) -> Result<
 }
 
 /// Returns the balances that are not zero. Their value in BTC is not computed.
-pub(crate) fn user_assets(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+pub(crate) fn user_assets(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let row = |(asset, balance): (&String, &Balance)| {
         json!({
             "asset": asset,
@@ -81,8 +81,8 @@ pub(crate) fn user_assets(venue: &mut Venue, visitor: &RequestContext<'_>) -> Re
         })
     };
 
-    let wanted = visitor.params.text("asset")?;
-    let holdings = venue.memory(Product::Spot).holdings(visitor.account());
+    let wanted = request.params.text("asset")?;
+    let holdings = venue.memory(Product::Spot).holdings(request.account());
     let balances = holdings.into_iter().flat_map(|holdings| &holdings.balances);
     let held = balances.filter(|(asset, balance)| {
         wanted.is_none_or(|wanted| wanted == *asset) && !add(balance.free, balance.locked).is_zero()
@@ -91,8 +91,8 @@ pub(crate) fn user_assets(venue: &mut Venue, visitor: &RequestContext<'_>) -> Re
 }
 
 /// Returns the permissions of the request's API key.
-pub(crate) fn key_permissions(venue: &Venue, visitor: &RequestContext<'_>) -> Value {
-    let key = visitor.known_key();
+pub(crate) fn key_permissions(venue: &Venue, request: &RequestContext<'_>) -> Value {
+    let key = request.known_key();
     json!({
         "ipRestrict": key.may_withdraw,
         "createTime": venue.begun_ms(),

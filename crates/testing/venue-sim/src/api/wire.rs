@@ -38,7 +38,7 @@ pub(crate) fn order(order: &Order) -> Value {
     value
 }
 
-/// Adds the fields that exist only under a condition.
+/// Adds the fields that only some orders have: labels, trailing, smart order routing (SOR), self-trade prevention and the reason of an expiry.
 fn conditional(value: &mut Value, order: &Order) {
     if let Some(id) = order.strategy_id {
         value["strategyId"] = json!(id);
@@ -89,10 +89,12 @@ pub(crate) fn list_with_reports(order_list: &OrderList, reports: Vec<Value>) -> 
     value
 }
 
+/// Returns `listStatusType` and `listOrderStatus` of a list.
 fn list_status(list: &OrderList) -> (&'static str, &'static str) {
     if list.is_done { ("ALL_DONE", "ALL_DONE") } else { ("EXEC_STARTED", "EXECUTING") }
 }
 
+/// Formats the event `listStatus`.
 fn list_event(list: &OrderList, at_ms: i64) -> Value {
     let leg = |leg: &Leg| json!({"s": list.symbol, "i": leg.order_id, "c": leg.client_order_id});
     let (status_type, order_status) = list_status(list);
@@ -120,7 +122,7 @@ pub(crate) enum ResponseType {
 }
 
 /// Formats the answer to a new order.
-pub(crate) fn placed(order: &Order, fills: &[Fill], telling: ResponseType) -> Value {
+pub(crate) fn placed(order: &Order, fills: &[Fill], detail: ResponseType) -> Value {
     let mut value = json!({
         "symbol": order.symbol,
         "orderId": order.id,
@@ -128,12 +130,12 @@ pub(crate) fn placed(order: &Order, fills: &[Fill], telling: ResponseType) -> Va
         "clientOrderId": order.client_order_id,
         "transactTime": order.updated_ms,
     });
-    if telling == ResponseType::Ack {
+    if detail == ResponseType::Ack {
         return value;
     }
     amounts(&mut value, order);
     value["workingTime"] = json!(order.working_ms.unwrap_or(-1));
-    if telling == ResponseType::Full {
+    if detail == ResponseType::Full {
         value["fills"] = fills.iter().map(fill_of_answer).collect();
     }
     value
@@ -153,6 +155,7 @@ pub(crate) fn canceled(order: &Order, cancel_id: &str) -> Value {
     value
 }
 
+/// Adds an order's prices, quantities and status to the answer to its placement or cancel.
 fn amounts(value: &mut Value, order: &Order) {
     let fields = json!({
         "price": show(order.price),
@@ -173,10 +176,12 @@ fn amounts(value: &mut Value, order: &Order) {
     conditional(value, order);
 }
 
+/// Returns the asset of a fill's commission; `None` if the fee was waived.
 fn commission_asset(fill: &Fill) -> Option<&str> {
     Some(fill.commission_asset.as_str()).filter(|asset| !asset.is_empty())
 }
 
+/// Formats a row of `fills` in the answer to a new order.
 fn fill_of_answer(fill: &Fill) -> Value {
     json!({
         "price": show(fill.price),
@@ -277,6 +282,7 @@ pub(crate) fn depth_message(change: &DepthChange<'_>, now_ms: i64) -> Value {
     })
 }
 
+/// Formats the event `executionReport`. For a cancel, `c` is the client id of the cancel and `C` that of the order. The fields of the last fill are zero in a report without one.
 fn execution_report(report: &Report, at_ms: i64) -> Value {
     let order = &report.order;
     let fill = report.fill.as_ref();
@@ -320,6 +326,7 @@ fn execution_report(report: &Report, at_ms: i64) -> Value {
     value
 }
 
+/// Adds the fields of `executionReport` that only some reports have. An amendment overwrites `C` with the previous client order id, and an allocation overwrites the trade id `t`.
 fn conditional_of_report(value: &mut Value, report: &Report) {
     let order = &report.order;
     if let Some(working_ms) = order.working_ms {
@@ -363,6 +370,7 @@ fn conditional_of_report(value: &mut Value, report: &Report) {
     }
 }
 
+/// Returns the field `r` of the `executionReport` of a rejected order.
 fn reject_reason(rejection: Rejection) -> &'static str {
     match rejection {
         Rejection::InsufficientBalance => "INSUFFICIENT_BALANCES",

@@ -38,10 +38,10 @@ impl Account {
     }
 
     /// Restores the state from before a restart.
-    pub(crate) fn resume(&mut self, kept: &Holdings) {
-        self.balances = kept.balances.clone();
-        self.modes = kept.modes;
-        self.contracts = kept.positions.keys().cloned().collect();
+    pub(crate) fn resume(&mut self, restored: &Holdings) {
+        self.balances = restored.balances.clone();
+        self.modes = restored.modes;
+        self.contracts = restored.positions.keys().cloned().collect();
     }
 
     pub(crate) fn contracts(&self) -> &BTreeSet<String> {
@@ -63,6 +63,7 @@ impl Account {
         &self.balances
     }
 
+    /// Returns the balance of an asset; zero if the account has never held it.
     pub(crate) fn of(&self, asset: &str) -> Balance {
         self.balances.get(asset).copied().unwrap_or_default()
     }
@@ -72,6 +73,7 @@ impl Account {
         self.may_owe || self.balances.get(asset).is_some_and(|balance| balance.free >= amount)
     }
 
+    /// Moves an amount from the free balance to the locked one. A negative amount moves the other way.
     pub(crate) fn lock(&mut self, asset: &str, amount: Decimal) {
         self.change(asset, |balance| {
             balance.free = sub(balance.free, amount);
@@ -95,11 +97,12 @@ impl Account {
         self.change(asset, |balance| balance.free = sub(balance.free, amount));
     }
 
+    /// Changes the balance of an asset, asserts the invariant, and marks the asset for the next account event.
     fn change(&mut self, asset: &str, change: impl FnOnce(&mut Balance)) {
         let balance = self.balances.entry(asset.into()).or_default();
         change(balance);
-        let sound = balance.free >= Decimal::ZERO && balance.locked >= Decimal::ZERO;
-        assert!(self.may_owe || sound, "balance of {asset} is negative after a payment");
+        let is_covered = balance.free >= Decimal::ZERO && balance.locked >= Decimal::ZERO;
+        assert!(self.may_owe || is_covered, "balance of {asset} is negative after a payment");
         self.changed.insert(asset.into());
     }
 

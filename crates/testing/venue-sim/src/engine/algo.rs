@@ -83,16 +83,22 @@ impl Market {
         self.algos.values().filter(move |algo| algo.is_pending() && algo.stop.account == account)
     }
 
-    /// Returns the oldest algo order that triggers at the current prices.
+    /// Returns the id of the oldest algo order that triggers at the current prices. Nothing triggers while the symbol does not trade.
     pub(crate) fn reached_algo(&self) -> Option<u64> {
         if self.algos.is_empty() || self.status != SymbolStatus::Trading {
             return None;
         }
+
         let mark = self.mark_price();
         let prices_diverge = sub(self.last_price, mark).abs() > mul(mark, TRIGGER_PROTECT);
-        let pending = self.algos.values().filter(|algo| algo.is_pending()).map(|algo| &algo.stop);
-        let mut unprotected = pending.filter(|stop| !(stop.terms.price_protect && prices_diverge));
-        unprotected.find(|stop| stop.triggers_at(self.working_price(&stop.terms))).map(|stop| stop.id)
+        for algo in self.algos.values().filter(|algo| algo.is_pending()) {
+            let stop = &algo.stop;
+            let is_held_back = stop.terms.price_protect && prices_diverge;
+            if !is_held_back && stop.triggers_at(self.working_price(&stop.terms)) {
+                return Some(stop.id);
+            }
+        }
+        None
     }
 }
 
@@ -117,6 +123,7 @@ impl MarketExecutor<'_> {
         if stop.triggers_at(self.market.working_price(&stop.terms)) {
             return Err(Rejection::WouldTriggerImmediately);
         }
+
         let algo = AlgoOrder {
             stop,
             status: AlgoStatus::New,
@@ -150,7 +157,7 @@ impl MarketExecutor<'_> {
                 self.algo_mut(id).triggered = Some(order.clone());
                 self.set_algo_status(id, AlgoStatus::Triggered);
                 self.admit(order, true);
-                self.work(order_id, plan);
+                self.execute_plan(order_id, plan);
             }
             Err(rejection) => {
                 self.algo_mut(id).reject_reason = Some(rejection.to_string());
@@ -158,12 +165,13 @@ impl MarketExecutor<'_> {
             }
         }
 
+        // The stable sort moves the events of the algo order behind all others, and keeps the order within each group.
         if self.rules.fill_before_trigger_event {
             self.events[first_event..].sort_by_key(|event| matches!(event, Event::Algo(_)));
         }
     }
 
-    /// Creates the order of an algo order, and checks it as a new one.
+    /// Creates the limit or market order that a triggered algo order places, and checks it as a new one. Returns it with the plan of its immediate trades.
     fn prepare_triggered(&mut self, algo_id: u64) -> Result<(Order, Plan), Rejection> {
         let stop = self.market.algos[&algo_id].stop.as_new();
         if self.market.find(&stop.account, &stop.client_order_id).is_some() {
@@ -175,7 +183,7 @@ impl MarketExecutor<'_> {
         new.terms.reduce_only |= new.terms.close_position;
         let mut order = Order::new(self.market.next_order_id(), new, self.at_ms);
         order.algo_id = Some(algo_id);
-        if !self.cut(&mut order) {
+        if !self.cut_to_position(&mut order) {
             return Err(Rejection::NothingToReduce);
         }
 

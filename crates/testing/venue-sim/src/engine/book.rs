@@ -21,21 +21,25 @@ pub(crate) struct Book {
 }
 
 impl Book {
+    /// Adds an order behind all others at its price.
     pub(crate) fn insert(&mut self, order: &Order) {
         self.side_mut(order.side).entry(order.price).or_default().push_back(order.id);
         self.touch(order);
     }
 
+    /// Removes an order from its price level. Does nothing for an order that is not in the book, such as a pending stop.
     pub(crate) fn remove(&mut self, order: &Order) {
         let side = self.side_mut(order.side);
         let Some(level) = side.get_mut(&order.price) else { return };
-        let before = level.len();
+
+        let count_before = level.len();
         level.retain(|id| *id != order.id);
-        let was_there = level.len() < before;
+        let was_in_book = level.len() < count_before;
+
         if level.is_empty() {
             side.remove(&order.price);
         }
-        if was_there {
+        if was_in_book {
             self.touch(order);
         }
     }
@@ -72,6 +76,7 @@ impl Book {
         std::mem::take(&mut self.changed)
     }
 
+    /// Returns the ids of the orders at a price, in time priority.
     pub(crate) fn ids_at(&self, side: Side, price: Decimal) -> impl Iterator<Item = u64> + '_ {
         let side = match side {
             Side::Buy => &self.bids,

@@ -2,6 +2,8 @@
 //!
 //! The engine checks each new order here. The endpoints do so earlier, when the request arrives, with `Engine::examine`. An order
 //! that breaks a filter is rejected with the name of the first one. The market maker is exempt from the limits on open orders.
+//!
+//! A filter is Binance's word for a limit on new orders, such as the tick size. The *house* is the market maker's account.
 
 use rust_decimal::Decimal;
 
@@ -20,15 +22,18 @@ pub(crate) fn check(new: &NewOrder, market: &Market, at_ms: i64) -> Result<(), R
     if new.account != HOUSE { counts(&[new], market) } else { Ok(()) }
 }
 
-/// Checks the prices and the quantity of an order.
+/// Checks the prices, the quantity and the notional of an order. The limits on the number of open orders are not checked.
 pub(crate) fn check_amounts(new: &NewOrder, market: &Market, at_ms: i64) -> Result<(), Rejection> {
     let symbol = &market.symbol;
     let is_futures = market.product == Product::Futures;
+
+    // The price band lies around the reference price, and an order without a limit price is valued at it.
     let reference = match market.product {
         Product::Spot => market.average_price(at_ms),
         Product::Futures if new.has_stop_price() => new.stop_price,
         Product::Futures => market.mark_price(),
     };
+
     if new.order_type.has_price() {
         within(new.price, &symbol.price, "PRICE_FILTER")?;
         // The market maker ignores the last price: an account that traded far from its quotes must not stop it from quoting.
@@ -44,12 +49,16 @@ pub(crate) fn check_amounts(new: &NewOrder, market: &Market, at_ms: i64) -> Resu
             Range { min: TRAILING_DELTA_MIN.into(), max: TRAILING_DELTA_MAX.into(), step: Decimal::ZERO };
         within(delta.into(), &range, "TRAILING_DELTA")?;
     }
+
+    // An order by quote amount and a stop that closes the whole position have no quantity yet.
     if new.quote_quantity.is_zero() && !new.terms.close_position {
         within(new.quantity, &symbol.lot, "LOT_SIZE")?;
         if new.order_type == OrderType::Market || (is_futures && !new.order_type.has_price()) {
             within(new.quantity, &symbol.market_lot, "MARKET_LOT_SIZE")?;
         }
     }
+
+    // An order that only reduces is exempt, so that a position below the minimum notional can be closed.
     if !new.terms.reduce_only && !new.terms.close_position {
         notional(new, market, reference)?;
     }
@@ -64,6 +73,7 @@ pub(crate) fn check_list(new: &NewList, market: &Market) -> Result<(), Rejection
     at_most(open_lists.count() + 1, OPEN_LISTS_MAX, "MAX_NUM_ORDER_LISTS")
 }
 
+/// Checks an amount against the bounds and the step of a range. The rejection names `filter`.
 fn within(amount: Decimal, range: &Range, filter: &'static str) -> Result<(), Rejection> {
     let breach = if amount < range.min {
         Breach::Below(range.min)
@@ -77,6 +87,7 @@ fn within(amount: Decimal, range: &Range, filter: &'static str) -> Result<(), Re
     Err(Rejection::Filter(filter, breach))
 }
 
+/// Checks that a limit price lies in the band that the symbol allows around `average`.
 fn percent(side: Side, price: Decimal, average: Decimal, by: &PercentBySide) -> Result<(), Rejection> {
     let (down, up) = match side {
         Side::Buy => (by.bid_down, by.bid_up),
@@ -107,6 +118,7 @@ fn counts(new: &[&NewOrder], market: &Market) -> Result<(), Rejection> {
     at_most(pending_stops + new_stops, market.symbol.algo_orders_max, "MAX_NUM_ALGO_ORDERS")
 }
 
+/// Rejects a count above `max` in the name of `filter`.
 fn at_most(count: usize, max: usize, filter: &'static str) -> Result<(), Rejection> {
     if count > max { Err(Rejection::Filter(filter, Breach::Above(max.into()))) } else { Ok(()) }
 }

@@ -30,6 +30,7 @@ words! {
 }
 
 impl Forced {
+    /// Returns the client order id of a forced order. Clients recognise the kind by its prefix.
     fn client_order_id(self, order_id: u64) -> String {
         match self {
             Forced::Liquidation => format!("autoclose-{order_id}"),
@@ -55,21 +56,23 @@ impl Engine {
     /// Liquidates every position whose balance has fallen to its maintenance margin.
     pub(super) fn liquidate_uncovered(&mut self, at_ms: i64) {
         let accounts = self.accounts.keys().filter(|account| *account != HOUSE);
-        let uncovered: Vec<ForcedClose> = accounts.flat_map(|account| self.uncovered(account)).collect();
+        let uncovered: Vec<ForcedClose> =
+            accounts.flat_map(|account| self.due_liquidations(account)).collect();
         for close in uncovered {
             self.force(at_ms, &close).expect("the position is open");
         }
     }
 
-    /// Returns the liquidations that an account needs. Its cross positions fall together, an isolated one alone.
-    fn uncovered(&self, account: &str) -> Vec<ForcedClose> {
+    /// Returns the liquidations that an account needs. Its cross positions share one balance, so all are liquidated together. An isolated position has its own.
+    fn due_liquidations(&self, account: &str) -> Vec<ForcedClose> {
         let margin = self.margin_of_positions(account);
         let is_cross_uncovered = margin.cross_balance(self.wallet(account)) <= margin.cross_maintenance;
 
         let mut closes = Vec::new();
         for symbol in self.accounts[account].contracts() {
             let market = &self.markets[symbol];
-            let (positions, price) = (market.positions_of(account), market.mark_price());
+            let positions = market.positions_of(account);
+            let price = market.mark_price();
             for (position_side, position) in positions.open() {
                 let is_uncovered = if positions.is_isolated() {
                     positions.isolated_surplus(position_side, price) <= Decimal::ZERO
@@ -91,12 +94,13 @@ impl Engine {
         closes
     }
 
+    /// Returns the margin of all positions of an account at the mark prices, without its open orders.
     fn margin_of_positions(&self, account: &str) -> Margin {
         let markets = self.accounts[account].contracts().iter().map(|symbol| &self.markets[symbol]);
         markets.map(|market| Margin::of_all(&market.positions_of(account), market.mark_price())).sum()
     }
 
-    /// Closes a position, and returns the id of the forced order.
+    /// Closes a position or a part of it by a forced order, and returns the id of that order. After a liquidation it also books the fee, or the payment of the insurance fund.
     pub(super) fn force(&mut self, at_ms: i64, close: &ForcedClose) -> Result<u64, Rejection> {
         let ForcedClose { account, symbol, position_side, quantity, .. } = close;
         let positions = self.market_mut(symbol)?.positions_of(account);
@@ -106,18 +110,21 @@ impl Engine {
         }
 
         let side = if before.quantity > Decimal::ZERO { Side::Sell } else { Side::Buy };
-        let order_id = self.execute_on(symbol, at_ms, |floor| floor.force(close, side))?;
-        self.tell_accounts(at_ms, Cause::Order);
+        let order_id = self.execute_on(symbol, at_ms, |executor| executor.force(close, side))?;
+        self.emit_account_events(at_ms, Cause::Order);
         if close.kind != Forced::Liquidation {
             return Ok(order_id);
         }
 
+        // An isolated position has only its share of the isolated wallet, with the profit or loss of this close.
         let margin_left = if positions.is_isolated() {
             let after = *self.markets[symbol].positions_of(account).of(*position_side);
             add(before.part_of(before.isolated_wallet, *quantity), sub(after.realized, before.realized))
         } else {
             self.margin_of_positions(account).cross_balance(self.wallet(account))
         };
+
+        // If the loss exceeds the margin, `margin_left` and so the fee are negative: the insurance fund pays the account.
         let fee = share(mul(close.price, *quantity), LIQUIDATION_FEE_RATE).min(margin_left);
         if !fee.is_zero() {
             self.pay_income(at_ms, NewIncome::new(account, Some(symbol), INSURANCE_CLEAR, -fee))?;
@@ -127,6 +134,7 @@ impl Engine {
 }
 
 impl MarketExecutor<'_> {
+    /// Places the forced order on `side` and fills it against the market maker at once. Returns its id.
     fn force(&mut self, close: &ForcedClose, side: Side) -> u64 {
         let ForcedClose { kind, position_side, price, quantity, .. } = *close;
         if kind == Forced::Liquidation {
@@ -148,6 +156,7 @@ impl MarketExecutor<'_> {
         let counter_id = self.admit_counterpart(&order, quantity);
         self.admit(order, true);
 
+        // Both sides are settled, but the trade is not published: it does not move the last price.
         let trade = Trade {
             id: self.market.next_trade_id(),
             symbol: close.symbol.clone(),
@@ -159,7 +168,7 @@ impl MarketExecutor<'_> {
         };
         self.settle(id, &trade, false);
         self.settle(counter_id, &trade, true);
-        self.hold_to_positions();
+        self.expire_excess_reductions();
         id
     }
 }

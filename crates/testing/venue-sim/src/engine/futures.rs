@@ -1,6 +1,8 @@
 //! The commands that only futures have, and their execution.
 //!
 //! The endpoints and the control API create them, and `Engine::apply` executes them. A rejected command changes nothing.
+//!
+//! An *algo order* is a futures stop, which waits outside the order book. A *countdown* is Binance's dead man's switch: it cancels an account's orders on a symbol unless the account renews it.
 
 use rust_decimal::Decimal;
 
@@ -79,47 +81,52 @@ pub struct Amendment {
 
 impl Engine {
     /// Executes a command, and returns the ids of the orders that its outcome has.
-    pub(super) fn carry_out_futures(
+    pub(super) fn execute_futures(
         &mut self,
         at_ms: i64,
         command: FuturesCommand,
     ) -> Result<Vec<u64>, Rejection> {
         match command {
             FuturesCommand::PlaceAlgo(new) => {
-                let (symbol, id) = (new.symbol.clone(), ALGO_IDS_BASE + self.algo_ids + 1);
-                self.execute_on(&symbol, at_ms, |floor| floor.place_algo(id, new))??;
+                let symbol = new.symbol.clone();
+                let id = ALGO_IDS_BASE + self.algo_ids + 1;
+                self.execute_on(&symbol, at_ms, |executor| executor.place_algo(id, new))??;
                 self.algo_ids += 1;
             }
             FuturesCommand::CancelAlgo { account, which } => {
                 let (symbol, id) = self.pending_algo(&account, &which)?;
                 self.closable(&symbol)?;
-                self.execute_on(&symbol, at_ms, |floor| floor.set_algo_status(id, AlgoStatus::Canceled))?;
+                self.execute_on(&symbol, at_ms, |executor| {
+                    executor.set_algo_status(id, AlgoStatus::Canceled)
+                })?;
             }
             FuturesCommand::CancelAlgos { account, symbol } => {
                 self.closable(&symbol)?;
-                self.execute_on(&symbol, at_ms, |floor| floor.close_algos(&account, AlgoStatus::Canceled))?;
+                self.execute_on(&symbol, at_ms, |executor| {
+                    executor.close_algos(&account, AlgoStatus::Canceled)
+                })?;
             }
             FuturesCommand::TriggerAlgo { account, which, fails } => {
                 let (symbol, id) = self.pending_algo(&account, &which)?;
-                self.execute_on(&symbol, at_ms, |floor| {
-                    floor.trigger_algo(id, fails || floor.rules.reject_triggers);
-                    floor.trigger();
+                self.execute_on(&symbol, at_ms, |executor| {
+                    executor.trigger_algo(id, fails || executor.rules.reject_triggers);
+                    executor.trigger();
                 })?;
             }
             FuturesCommand::Amend(amendment) => {
                 let id = self.cancellable(&amendment.account, &amendment.symbol, &amendment.which, None)?[0];
-                self.execute_on(&amendment.symbol, at_ms, |floor| floor.modify(id, &amendment))??;
+                self.execute_on(&amendment.symbol, at_ms, |executor| executor.modify(id, &amendment))??;
                 return Ok(vec![id]);
             }
             FuturesCommand::SetModes { account, modes } => self.set_modes(at_ms, account, modes)?,
             FuturesCommand::SetMarginType { account, symbol, margin_type } => {
                 self.check_margin_type(&account, &symbol, margin_type)?;
                 self.positions_mut(&account, &symbol)?.margin_type = margin_type;
-                self.tell_accounts(at_ms, Cause::MarginType);
+                self.emit_account_events(at_ms, Cause::MarginType);
             }
-            FuturesCommand::SetMark { symbol, price } => self.execute_on(&symbol, at_ms, |floor| {
-                floor.market.pinned_mark = price;
-                floor.trigger();
+            FuturesCommand::SetMark { symbol, price } => self.execute_on(&symbol, at_ms, |executor| {
+                executor.market.pinned_mark = price;
+                executor.trigger();
             })?,
             FuturesCommand::PayFunding { symbol, rate } => self.pay_funding(at_ms, &symbol, rate)?,
             FuturesCommand::PayIncome(income) => self.pay_income(at_ms, income)?,
@@ -136,15 +143,18 @@ impl Engine {
         Ok((algo.stop.symbol.clone(), algo.stop.id))
     }
 
+    /// Sets the position mode and the asset mode of an account. The position mode can change only while the account has no order and no position on any symbol.
     fn set_modes(&mut self, at_ms: i64, account: String, modes: Modes) -> Result<(), Rejection> {
         let before = self.modes(&account);
         if modes == before {
             return Err(Rejection::NoChange);
         }
+
         if modes.hedge_mode != before.hedge_mode {
             self.markets.values().try_for_each(|market| market.check_no_orders(&account))?;
             self.markets.values().try_for_each(|market| market.check_no_position(&account))?;
         }
+
         self.accounts.get_mut(&account).ok_or(Rejection::InsufficientBalance)?.modes = modes;
         self.events.push(Event::Modes { account, at_ms, before, modes });
         Ok(())
@@ -165,6 +175,7 @@ impl Engine {
         market.check_no_position(account)
     }
 
+    /// Sets the leverage of an account on a symbol. A lower leverage needs more margin, so it is rejected for an open isolated position, and if the available balance does not cover it.
     pub(super) fn set_leverage(
         &mut self,
         at_ms: i64,
@@ -178,12 +189,14 @@ impl Engine {
             return Err(Rejection::OpenPosition);
         }
 
+        // The margin is computed from the stored leverage. So the new one is stored first, and taken back if it does not fit.
         self.market_mut(&symbol)?.positions.insert(account.clone(), Positions { leverage, ..before });
         let needs_margin = !self.margin(&account, &symbol).initial().is_zero();
         if is_lower && needs_margin && self.available(&account).is_sign_negative() {
             self.market_mut(&symbol)?.positions.insert(account, before);
             return Err(Rejection::InsufficientMargin);
         }
+
         self.events.push(Event::Leverage { account, at_ms, symbol, leverage });
         Ok(())
     }
@@ -195,27 +208,30 @@ impl Engine {
         Ok(market.positions.entry(account.into()).or_default())
     }
 
-    /// Cancels the orders of every account whose countdown has ended.
+    /// Cancels the orders of every account whose countdown has expired, and returns their ids.
     pub(super) fn elapse(&mut self, at_ms: i64) -> Vec<u64> {
         // Spot has no countdowns, so its commands cost the same with any number of symbols.
         if self.product == Product::Spot {
             return Vec::new();
         }
+
         let mut ended = Vec::new();
         for (symbol, market) in &self.markets {
-            let over = market.countdowns.iter().filter(|(_, until_ms)| **until_ms <= at_ms);
-            ended.extend(over.map(|(account, _)| (symbol.clone(), account.clone())));
+            let expired = market.countdowns.iter().filter(|(_, until_ms)| **until_ms <= at_ms);
+            ended.extend(expired.map(|(account, _)| (symbol.clone(), account.clone())));
         }
+
+        // A halted symbol accepts no cancels. Its countdowns stay, and fire when it reopens.
         ended.retain(|(symbol, _)| self.closable(symbol).is_ok());
 
         let mut ids = Vec::new();
         for (symbol, account) in ended {
-            let canceled = self.execute_on(&symbol, at_ms, |floor| {
-                floor.market.countdowns.remove(&account);
-                if floor.rules.countdown_cancels_stops {
-                    floor.close_algos(&account, AlgoStatus::Canceled);
+            let canceled = self.execute_on(&symbol, at_ms, |executor| {
+                executor.market.countdowns.remove(&account);
+                if executor.rules.countdown_cancels_stops {
+                    executor.close_algos(&account, AlgoStatus::Canceled);
                 }
-                floor.cancel_all(&account, COUNTDOWN)
+                executor.cancel_all(&account, COUNTDOWN)
             });
             ids.extend(canceled.into_iter().flatten());
         }

@@ -16,35 +16,39 @@ use crate::amount::{mul, share, sub};
 
 impl MarketExecutor<'_> {
     /// Returns whether the account has enough margin for the order. An order that does not increase the used margin is always
-    /// allowed.
+    /// allowed. `planned_quote` is the value of its immediate trades, at which an order without a limit price counts.
     pub(super) fn affords(&self, order: &Order, planned_quote: Decimal) -> bool {
         if order.account == HOUSE || order.terms.reduce_only {
             return true;
         }
+
         let worth =
             if order.order_type.has_price() { mul(order.price, order.remaining()) } else { planned_quote };
         let elsewhere: Margin = self.others.values().map(|market| market.margin(&order.account, None)).sum();
         let before = elsewhere.and(&self.market.margin(&order.account, None));
         let after = elsewhere.and(&self.market.margin(&order.account, Some((order, worth))));
+
         let wallet = self.accounts[&order.account].of(&self.market.symbol.quote).free;
         after.initial() <= before.initial() || after.available(wallet) >= Decimal::ZERO
     }
 
     /// Cuts a reduce-only order to the quantity that it can still reduce. Returns false if that is zero.
-    pub(super) fn cut(&self, order: &mut Order) -> bool {
+    pub(super) fn cut_to_position(&self, order: &mut Order) -> bool {
         if !order.terms.reduce_only && !order.terms.close_position {
             return true;
         }
+
         // A resting exit must not keep a stop or a market order from closing the position.
         let has_priority = order.algo_id.is_some() || order.order_type == OrderType::Market;
-        let most =
+        let quantity_max =
             if has_priority { self.market.closable_by(order) } else { self.market.reducible_by(order) };
-        order.quantity = if order.terms.close_position { most } else { order.quantity.min(most) };
+        order.quantity =
+            if order.terms.close_position { quantity_max } else { order.quantity.min(quantity_max) };
         !order.quantity.is_zero()
     }
 
     /// Expires reduce-only orders that exceed the position.
-    pub(super) fn hold_to_positions(&mut self) {
+    pub(super) fn expire_excess_reductions(&mut self) {
         if self.market.product == Product::Spot {
             return;
         }
@@ -54,7 +58,7 @@ impl MarketExecutor<'_> {
     }
 
     /// Applies a futures trade to the account's position, and books realized profit and commission.
-    pub(super) fn reckon(&mut self, order: &Order, trade: &Trade, is_maker: bool) -> Fill {
+    pub(super) fn settle_futures(&mut self, order: &Order, trade: &Trade, is_maker: bool) -> Fill {
         let rate = self.commission.rate(&order.account, is_maker);
         let commission = if order.forced.is_some() { Decimal::ZERO } else { share(trade.quote, rate) };
         let positions = self.market.positions.entry(order.account.clone()).or_default();
@@ -64,7 +68,7 @@ impl MarketExecutor<'_> {
         let account = self.accounts.get_mut(&order.account).expect("an order has an account");
         account.receive(&asset, sub(realized, commission));
         account.note_position(&order.symbol);
-        self.keep(asset.clone(), commission);
+        self.collect_fee(asset.clone(), commission);
 
         let fill = Fill { commission, commission_asset: asset, realized, ..Fill::of(order, trade, is_maker) };
         self.report_income(&fill);
@@ -95,8 +99,8 @@ impl MarketExecutor<'_> {
     pub(super) fn modify(&mut self, id: u64, amendment: &Amendment) -> Result<(), Rejection> {
         let before = self.market.open[&id].clone();
         let Amendment { price, quantity, modify_id, .. } = *amendment;
-        let (updated_ms, working_ms) = (self.at_ms, Some(self.at_ms));
-        let order = Order { price, quantity, updated_ms, working_ms, ..before.clone() };
+        let order =
+            Order { price, quantity, updated_ms: self.at_ms, working_ms: Some(self.at_ms), ..before.clone() };
         self.check_amendment(&before, &order, amendment)?;
 
         let is_filled = quantity <= order.executed;
@@ -105,6 +109,7 @@ impl MarketExecutor<'_> {
             self.cancel(&[id], "");
             return Ok(());
         }
+
         if order.terms.reduce_only && order.remaining() > self.market.reducible_by(&order) {
             return Err(Rejection::NothingToReduce);
         }
@@ -112,14 +117,16 @@ impl MarketExecutor<'_> {
             return Err(Rejection::InsufficientMargin);
         }
 
+        // The order leaves the book and executes like a new one: it can trade at once, and its rest joins the end of its price level.
         self.market.book.remove(&before);
         self.market.admit(order.clone());
         self.report(order, Execution::Amendment, |report| report.modify_id = modify_id);
-        self.work(id, plan);
+        self.execute_plan(id, plan);
         self.trigger();
         Ok(())
     }
 
+    /// Checks that an amendment is allowed and passes the filters. `before` is the resting order, and `order` is its amended form.
     fn check_amendment(&self, before: &Order, order: &Order, amendment: &Amendment) -> Result<(), Rejection> {
         if before.order_type != OrderType::Limit || before.side != amendment.side {
             return Err(Rejection::NotAmendable);

@@ -68,10 +68,11 @@ impl Engine {
             _ => Cause::Adjustment(new.amount),
         };
         self.report_income(at_ms, new);
-        self.tell_accounts(at_ms, cause);
+        self.emit_account_events(at_ms, cause);
         Ok(())
     }
 
+    /// Emits the row of income. The caller changes the wallet.
     pub(super) fn report_income(&mut self, at_ms: i64, new: NewIncome) {
         self.report_ids += 1;
         let NewIncome { id, account, symbol, kind, amount } = new;
@@ -84,6 +85,8 @@ impl Engine {
     pub(super) fn pay_funding(&mut self, at_ms: i64, symbol: &str, rate: Decimal) -> Result<(), Rejection> {
         let market = self.market_mut(symbol)?;
         let mark = market.mark_price();
+
+        // Each payment is the change of the account's wallet: negative if the position pays.
         let mut payments: Vec<(String, PositionSide, Decimal)> = Vec::new();
         for (account, positions) in market.positions.iter().filter(|(account, _)| *account != HOUSE) {
             for (side, position) in positions.open() {
@@ -92,6 +95,7 @@ impl Engine {
         }
 
         for (account, side, amount) in payments.into_iter().filter(|(.., amount)| !amount.is_zero()) {
+            // The isolated wallet is a part of the account's wallet, so both change.
             if self.market_mut(symbol)?.positions_of(&account).is_isolated() {
                 let position = self.positions_mut(&account, symbol)?.of_mut(side);
                 position.isolated_wallet = add(position.isolated_wallet, amount);

@@ -61,6 +61,7 @@ pub struct ListSelector {
 }
 
 impl ListSelector {
+    /// Returns whether the list belongs to the account and has the selected ids.
     pub(crate) fn selects(&self, account: &str, list: &OrderList) -> bool {
         list.account == account
             && self.list_id.is_none_or(|id| id == list.id)
@@ -116,6 +117,7 @@ impl MarketExecutor<'_> {
         Ok(ids)
     }
 
+    /// Checks a new list before anything changes: both legs, their prices relative to the last price, the limits on open orders, and the client ids.
     fn check_list(&self, new: &NewList) -> Result<(), Rejection> {
         // Binance reports wrong prices as such, and not as a stop that would trigger at once.
         let checked = self.check(&new.stop_loss).and_then(|()| self.check(&new.take_profit));
@@ -126,6 +128,7 @@ impl MarketExecutor<'_> {
         checked?;
         filter::check_list(new, self.market)?;
 
+        // The client id of a list must be unique among the account's open lists on all symbols.
         let namesake = ListSelector { list_id: None, client_id: Some(new.client_id.clone()) };
         let markets = self.others.values().chain([&*self.market]);
         let mut open_lists = markets.flat_map(|market| market.lists.values());
@@ -158,9 +161,9 @@ impl MarketExecutor<'_> {
         let is_of_list =
             |event: &Event| matches!(event, Event::Report(report) if report.order.list_id == Some(list_id));
         let first_report = self.events[self.first_event..].iter().position(is_of_list);
-        let place = self.first_event + first_report.expect("a leg has just closed");
+        let index = self.first_event + first_report.expect("a leg has just closed");
         let done = OrderList { is_done: true, updated_ms: self.at_ms, ..list };
-        self.events.insert(place, Event::List(Box::new(done)));
+        self.events.insert(index, Event::List(Box::new(done)));
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! The engine rejects a new order that the margin does not cover. Example: with a leverage of 10, a long position worth 200 needs
 //! 20. A sell order worth 300 could turn it into a short position worth 100, which needs no more, so the order needs no margin.
+//!
+//! A *cross* position is covered by the whole wallet, an *isolated* one only by the part that is set aside for it. *Initial* margin is needed to open a position; at the *maintenance* margin it is liquidated.
 
 use rust_decimal::Decimal;
 
@@ -45,7 +47,9 @@ impl Margin {
     ) -> Margin {
         let position = positions.of(side);
         let worth = mul(position.quantity, price);
-        let most = add(worth, bids).abs().max(sub(worth, asks).abs()).max(worth.abs());
+        let after_all_buys = add(worth, bids).abs();
+        let after_all_sells = sub(worth, asks).abs();
+        let worth_max = after_all_buys.max(after_all_sells).max(worth.abs());
 
         let unrealized = position.unrealized(price);
         let of_positions = initial_margin(worth.abs(), positions.leverage);
@@ -54,7 +58,7 @@ impl Margin {
         Margin {
             unrealized,
             of_positions,
-            of_orders: sub(initial_margin(most, positions.leverage), of_positions),
+            of_orders: sub(initial_margin(worth_max, positions.leverage), of_positions),
             maintenance,
             isolated_wallet: position.isolated_wallet,
             cross_unrealized: cross(unrealized),
@@ -72,10 +76,11 @@ impl Margin {
     pub fn worth_of<'a>(orders: impl Iterator<Item = &'a Order>) -> (Decimal, Decimal) {
         let counted = orders.filter(|order| order.is_working && !order.terms.reduce_only);
         counted.fold(Default::default(), |sums, order| {
-            with(sums, order.side, mul(order.price, order.remaining()))
+            add_order(sums, order.side, mul(order.price, order.remaining()))
         })
     }
 
+    /// Returns the initial margin of positions and open orders together.
     pub fn initial(&self) -> Decimal {
         add(self.of_positions, self.of_orders)
     }
@@ -95,6 +100,7 @@ impl Margin {
         sub(self.cross_balance(wallet), add(self.cross_of_positions, self.of_orders))
     }
 
+    /// Returns the sum of two margins, field by field.
     pub fn and(&self, other: &Margin) -> Margin {
         Margin {
             unrealized: add(self.unrealized, other.unrealized),
@@ -116,7 +122,7 @@ impl std::iter::Sum for Margin {
 }
 
 /// Adds the value of an order to that of the open buys or sells.
-fn with((bids, asks): (Decimal, Decimal), side: Side, worth: Decimal) -> (Decimal, Decimal) {
+fn add_order((bids, asks): (Decimal, Decimal), side: Side, worth: Decimal) -> (Decimal, Decimal) {
     match side {
         Side::Buy => (add(bids, worth), asks),
         Side::Sell => (bids, add(asks, worth)),
@@ -139,6 +145,8 @@ impl Positions {
         } else {
             (cross_surplus, self.open().map(|(_, open)| slope_of(open.quantity)).fold(Decimal::ZERO, add))
         };
+
+        // The position is liquidated where the surplus reaches zero.
         let distance = surplus.checked_div(slope);
         distance.map_or(Decimal::ZERO, |distance| sub(mark, distance).max(Decimal::ZERO))
     }
@@ -165,15 +173,15 @@ impl Market {
             return Margin::of_all(&positions, self.mark_price());
         }
 
-        let of_side = |side: PositionSide| {
+        let margin_of_side = |side: PositionSide| {
             let is_of_side = |order: &Order| order.terms.position_side == side;
             let mut worth = Margin::worth_of(own.iter().copied().filter(|order| is_of_side(order)));
-            if let Some((order, more)) = with_order.filter(|(order, _)| is_of_side(order)) {
-                worth = with(worth, order.side, more);
+            if let Some((order, order_worth)) = with_order.filter(|(order, _)| is_of_side(order)) {
+                worth = add_order(worth, order.side, order_worth);
             }
             Margin::of(&positions, side, self.mark_price(), worth)
         };
-        PositionSide::ALL.into_iter().map(of_side).sum()
+        PositionSide::ALL.into_iter().map(margin_of_side).sum()
     }
 }
 
@@ -181,6 +189,7 @@ impl Market {
 mod tests {
     use super::*;
 
+    /// At a price of 100 and a leverage of 10, `margin` takes the value of the open buys and sells, and returns the margin of the position and that of the orders.
     #[test]
     fn only_larger_side_needs_margin() {
         let mut positions = Positions { leverage: 10, ..Positions::default() };
@@ -189,6 +198,8 @@ mod tests {
             (margin.of_positions, margin.of_orders)
         };
         assert_eq!(margin(&positions, 200, 300), (0.into(), 30.into()));
+
+        // The long position is worth 200. Sells need margin only if they would leave a short position worth more than that.
         positions.both.trade(Side::Buy, 100.into(), 2.into());
         assert_eq!(margin(&positions, 0, 200), (20.into(), 0.into()));
         assert_eq!(margin(&positions, 100, 300), (20.into(), 10.into()));

@@ -114,6 +114,7 @@ impl Market {
         self.book.skip_ids(until);
     }
 
+    /// Stores an order as open, or replaces the one with its id. It does not enter the book.
     pub(crate) fn admit(&mut self, order: Order) {
         self.by_client_id.insert((order.account.clone(), order.client_order_id.clone()), order.id);
         self.open.insert(order.id, order);
@@ -155,6 +156,7 @@ impl Market {
         legs.map(|leg| leg.order_id).filter(|id| self.open.contains_key(id)).collect()
     }
 
+    /// Stores a public trade, and makes its price the last price.
     pub(crate) fn record(&mut self, trade: Trade) {
         self.last_price = trade.price;
         self.trades.push_back(trade);
@@ -167,9 +169,13 @@ impl Market {
     pub(crate) fn average_price(&self, at_ms: i64) -> Decimal {
         let since = at_ms - AVERAGE_MINUTES * 60_000;
         let recent = self.trades.iter().rev().take_while(|trade| trade.at_ms >= since);
-        let (quantity, quote) = recent.fold((Decimal::ZERO, Decimal::ZERO), |(quantity, quote), trade| {
-            (add(quantity, trade.quantity), add(quote, trade.quote))
-        });
+        let mut quantity = Decimal::ZERO;
+        let mut quote = Decimal::ZERO;
+        for trade in recent {
+            quantity = add(quantity, trade.quantity);
+            quote = add(quote, trade.quote);
+        }
+
         if quantity.is_zero() {
             return self.last_price;
         }
@@ -257,7 +263,9 @@ impl Market {
         match order.side {
             Side::Sell => quantity,
             Side::Buy if order.order_type.has_price() => {
-                sub(order.locked, Market::cost_max(order.price, sub(order.remaining(), quantity)))
+                // The rest stays locked at the limit price, so a fill at a better price also frees the difference.
+                let remaining_after = sub(order.remaining(), quantity);
+                sub(order.locked, Market::cost_max(order.price, remaining_after))
             }
             Side::Buy => quote,
         }

@@ -48,7 +48,7 @@ pub(crate) struct MarketExecutor<'a> {
 }
 
 impl MarketExecutor<'_> {
-    /// Accepts a new order and executes the part that matches at once.
+    /// Accepts a new order, executes the part that matches at once, and returns the order's id.
     pub(crate) fn place(&mut self, new: NewOrder) -> Result<u64, Rejection> {
         match self.check(&new) {
             // Unlike a broken filter, this is a rejection by the engine, for which the stream has a reason.
@@ -60,34 +60,41 @@ impl MarketExecutor<'_> {
         }
 
         let mut order = Order::new(self.market.next_order_id(), new, self.at_ms);
-        let waits = order.order_type.has_stop();
-        if !waits && !self.cut(&mut order) {
+        let is_stop = order.order_type.has_stop();
+        if !is_stop && !self.cut_to_position(&mut order) {
             return Err(self.reject(order, Rejection::NothingToReduce));
         }
-        let plan = if waits { Plan::default() } else { Plan::of(&order, self.market) };
+
+        let plan = if is_stop { Plan::default() } else { Plan::of(&order, self.market) };
         if order.only_makes() && !plan.steps.is_empty() {
             return Err(self.reject(order, Rejection::WouldMatchImmediately));
         }
+        // A market order by quote amount gets the quantity that its plan finds in the book.
         if !order.quote_quantity.is_zero() {
             order.quantity = add(plan.quantity, plan.prevented);
             if order.quantity.is_zero() {
                 return Err(self.reject(order, Rejection::LiquidityTooLow));
             }
         }
-        if !waits || self.market.product == Product::Spot {
-            self.secure(&mut order, plan.quote).map_err(|rejection| self.reject(order.clone(), rejection))?;
+
+        // A futures stop needs its margin only when it triggers.
+        if !is_stop || self.market.product == Product::Spot {
+            self.reserve_funds(&mut order, plan.quote)
+                .map_err(|rejection| self.reject(order.clone(), rejection))?;
         }
+
         let id = order.id;
-        self.admit(order, !waits);
-        if waits {
+        self.admit(order, !is_stop);
+        if is_stop {
             self.market.stops.insert(id);
         } else {
-            self.work(id, plan);
+            self.execute_plan(id, plan);
         }
         self.trigger();
         Ok(id)
     }
 
+    /// Runs the checks of a new order that need neither its plan nor its account's balance.
     pub(super) fn check(&self, new: &NewOrder) -> Result<(), Rejection> {
         self.check_market_and_mode(new)?;
         if self.market.find(&new.account, &new.client_order_id).is_some() {
@@ -114,15 +121,15 @@ impl MarketExecutor<'_> {
     }
 
     /// Checks that the account can pay for the order, and locks the money on spot.
-    fn secure(&mut self, order: &mut Order, planned_quote: Decimal) -> Result<(), Rejection> {
-        let (can, otherwise) = match self.market.product {
+    fn reserve_funds(&mut self, order: &mut Order, planned_quote: Decimal) -> Result<(), Rejection> {
+        let (is_covered, rejection) = match self.market.product {
             Product::Spot => {
                 let needs = Market::needs(order, planned_quote);
                 (self.lock(order, needs), Rejection::InsufficientBalance)
             }
             Product::Futures => (self.affords(order, planned_quote), Rejection::InsufficientMargin),
         };
-        if can { Ok(()) } else { Err(otherwise) }
+        if is_covered { Ok(()) } else { Err(rejection) }
     }
 
     /// Raises or lowers the locked balance of an order to `total`. Returns false if the account does not have it.
@@ -138,6 +145,7 @@ impl MarketExecutor<'_> {
         true
     }
 
+    /// Stores an order as open and reports it as new. `is_working` is false for a pending stop.
     pub(super) fn admit(&mut self, mut order: Order, is_working: bool) {
         order.is_working = is_working;
         order.working_ms = is_working.then_some(self.at_ms);
@@ -145,7 +153,7 @@ impl MarketExecutor<'_> {
         self.report(order, Execution::New, |_| {});
     }
 
-    /// Reports an order that the engine has rejected, if the account is told of rejections.
+    /// Reports an order that the engine has rejected, if `reports_rejections` is set.
     fn reject(&mut self, mut order: Order, rejection: Rejection) -> Rejection {
         if self.reports_rejections {
             order.status = OrderStatus::Rejected;
@@ -155,17 +163,20 @@ impl MarketExecutor<'_> {
     }
 
     /// Executes the plan of an accepted order. The rest goes into the book or expires.
-    pub(super) fn work(&mut self, id: u64, plan: Plan) {
+    pub(super) fn execute_plan(&mut self, id: u64, plan: Plan) {
         let order = &self.market.open[&id];
         let (time_in_force, has_price) = (order.time_in_force, order.order_type.has_price());
         if has_price && time_in_force == TimeInForce::Fok && plan.quantity < order.remaining() {
             self.expire(id, ExpiryReason::UnfilledFok);
             return;
         }
+
         for step in plan.steps {
             self.step(id, step);
         }
-        self.hold_to_positions();
+        self.expire_excess_reductions();
+
+        // A filled order is no longer open, and has no rest.
         let Some(order) = self.market.open.get(&id) else { return };
         match (has_price, time_in_force) {
             (false, _) => self.expire(id, ExpiryReason::InsufficientLiquidity),
@@ -174,22 +185,23 @@ impl MarketExecutor<'_> {
         }
     }
 
+    /// Executes one step of a taker order's plan: a trade, or the prevention of a self-trade.
     fn step(&mut self, taker: u64, step: Step) {
         match step {
             Step::Trade { maker, price, quantity } => self.trade(taker, maker, price, quantity),
             Step::Prevent { maker, price, mode } => {
                 let match_id = self.market.next_match_id();
-                let [of_taker, of_maker] = [taker, maker].map(|id| self.market.open[&id].remaining());
+                let [taker_left, maker_left] = [taker, maker].map(|id| self.market.open[&id].remaining());
                 if mode != SelfTradePrevention::ExpireMaker {
                     self.prevent(
                         taker,
-                        Prevention { match_id, counter_order_id: maker, price, quantity: of_taker },
+                        Prevention { match_id, counter_order_id: maker, price, quantity: taker_left },
                     );
                 }
                 if mode != SelfTradePrevention::ExpireTaker {
                     self.prevent(
                         maker,
-                        Prevention { match_id, counter_order_id: taker, price, quantity: of_maker },
+                        Prevention { match_id, counter_order_id: taker, price, quantity: maker_left },
                     );
                 }
             }
@@ -252,13 +264,15 @@ impl MarketExecutor<'_> {
         order.updated_ms = self.at_ms;
         order.locked = sub(order.locked, used);
         let is_filled = order.remaining().is_zero();
+
         order.status = if is_filled { OrderStatus::Filled } else { OrderStatus::PartiallyFilled };
         let is_routed = self.routed == Some(id);
         order.used_sor |= is_routed;
         let order = order.clone();
+
         let mut fill = match self.market.product {
-            Product::Spot => self.pay(&order, trade, used, is_maker),
-            Product::Futures => self.reckon(&order, trade, is_maker),
+            Product::Spot => self.settle_spot(&order, trade, used, is_maker),
+            Product::Futures => self.settle_futures(&order, trade, is_maker),
         };
         fill.allocation_id = is_routed.then(|| self.market.next_allocation_id());
         if is_filled {
@@ -275,39 +289,41 @@ impl MarketExecutor<'_> {
         }
     }
 
-    fn pay(&mut self, order: &Order, trade: &Trade, used: Decimal, is_maker: bool) -> Fill {
+    /// Moves the balances of one side of a spot trade, charges the commission, and returns the fill. `used` is the part of the order's locked balance that the trade releases.
+    fn settle_spot(&mut self, order: &Order, trade: &Trade, used: Decimal, is_maker: bool) -> Fill {
         let is_buyer = order.side == Side::Buy;
-        let (paid, got) =
+        let (paid, received) =
             if is_buyer { (trade.quote, trade.quantity) } else { (trade.quantity, trade.quote) };
         let (pays, gets) = (self.market.pays(order.side), self.market.gets(order.side));
         let rate = self.commission.rate(&order.account, is_maker);
         let account = self.accounts.get_mut(&order.account).expect("an order has an account");
+
         account.unlock(pays, used);
         account.withdraw(pays, paid);
         if self.charges.are_waived {
-            account.receive(gets, got);
+            account.receive(gets, received);
             return Fill::of(order, trade, is_maker);
         }
 
+        // The commission is paid in the fee asset if the account has enough, otherwise from the proceeds.
         let fee_asset = self.charges.fee_asset.as_deref();
         let in_fee_asset = fee_asset.map(|asset| (asset, share(trade.quote, rate * FEE_ASSET_PER_QUOTE)));
-        let (asset, commission) = in_fee_asset
-            .filter(|(asset, fee)| !fee.is_zero() && account.of(asset).free >= *fee)
-            .unwrap_or((gets, share(got, rate)));
-        let hidden = if self.hides_fee { share(got, HIDDEN_FEE_RATE) } else { Decimal::ZERO };
-        account.receive(gets, sub(got, hidden));
+        let affordable = in_fee_asset.filter(|(asset, fee)| !fee.is_zero() && account.of(asset).free >= *fee);
+        let (asset, commission) = affordable.unwrap_or((gets, share(received, rate)));
+        let hidden = if self.hides_fee { share(received, HIDDEN_FEE_RATE) } else { Decimal::ZERO };
+        account.receive(gets, sub(received, hidden));
         account.withdraw(asset, commission);
 
         let asset = asset.to_owned();
         if !hidden.is_zero() {
-            self.keep(gets.to_owned(), hidden);
+            self.collect_fee(gets.to_owned(), hidden);
         }
-        self.keep(asset.clone(), commission);
+        self.collect_fee(asset.clone(), commission);
         Fill { commission, commission_asset: asset, ..Fill::of(order, trade, is_maker) }
     }
 
     /// Adds a commission to the exchange's fees.
-    pub(super) fn keep(&mut self, asset: String, commission: Decimal) {
+    pub(super) fn collect_fee(&mut self, asset: String, commission: Decimal) {
         let fees = self.fees.entry(asset).or_default();
         *fees = add(*fees, commission);
     }
@@ -376,6 +392,7 @@ impl MarketExecutor<'_> {
         let order = self.market.open.get_mut(&id).expect("only an open order expires");
         order.expiry_reason = Some(reason);
         let order = self.close(id, OrderStatus::Expired, Execution::Expired, |_| {});
+        // A leg that expires because of the other leg must not expire that one in turn.
         if reason != ExpiryReason::OcoTrigger {
             self.expire_other_leg(&order);
         }
@@ -393,6 +410,7 @@ impl MarketExecutor<'_> {
         ids
     }
 
+    /// Closes an open order, unlocks its balance and reports it. `with` adds details to the report.
     fn close(
         &mut self,
         id: u64,
@@ -428,20 +446,21 @@ impl MarketExecutor<'_> {
         }
     }
 
+    /// Executes a stop whose price is reached. It expires instead if it fails a check of a new order.
     fn trigger_stop(&mut self, id: u64) {
         self.market.stops.remove(&id);
         let mut order = self.market.open[&id].clone();
         self.expire_other_leg(&order);
-        let reduces = self.cut(&mut order);
+        let reduces = self.cut_to_position(&mut order);
         let plan = Plan::of(&order, self.market);
         let may_work = reduces && (!order.only_makes() || plan.steps.is_empty());
-        if !may_work || self.secure(&mut order, plan.quote).is_err() {
+        if !may_work || self.reserve_funds(&mut order, plan.quote).is_err() {
             self.expire(id, ExpiryReason::Rejected);
             return;
         }
         order.updated_ms = self.at_ms;
         self.admit(order, true);
-        self.work(id, plan);
+        self.execute_plan(id, plan);
     }
 
     /// Fills a resting order at its own price, with the market maker as the other side.
@@ -450,7 +469,7 @@ impl MarketExecutor<'_> {
         assert!(maker.is_working && quantity <= maker.remaining(), "the caller has checked the order");
         let taker_id = self.admit_counterpart(&maker, quantity);
         self.trade(taker_id, id, maker.price, quantity);
-        self.hold_to_positions();
+        self.expire_excess_reductions();
         self.trigger();
     }
 
@@ -461,7 +480,7 @@ impl MarketExecutor<'_> {
             ..NewOrder::of_house(&order.symbol, order.side.other(), order.price, quantity)
         };
         let mut counterpart = Order::new(self.market.next_order_id(), new, self.at_ms);
-        assert!(self.secure(&mut counterpart, Decimal::ZERO).is_ok(), "the house may owe");
+        assert!(self.reserve_funds(&mut counterpart, Decimal::ZERO).is_ok(), "the house may owe");
         let id = counterpart.id;
         self.admit(counterpart, true);
         id
@@ -473,6 +492,7 @@ impl MarketExecutor<'_> {
             self.fill(id, self.market.open[&id].remaining());
         }
 
+        // A public trade of the minimum size, without any order, sets the last price.
         let quantity = self.market.symbol.lot.min;
         let trade = Trade {
             id: self.market.next_trade_id(),
@@ -487,6 +507,7 @@ impl MarketExecutor<'_> {
         self.trigger();
     }
 
+    /// Emits a report about an order under the next report id. `with` sets the optional fields.
     pub(super) fn report(&mut self, order: Order, execution: Execution, with: impl FnOnce(&mut Report)) {
         *self.report_ids += 1;
         let mut report = Report {

@@ -3,6 +3,8 @@
 //!
 //! [`Engine::apply`] is the only function that changes anything. It never fails on input: a command that the exchange would
 //! refuse returns a [`Rejection`]. [`Engine::take_events`] returns what has changed, in order.
+//!
+//! The *house* is the account of the market maker. A *deviation* is a planted difference from Binance, which a test can switch on.
 
 mod account;
 mod algo;
@@ -79,6 +81,7 @@ impl Commission {
         Commission { maker: Decimal::new(2, 4), taker: Decimal::new(5, 4) }
     }
 
+    /// Returns the commission rate of an account for one fill. The market maker pays none.
     fn rate(&self, account: &str, is_maker: bool) -> Decimal {
         match (account, is_maker) {
             (HOUSE, _) => Decimal::ZERO,
@@ -118,6 +121,7 @@ pub struct Engine {
 }
 
 impl Engine {
+    /// Creates an engine with empty books and empty accounts. The market maker's account is added to `accounts`.
     pub fn new(product: Product, symbols: Vec<Symbol>, accounts: &[&str], commission: Commission) -> Engine {
         // Futures accounts may owe, because a loss can exceed the balance before it is liquidated.
         let may_owe = |name: &str| name == HOUSE || product == Product::Futures;
@@ -146,6 +150,7 @@ impl Engine {
         }
     }
 
+    /// Returns the direction in which quote amounts are rounded. It is the same on all markets.
     pub fn rounding(&self) -> Rounding {
         self.markets.values().next().map_or(Rounding::Down, |market| market.rounding)
     }
@@ -154,6 +159,7 @@ impl Engine {
         &self.deviations
     }
 
+    /// Replaces the set of active deviations.
     pub(crate) fn set_deviations(&mut self, deviations: BTreeSet<Deviation>) {
         for market in self.markets.values_mut() {
             market.has_coarse_amounts = deviations.contains(&Deviation::CoarseQuoteAmount);
@@ -168,39 +174,42 @@ impl Engine {
 
     /// Executes a command at `at_ms`, in milliseconds since 1970.
     pub fn apply(&mut self, at_ms: i64, command: Command) -> Result<Outcome, Rejection> {
-        let first = self.events.len();
+        let first_event = self.events.len();
         let cause = match &command {
             Command::Transfer { change, .. } => Cause::Transfer(*change),
             _ => Cause::Order,
         };
-        let ids = self.carry_out(at_ms, command);
-        self.tell_accounts(at_ms, cause);
-        ids.map(|ids| self.outcome(first, &ids))
+
+        let ids = self.execute(at_ms, command);
+        self.emit_account_events(at_ms, cause);
+        ids.map(|ids| self.outcome(first_event, &ids))
     }
 
-    fn carry_out(&mut self, at_ms: i64, command: Command) -> Result<Vec<u64>, Rejection> {
+    /// Executes a command, and returns the ids of the orders that its outcome reports. Where an arm has `??`, the first error is an unknown symbol and the second a rejection by the market.
+    fn execute(&mut self, at_ms: i64, command: Command) -> Result<Vec<u64>, Rejection> {
         match command {
             Command::Place(new) => {
                 let symbol = new.symbol.clone();
-                Ok(vec![self.execute_on(&symbol, at_ms, |floor| floor.place(new))??])
+                Ok(vec![self.execute_on(&symbol, at_ms, |executor| executor.place(new))??])
             }
             Command::Replace(new) => {
                 let symbol = new.symbol.clone();
-                let place = |floor: &mut MarketExecutor<'_>| {
-                    floor.reports_rejections = true;
-                    floor.place(new)
+                let place = |executor: &mut MarketExecutor<'_>| {
+                    executor.reports_rejections = true;
+                    executor.place(new)
                 };
                 Ok(vec![self.execute_on(&symbol, at_ms, place)??])
             }
             Command::Cancel { account, symbol, which, cancel_id, restriction } => {
                 let ids = self.cancellable(&account, &symbol, &which, restriction)?;
-                self.execute_on(&symbol, at_ms, |floor| floor.cancel(&ids, &cancel_id))?;
+                self.execute_on(&symbol, at_ms, |executor| executor.cancel(&ids, &cancel_id))?;
                 Ok(ids)
             }
             Command::PlaceList(new) => {
                 let symbol = new.stop_loss.symbol.clone();
                 let list_id = self.list_ids + 1;
-                let ids = self.execute_on(&symbol, at_ms, |floor| floor.place_list(list_id, *new))??;
+                let ids =
+                    self.execute_on(&symbol, at_ms, |executor| executor.place_list(list_id, *new))??;
                 self.list_ids = list_id;
                 Ok(ids)
             }
@@ -209,12 +218,13 @@ impl Engine {
                 let list = market.lists.values().find(|list| which.selects(&account, list));
                 let legs = market.open_legs(list.ok_or(Rejection::UnknownList)?.id);
                 let ids = self.canceled_with(market, &market.open[&legs[0]]);
-                self.execute_on(&symbol, at_ms, |floor| floor.cancel(&ids, &cancel_id))?;
+                self.execute_on(&symbol, at_ms, |executor| executor.cancel(&ids, &cancel_id))?;
                 Ok(ids)
             }
             Command::CancelAll { account, symbol, cancel_id } => {
                 self.closable(&symbol)?;
-                let ids = self.execute_on(&symbol, at_ms, |floor| floor.cancel_all(&account, &cancel_id))?;
+                let ids =
+                    self.execute_on(&symbol, at_ms, |executor| executor.cancel_all(&account, &cancel_id))?;
                 if ids.is_empty() { Err(Rejection::UnknownOrder) } else { Ok(ids) }
             }
             Command::Countdown { account, symbol, until_ms } => {
@@ -230,27 +240,29 @@ impl Engine {
                 self.set_leverage(at_ms, account, symbol, leverage)?;
                 Ok(Vec::new())
             }
-            Command::Futures(command) => self.carry_out_futures(at_ms, *command),
+            Command::Futures(command) => self.execute_futures(at_ms, *command),
             Command::Fill { symbol, order_id, quantity } => {
-                self.execute_on(&symbol, at_ms, |floor| floor.fill(order_id, quantity))?;
+                self.execute_on(&symbol, at_ms, |executor| executor.fill(order_id, quantity))?;
                 Ok(vec![order_id])
             }
-            Command::Allocate { symbol, order_id, quantity } => self.execute_on(&symbol, at_ms, |floor| {
-                floor.routed = Some(order_id);
-                floor.fill(order_id, quantity);
+            Command::Allocate { symbol, order_id, quantity } => self.execute_on(&symbol, at_ms, |executor| {
+                executor.routed = Some(order_id);
+                executor.fill(order_id, quantity);
                 vec![order_id]
             }),
             Command::MovePrice { symbol, price } => {
-                self.execute_on(&symbol, at_ms, |floor| floor.move_price(price))?;
+                self.execute_on(&symbol, at_ms, |executor| executor.move_price(price))?;
                 Ok(Vec::new())
             }
             Command::Amend { symbol, order_id, quantity, client_order_id } => {
-                self.execute_on(&symbol, at_ms, |floor| floor.amend(order_id, quantity, client_order_id))??;
+                self.execute_on(&symbol, at_ms, |executor| {
+                    executor.amend(order_id, quantity, client_order_id)
+                })??;
                 Ok(vec![order_id])
             }
             Command::Expire { symbol, order_id } => {
-                self.execute_on(&symbol, at_ms, |floor| {
-                    floor.expire(order_id, ExpiryReason::ExchangeCanceled)
+                self.execute_on(&symbol, at_ms, |executor| {
+                    executor.expire(order_id, ExpiryReason::ExchangeCanceled)
                 })?;
                 Ok(vec![order_id])
             }
@@ -260,7 +272,9 @@ impl Engine {
                 market.skip_ids(0);
                 Ok(Vec::new())
             }
-            Command::ExpireAll { symbol } => self.execute_on(&symbol, at_ms, |floor| floor.expire_all()),
+            Command::ExpireAll { symbol } => {
+                self.execute_on(&symbol, at_ms, |executor| executor.expire_all())
+            }
             Command::SetStatus { symbol, status } => {
                 self.market_mut(&symbol)?.status = status;
                 Ok(Vec::new())
@@ -272,7 +286,7 @@ impl Engine {
         }
     }
 
-    /// Returns the orders that a cancel closes.
+    /// Returns the ids of the orders that a cancel would close, or the reason to reject it. Changes nothing.
     fn cancellable(
         &self,
         account: &str,
@@ -286,17 +300,20 @@ impl Engine {
             Some(id) => market.open.get(&id),
             None => which.client_order_id.as_ref().and_then(by_client_id),
         };
-        let named = |order: &&Order| {
-            let named = which.client_order_id.as_ref().is_none_or(|id| *id == order.client_order_id);
-            order.account == account && named
+
+        // An order id can belong to another account, or contradict the client order id of the same request.
+        let is_selected = |order: &&Order| {
+            let has_client_id = which.client_order_id.as_ref().is_none_or(|id| *id == order.client_order_id);
+            order.account == account && has_client_id
         };
-        let order = found.filter(named).ok_or(Rejection::UnknownOrder)?;
-        let wanted = match restriction {
+        let order = found.filter(is_selected).ok_or(Rejection::UnknownOrder)?;
+
+        let has_required_status = match restriction {
             None => true,
             Some(CancelRestriction::OnlyNew) => order.status == OrderStatus::New,
             Some(CancelRestriction::OnlyPartiallyFilled) => order.status == OrderStatus::PartiallyFilled,
         };
-        if !wanted {
+        if !has_required_status {
             return Err(Rejection::CancelRestricted);
         }
         Ok(self.canceled_with(market, order))
@@ -311,21 +328,26 @@ impl Engine {
         }
     }
 
+    /// Deposits `change` into an account, or withdraws it if it is negative. Rejects a withdrawal of more than the account has available.
     fn transfer(&mut self, at_ms: i64, account: &str, asset: &str, change: Decimal) -> Result<(), Rejection> {
         let name = account.to_owned();
-        let is_there = match self.product {
+
+        // A futures account may owe, so `can_lock` always passes for it. Its limit is the balance that no margin uses.
+        let is_available = match self.product {
             Product::Spot => true,
             Product::Futures => change.is_sign_positive() || self.available(account) >= -change,
         };
         let account = self.accounts.get_mut(account).ok_or(Rejection::InsufficientBalance)?;
-        if change.is_sign_negative() && !(is_there && account.can_lock(asset, -change)) {
+        if change.is_sign_negative() && !(is_available && account.can_lock(asset, -change)) {
             return Err(Rejection::InsufficientBalance);
         }
+
         if change.is_sign_negative() {
             account.withdraw(asset, -change);
         } else {
             account.receive(asset, change);
         }
+
         if self.product == Product::Futures {
             self.report_income(at_ms, NewIncome::new(&name, None, income::TRANSFER, change));
         }
@@ -354,8 +376,9 @@ impl Engine {
         at_ms: i64,
         act: impl FnOnce(&mut MarketExecutor<'_>) -> T,
     ) -> Result<T, Rejection> {
+        // The market leaves the map for the call, so that it can be changed while the other markets are read.
         let (name, mut market) = self.markets.remove_entry(symbol).ok_or(Rejection::NoSuchSymbol)?;
-        let done = act(&mut MarketExecutor {
+        let result = act(&mut MarketExecutor {
             market: &mut market,
             others: &self.markets,
             accounts: &mut self.accounts,
@@ -372,11 +395,11 @@ impl Engine {
             routed: None,
         });
         self.markets.insert(name, market);
-        Ok(done)
+        Ok(result)
     }
 
-    /// Emits an event for each account that has changed.
-    fn tell_accounts(&mut self, at_ms: i64, cause: Cause) {
+    /// Emits an event for each account whose balances or positions have changed since its last event.
+    fn emit_account_events(&mut self, at_ms: i64, cause: Cause) {
         for (name, account) in &mut self.accounts {
             let balances = account.take_changed();
             let with_positions = |symbol: String| {
@@ -390,13 +413,14 @@ impl Engine {
         }
     }
 
-    /// Collects the result for these orders from the events since `first`.
-    fn outcome(&self, first: usize, ids: &[u64]) -> Outcome {
+    /// Builds the result of a command from its events, which begin at `first_event`: the last state and the fills of the orders with these ids, and every state of an algo order.
+    fn outcome(&self, first_event: usize, ids: &[u64]) -> Outcome {
         let mut orders: BTreeMap<u64, Order> = BTreeMap::new();
         let mut fills = Vec::new();
         let mut algo_orders = Vec::new();
         let wanted: BTreeSet<&u64> = ids.iter().collect();
-        for event in &self.events[first..] {
+
+        for event in &self.events[first_event..] {
             if let Event::Algo(algo) = event {
                 algo_orders.push(AlgoOrder::clone(algo));
             }

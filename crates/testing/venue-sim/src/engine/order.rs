@@ -281,6 +281,7 @@ pub struct Order {
 }
 
 impl Order {
+    /// Creates an order in the status `NEW`. It has no locked balance and is not working yet.
     pub(crate) fn new(id: u64, new: NewOrder, at_ms: i64) -> Order {
         let trails_at_once = new.terms.trailing_delta.is_some() && !new.has_stop_price();
         Order {

@@ -4,6 +4,7 @@
 //! fill-or-kill, or without enough balance. Planning cannot fail: without a match the plan is empty.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 
 use rust_decimal::Decimal;
 
@@ -61,7 +62,7 @@ impl Plan {
             }
             for maker in ids {
                 let wanted = plan.wanted(order, price, market.symbol.lot.step);
-                if wanted.is_zero() || plan.meet(order, market, *maker, price, wanted).is_none() {
+                if wanted.is_zero() || plan.plan_against(order, market, *maker, price, wanted).is_break() {
                     return plan;
                 }
             }
@@ -78,43 +79,48 @@ impl Plan {
         }
     }
 
-    /// Adds a step against one maker order. Returns `None` if no further step is possible.
-    fn meet(
+    /// Plans what the taker `order` does with one maker order, for at most `wanted`: a trade, or the prevention of a self-trade. Breaks if the taker expires, so that no further step is possible.
+    fn plan_against(
         &mut self,
         order: &Order,
         market: &Market,
         maker: u64,
         price: Decimal,
         wanted: Decimal,
-    ) -> Option<()> {
+    ) -> ControlFlow<()> {
         let maker = &market.open[&maker];
         let mode = order.self_trade_prevention;
+
+        // The market maker is exempt from self-trade prevention: it takes its own quotes to move the last price.
         let is_own = maker.account == order.account && order.account != HOUSE;
         if is_own && mode == SelfTradePrevention::Decrement {
             let quantity = wanted.min(maker.remaining());
             self.steps.push(Step::Decrement { maker: maker.id, price, quantity });
             self.prevented = add(self.prevented, quantity);
             self.decremented_quote = add(self.decremented_quote, market.amount(price, quantity));
-            return Some(());
+            return ControlFlow::Continue(());
         }
         if is_own && mode != SelfTradePrevention::None {
             self.steps.push(Step::Prevent { maker: maker.id, price, mode });
             if mode == SelfTradePrevention::ExpireMaker {
-                return Some(());
+                return ControlFlow::Continue(());
             }
             self.prevented = wanted;
-            return None;
+            return ControlFlow::Break(());
         }
+
+        // A reduce-only maker offers nothing once earlier steps have closed its position.
         let quantity = wanted.min(self.offered(maker, market));
         if quantity.is_zero() {
-            return Some(());
+            return ControlFlow::Continue(());
         }
+
         let traded = self.makers.entry((maker.account.clone(), maker.terms.position_side)).or_default();
         *traded = add(*traded, quantity);
         self.steps.push(Step::Trade { maker: maker.id, price, quantity });
         self.quantity = add(self.quantity, quantity);
         self.quote = add(self.quote, market.amount(price, quantity));
-        Some(())
+        ControlFlow::Continue(())
     }
 
     /// Returns the quantity that a maker order can trade. A reduce-only order is limited to what the plan leaves of its position.
@@ -129,6 +135,7 @@ impl Plan {
     }
 }
 
+/// Returns whether the order's limit price allows a trade at `price`.
 fn crosses(order: &Order, price: Decimal) -> bool {
     match order.side {
         Side::Buy => price <= order.price,

@@ -120,9 +120,12 @@ impl Position {
         let closed = self.closed_by(side).min(quantity);
         let opened = sub(quantity, closed);
         let sign = if side == Side::Buy { Decimal::ONE } else { Decimal::NEGATIVE_ONE };
+
+        // The closed part takes its share of the cost with it, so the entry price of the rest stays the same.
         let released = self.part_of(self.cost, closed);
         // A closing sale earns its price; a closing purchase pays it.
         let realized = sub(mul(-sign, mul(price, closed)), released);
+
         self.quantity = add(self.quantity, mul(sign, quantity));
         self.cost = add(sub(self.cost, released), mul(sign, mul(price, opened)));
         self.realized = add(self.realized, realized);
@@ -146,6 +149,7 @@ impl Position {
         Rounding::Down.apply(div(mul(amount, closed), self.quantity.abs()))
     }
 
+    /// Returns whether the position has never traded. The journal leaves such a position out.
     fn is_unused(&self) -> bool {
         *self == Position::default()
     }
@@ -201,6 +205,7 @@ impl Positions {
         all.filter(|(_, position)| !position.quantity.is_zero())
     }
 
+    /// Returns whether the account has no open position in the contract.
     pub fn is_flat(&self) -> bool {
         self.open().next().is_none()
     }
@@ -222,7 +227,8 @@ impl Positions {
 
     /// Applies a fill of an order to its position. Returns the realized profit.
     pub(super) fn trade(&mut self, order: &Order, price: Decimal, quantity: Decimal) -> Decimal {
-        let (leverage, is_isolated) = (self.leverage, self.is_isolated());
+        let leverage = self.leverage;
+        let is_isolated = self.is_isolated();
         let position = self.of_mut(order.terms.position_side);
         if is_isolated {
             position.isolate(order.side, price, quantity, leverage);
@@ -233,6 +239,7 @@ impl Positions {
 }
 
 impl Market {
+    /// Returns a copy of an account's positions; flat ones with the default settings if it has none here.
     pub(crate) fn positions_of(&self, account: &str) -> Positions {
         self.positions.get(account).copied().unwrap_or_default()
     }
@@ -242,7 +249,7 @@ impl Market {
         self.positions_of(&order.account).of(order.terms.position_side).closed_by(order.side)
     }
 
-    /// Returns the quantity that a reduce-only order can close, next to the others in the book.
+    /// Returns the quantity that a reduce-only order can close, after the other active reduce-only orders have taken their part of the position.
     pub(crate) fn reducible_by(&self, order: &Order) -> Decimal {
         let others = self.reducing(&order.account, order.terms.position_side, order.side);
         let others = others.filter(|other| other.id != order.id);
@@ -263,17 +270,17 @@ impl Market {
         })
     }
 
-    /// Returns the reduce-only orders that exceed their position. Triggered orders have priority, then the oldest.
+    /// Returns the ids of the reduce-only orders for which nothing or too little of their position is left. The position goes to triggered stops first, then to the oldest orders.
     pub(crate) fn beyond_position(&self) -> Vec<u64> {
         let reduces = |order: &&Order| order.is_working && order.terms.reduce_only && order.account != HOUSE;
         let mut reducing: Vec<&Order> = self.open.values().filter(reduces).collect();
         reducing.sort_by_key(|order| order.algo_id.is_none());
 
-        let mut left = BTreeMap::new();
+        let mut left_by_position = BTreeMap::new();
         let mut beyond = Vec::new();
         for order in reducing {
             let position = (&order.account, order.terms.position_side, order.side);
-            let left = left.entry(position).or_insert_with(|| self.closable_by(order));
+            let left = left_by_position.entry(position).or_insert_with(|| self.closable_by(order));
             if order.remaining() > *left {
                 beyond.push(order.id);
             } else {
@@ -311,6 +318,7 @@ mod tests {
         assert_eq!((position.cost, position.realized), (Decimal::ZERO, amount("-14")));
     }
 
+    /// The realized profits of three partial closes must add up to the proceeds minus the whole cost.
     #[test]
     fn partial_closes_round_without_loss() {
         let mut position = Position::default();

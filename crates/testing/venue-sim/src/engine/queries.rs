@@ -39,6 +39,7 @@ impl Engine {
         self.all_symbols().filter(|(_, status)| *status != SymbolStatus::Delisted)
     }
 
+    /// Returns all symbols with their status, including the delisted ones.
     pub(crate) fn all_symbols(&self) -> impl Iterator<Item = (&Symbol, SymbolStatus)> {
         self.markets.values().map(|market| (&market.symbol, market.status))
     }

@@ -2,6 +2,8 @@
 //!
 //! The recorder of the journal reads the ids, prices and countdowns after each change. `venue::segment` restores them once,
 //! before the first command. Data about an unknown symbol is an error, and the exchange does not start.
+//!
+//! *Marks* are the values from which an engine continues, apart from orders and accounts: the highest id, the prices and the countdowns.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +52,7 @@ pub(crate) struct MarketMarks {
 
 impl EngineMarks {
     /// Returns whether both have the same countdowns and pinned mark prices.
-    pub(crate) fn is_set_as(&self, other: &EngineMarks) -> bool {
+    pub(crate) fn has_same_settings(&self, other: &EngineMarks) -> bool {
         let is_same = |(one, other): (&MarketMarks, &MarketMarks)| {
             one.countdowns == other.countdowns && one.pinned_mark == other.pinned_mark
         };
@@ -65,6 +67,7 @@ impl EngineMarks {
 pub struct UnknownSymbol(String);
 
 impl Engine {
+    /// Returns the current marks, for the journal.
     pub(crate) fn marks(&self) -> EngineMarks {
         let of_market = |market: &Market| MarketMarks {
             last_price: market.last_price,
@@ -77,6 +80,7 @@ impl Engine {
         }
     }
 
+    /// Returns the highest id used so far, of any kind and on any market.
     pub(crate) fn highest_id(&self) -> u64 {
         self.markets
             .values()
@@ -92,8 +96,9 @@ impl Engine {
         for market in self.markets.values_mut() {
             market.skip_ids(marks.ids);
         }
+
         for (symbol, marks) in &marks.markets {
-            let market = self.kept_market(symbol)?;
+            let market = self.journaled_market(symbol)?;
             market.last_price = marks.last_price;
             market.countdowns = marks.countdowns.clone();
             market.pinned_mark = Some(marks.pinned_mark).filter(|price| !price.is_zero());
@@ -103,7 +108,7 @@ impl Engine {
 
     /// Restores an open order. At the same price, the order restored first has priority.
     pub(crate) fn resume_order(&mut self, order: &Order) -> Result<(), UnknownSymbol> {
-        let market = self.kept_market(&order.symbol)?;
+        let market = self.journaled_market(&order.symbol)?;
         if order.is_working {
             market.book.insert(order);
         } else {
@@ -115,32 +120,36 @@ impl Engine {
 
     /// Restores an algo order whose status is not final.
     pub(crate) fn resume_algo(&mut self, algo: &AlgoOrder) -> Result<(), UnknownSymbol> {
-        self.kept_market(&algo.stop.symbol)?.algos.insert(algo.stop.id, algo.clone());
+        self.journaled_market(&algo.stop.symbol)?.algos.insert(algo.stop.id, algo.clone());
         Ok(())
     }
 
     /// Restores a list that has an open leg.
     pub(crate) fn resume_list(&mut self, list: &OrderList) -> Result<(), UnknownSymbol> {
-        self.kept_market(&list.symbol)?.lists.insert(list.id, list.clone());
+        self.journaled_market(&list.symbol)?.lists.insert(list.id, list.clone());
         Ok(())
     }
 
     /// Restores an account. The market maker gets the other side of every position, but its balances start anew.
-    pub(crate) fn resume_account(&mut self, name: &str, kept: &Holdings) -> Result<(), UnknownSymbol> {
+    pub(crate) fn resume_account(&mut self, name: &str, restored: &Holdings) -> Result<(), UnknownSymbol> {
         let may_owe = self.product == Product::Futures;
         let account = self.accounts.entry(name.to_owned()).or_insert_with(|| Account::new(may_owe));
-        account.resume(kept);
-        for (symbol, positions) in &kept.positions {
-            let market = self.kept_market(symbol)?;
+        account.resume(restored);
+        for (symbol, positions) in &restored.positions {
+            let market = self.journaled_market(symbol)?;
             market.positions.insert(name.to_owned(), *positions);
-            let (house, net) = (&mut market.positions.entry(HOUSE.into()).or_default().both, positions.net());
+
+            // The journal omits the market maker, but the positions in a contract must add up to zero.
+            let house = &mut market.positions.entry(HOUSE.into()).or_default().both;
+            let net = positions.net();
             house.quantity = sub(house.quantity, net.quantity);
             house.cost = sub(house.cost, net.cost);
         }
         Ok(())
     }
 
-    fn kept_market(&mut self, symbol: &str) -> Result<&mut Market, UnknownSymbol> {
+    /// Returns the market of a symbol that the journal names.
+    fn journaled_market(&mut self, symbol: &str) -> Result<&mut Market, UnknownSymbol> {
         self.markets.get_mut(symbol).ok_or_else(|| UnknownSymbol(symbol.to_owned()))
     }
 }

@@ -15,8 +15,10 @@ pub(super) fn is_reached(
     stop_price: Decimal,
     last_price: Decimal,
 ) -> bool {
-    let is_loss = matches!(order_type, OrderType::StopLoss | OrderType::StopLossLimit);
-    if is_loss == (side == Side::Buy) { last_price >= stop_price } else { last_price <= stop_price }
+    // A stop loss that buys and a take profit that sells trigger on a rising price, the other two on a falling one.
+    let is_stop_loss = matches!(order_type, OrderType::StopLoss | OrderType::StopLossLimit);
+    let triggers_on_rise = is_stop_loss == (side == Side::Buy);
+    if triggers_on_rise { last_price >= stop_price } else { last_price <= stop_price }
 }
 
 impl Order {
@@ -25,10 +27,13 @@ impl Order {
         let Some(delta) = self.terms.trailing_delta else {
             return is_reached(self.order_type, self.side, self.stop_price, last_price);
         };
+
+        // A trailing stop that has not tracked a trade yet has no price to measure from.
         if self.trailed_price.is_zero() {
             return false;
         }
 
+        // The delta is in basis points.
         let distance = mul(self.trailed_price, Decimal::new(delta, 4));
         match self.side {
             Side::Sell => last_price <= sub(self.trailed_price, distance),

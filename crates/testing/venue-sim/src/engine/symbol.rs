@@ -16,7 +16,7 @@ words! {
         Halt = "HALT",
         Break = "BREAK",
         CancelOnly = "CANCEL_ONLY",
-        /// Not a status at Binance: clients are told that the symbol does not exist.
+        /// Not a status at Binance: for clients the symbol does not exist.
         Delisted = "DELISTED",
     }
 }
@@ -107,7 +107,7 @@ impl Symbol {
         [Symbol::btcusdt(), Symbol::ethusdt()].into_iter().chain(numbered).take(count).collect()
     }
 
-    /// Returns the perpetual contracts on both, with filters as at Binance.
+    /// Returns the perpetual contracts BTCUSDT and ETHUSDT, with filters as at Binance.
     pub fn futures() -> Vec<Symbol> {
         vec![
             Symbol::perpetual("BTC", 60_000, (1, 1), (1, 3), 1_000),
@@ -127,6 +127,7 @@ impl Symbol {
         Symbol { name: "BTCUSDT_991225".into(), delivery_ms: Some(4_101_868_800_000), ..perpetual }
     }
 
+    /// Creates a perpetual contract against the margin asset. `tick` and `step` are digits and decimal places: `(1, 2)` is 0.01.
     fn perpetual(base: &str, opening: i64, tick: (i64, u32), step: (i64, u32), lot_max: i64) -> Symbol {
         let (up, down) = (Decimal::new(105, 2), Decimal::new(95, 2));
         let spot = Symbol::spot(base, MARGIN_ASSET, opening, tick, step, lot_max);
@@ -145,7 +146,7 @@ impl Symbol {
         }
     }
 
-    /// Creates a spot symbol. `tick` and `step` are digits and decimal places.
+    /// Creates a spot symbol. `tick` and `step` are digits and decimal places: `(1, 2)` is 0.01.
     fn spot(
         base: &str,
         quote: &str,

@@ -39,7 +39,7 @@ pub(crate) struct FaultEntry {
 pub(crate) struct Faults {
     armed: Vec<FaultEntry>,
     ids: u64,
-    chance: Random,
+    rng: Random,
 }
 
 /// The properties of a request that a fault can match.
@@ -66,8 +66,8 @@ pub(crate) struct EventFacts<'a> {
 }
 
 impl Faults {
-    pub(crate) fn new(chance: Random) -> Faults {
-        Faults { armed: Vec::new(), ids: 0, chance }
+    pub(crate) fn new(rng: Random) -> Faults {
+        Faults { armed: Vec::new(), ids: 0, rng }
     }
 
     /// Adds faults, all or none. Returns their ids.
@@ -97,10 +97,11 @@ impl Faults {
     }
 
     /// Returns the name and the effect of the fault that applies to a request.
-    pub(crate) fn meet_request(&mut self, facts: &RequestFacts<'_>) -> Option<(String, RequestAct)> {
+    pub(crate) fn effect_on_request(&mut self, facts: &RequestFacts<'_>) -> Option<(String, RequestAct)> {
         for armed in &mut self.armed {
             let Fault::Request(rule) = &armed.fault else { continue };
-            if rule.matched.matches(facts) && rule.meets(&mut armed.seen, &mut armed.met, &mut self.chance) {
+            if rule.matched.matches(facts) && rule.count_match(&mut armed.seen, &mut armed.met, &mut self.rng)
+            {
                 return Some((rule.name.clone(), rule.act.clone()));
             }
         }
@@ -108,10 +109,11 @@ impl Faults {
     }
 
     /// Returns the effect of the fault that applies to an event.
-    pub(crate) fn meet_event(&mut self, facts: &EventFacts<'_>) -> Option<EventAct> {
+    pub(crate) fn effect_on_event(&mut self, facts: &EventFacts<'_>) -> Option<EventAct> {
         for armed in &mut self.armed {
             let Fault::Event(rule) = &armed.fault else { continue };
-            if rule.matched.matches(facts) && rule.meets(&mut armed.seen, &mut armed.met, &mut self.chance) {
+            if rule.matched.matches(facts) && rule.count_match(&mut armed.seen, &mut armed.met, &mut self.rng)
+            {
                 return Some(rule.act.clone());
             }
         }
@@ -120,53 +122,57 @@ impl Faults {
 }
 
 impl<M, A> Rule<M, A> {
-    /// Counts a match and returns whether the fault applies to it.
-    fn meets(&self, seen: &mut u64, met: &mut u64, chance: &mut Random) -> bool {
+    /// Counts a match in `seen`, and returns whether the fault applies to it. If so, it also counts in `met`.
+    fn count_match(&self, seen: &mut u64, met: &mut u64, rng: &mut Random) -> bool {
         *seen += 1;
-        let is_open = *seen >= self.nth && self.count.is_none_or(|count| *met < count);
-        let is_met = is_open && self.is_drawn(chance);
-        *met += u64::from(is_met);
-        is_met
+        let is_in_range = *seen >= self.nth && self.count.is_none_or(|count| *met < count);
+        let applies = is_in_range && self.is_drawn(rng);
+        *met += u64::from(applies);
+        applies
     }
 
-    fn is_drawn(&self, chance: &mut Random) -> bool {
-        let Some(wanted) = self.chance.as_deref().and_then(amount::parse) else { return true };
-        Decimal::new(i64::try_from(chance.below(1_000_000)).expect("below a million"), 6) < wanted
+    /// Returns true with the fault's probability. A fault without one always applies, and draws no random number.
+    fn is_drawn(&self, rng: &mut Random) -> bool {
+        let Some(probability) = self.chance.as_deref().and_then(amount::parse) else { return true };
+        let millionths = i64::try_from(rng.below(1_000_000)).expect("below a million");
+        Decimal::new(millionths, 6) < probability
     }
 }
 
 impl RequestMatch {
+    /// Returns whether a request meets every condition that is set. The client order id can also be that of a leg, or of an order in a batch.
     fn matches(&self, facts: &RequestFacts<'_>) -> bool {
-        let names_order = is(&self.client_order_id, facts.client_order_id)
-            || facts.leg_client_order_ids.iter().any(|id| is(&self.client_order_id, Some(id)));
+        let names_order = satisfies(&self.client_order_id, facts.client_order_id)
+            || facts.leg_client_order_ids.iter().any(|id| satisfies(&self.client_order_id, Some(id)));
         let has_parameter = |wanted: &String| {
             facts.params.is_some_and(|params| match wanted.split_once('=') {
                 Some((name, value)) => params.raw(name) == Some(value),
                 None => params.raw(wanted).is_some(),
             })
         };
-        is(&self.method, facts.method)
-            && is(&self.path, facts.path)
-            && is(&self.ws_method, facts.ws_method)
-            && is(&self.symbol, facts.symbol)
+        satisfies(&self.method, facts.method)
+            && satisfies(&self.path, facts.path)
+            && satisfies(&self.ws_method, facts.ws_method)
+            && satisfies(&self.symbol, facts.symbol)
             && names_order
             && self.parameter.as_ref().is_none_or(has_parameter)
-            && is(&self.account, facts.account)
-            && is(&self.address, Some(facts.address))
+            && satisfies(&self.account, facts.account)
+            && satisfies(&self.address, Some(facts.address))
     }
 }
 
 impl EventMatch {
     fn matches(&self, facts: &EventFacts<'_>) -> bool {
-        is(&self.event, Some(facts.event))
-            && is(&self.execution, facts.execution)
-            && is(&self.symbol, facts.symbol)
-            && is(&self.client_order_id, facts.client_order_id)
+        satisfies(&self.event, Some(facts.event))
+            && satisfies(&self.execution, facts.execution)
+            && satisfies(&self.symbol, facts.symbol)
+            && satisfies(&self.client_order_id, facts.client_order_id)
     }
 }
 
-fn is(wanted: &Option<String>, got: Option<&str>) -> bool {
-    wanted.is_none() || wanted.as_deref() == got
+/// Returns whether a value meets a condition. A missing condition matches everything.
+fn satisfies(wanted: &Option<String>, actual: Option<&str>) -> bool {
+    wanted.is_none() || wanted.as_deref() == actual
 }
 
 #[cfg(test)]
@@ -181,7 +187,7 @@ mod tests {
         faults
     }
 
-    fn place<'a>(client_order_id: &'a str) -> RequestFacts<'a> {
+    fn order_request<'a>(client_order_id: &'a str) -> RequestFacts<'a> {
         RequestFacts {
             method: Some("POST"),
             path: Some("/api/v3/order"),
@@ -190,20 +196,21 @@ mod tests {
         }
     }
 
+    /// The first fault drops the second and the third request for the order `a`. Every other order request falls through to the second fault, a delay.
     #[test]
     fn fault_applies_from_nth_match_on() {
         let mut faults = faults(&[
             json!({"on": "request", "match": {"method": "POST", "client_order_id": "a"}, "nth": 2, "count": 2, "do": "drop_request"}),
             json!({"on": "request", "match": {"path": "/api/v3/order"}, "count": null, "do": {"delay": {"before_ms": 5}}}),
         ]);
-        let mut met = |id| faults.meet_request(&place(id)).map(|(_, act)| act);
+        let mut met = |id| faults.effect_on_request(&order_request(id)).map(|(_, act)| act);
         let delay = Some(RequestAct::Delay(Delay { before_ms: 5, after_ms: 0 }));
         assert_eq!(met("a"), delay);
         assert_eq!(met("b"), delay);
         assert_eq!(met("a"), Some(RequestAct::DropRequest));
         assert_eq!(met("a"), Some(RequestAct::DropRequest));
         assert_eq!(met("a"), delay);
-        assert_eq!(faults.meet_request(&RequestFacts::default()), None);
+        assert_eq!(faults.effect_on_request(&RequestFacts::default()), None);
     }
 
     #[test]
@@ -211,7 +218,7 @@ mod tests {
         let script = [json!({"on": "event", "count": null, "chance": "0.5", "do": "lose"})];
         let draw = || {
             let mut faults = faults(&script);
-            (0..100).map(|_| faults.meet_event(&EventFacts::default()).is_some()).collect::<Vec<_>>()
+            (0..100).map(|_| faults.effect_on_event(&EventFacts::default()).is_some()).collect::<Vec<_>>()
         };
         assert_eq!(draw(), draw());
         assert!((30..70).contains(&draw().iter().filter(|lost| **lost).count()));

@@ -18,6 +18,7 @@ pub struct Rewrite {
 }
 
 impl Rewrite {
+    /// Changes every matching object in a JSON value, nested ones first.
     pub(crate) fn apply(&self, value: &mut Value) {
         match value {
             Value::Array(rows) => {
@@ -35,6 +36,7 @@ impl Rewrite {
         }
     }
 
+    /// Sets and removes fields of one object, if it has all the wanted values.
     fn change(&self, object: &mut Map<String, Value>) {
         if self.wanted.iter().any(|(name, wanted)| object.get(name) != Some(wanted)) {
             return;

@@ -205,7 +205,7 @@ fn only_one() -> Option<u64> {
 }
 
 impl Fault {
-    /// Parses a fault. The error tells what is wrong with it.
+    /// Parses a fault. The error describes what is wrong with it.
     pub fn parse(value: &Value) -> Result<Fault, String> {
         let fault: Fault = serde_json::from_value(value.clone()).map_err(|error| error.to_string())?;
         match &fault {
@@ -228,13 +228,15 @@ impl Fault {
 }
 
 impl<M, A> Rule<M, A> {
+    /// Checks that `nth` counts from 1, and that `chance` is a probability.
     fn check(&self) -> Result<(), String> {
         if self.nth == 0 {
             return Err("nth must be at least 1".into());
         }
-        let likely = |chance: &String| amount::parse(chance).is_some_and(|chance| chance <= Decimal::ONE);
+        let is_probability =
+            |chance: &String| amount::parse(chance).is_some_and(|chance| chance <= Decimal::ONE);
         match &self.chance {
-            Some(chance) if !likely(chance) => {
+            Some(chance) if !is_probability(chance) => {
                 Err(format!("chance {chance:?} is not a decimal between \"0\" and \"1\""))
             }
             _ => Ok(()),
@@ -252,6 +254,7 @@ impl RequestMatch {
 }
 
 impl RequestAct {
+    /// Checks that the effect is complete and does not contradict itself.
     fn check(&self) -> Result<(), String> {
         match self {
             RequestAct::Answer(answer) if answer.executed.is_none() => {
@@ -272,6 +275,7 @@ impl RequestAct {
 }
 
 impl Answer {
+    /// Checks that the answer has either a signal or a valid HTTP status, and not both.
     fn check(&self) -> Result<(), String> {
         match (self.signal, self.status) {
             (Some(_), None) | (None, Some(200..=599)) => Ok(()),

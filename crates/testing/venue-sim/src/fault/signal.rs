@@ -52,9 +52,10 @@ pub(crate) struct Meaning {
 }
 
 impl Signal {
+    /// Returns the HTTP status, code and message that the signal stands for.
     pub(crate) fn meaning(self) -> Meaning {
         let of_exchange = |status, code, msg| Meaning { status, error: Some((code, msg)) };
-        let of_machine = |status| Meaning { status, error: None };
+        let of_proxy = |status| Meaning { status, error: None };
         match self {
             Signal::Unknown => {
                 of_exchange(500, -1000, "An unknown error occurred while processing the request.")
@@ -108,12 +109,12 @@ impl Signal {
             Signal::MarketClosed => of_exchange(400, -2010, "Market is closed."),
             Signal::UnknownOrder => of_exchange(400, -2011, "Unknown order sent."),
             Signal::NoSuchOrder => of_exchange(400, -2013, "Order does not exist."),
-            Signal::Firewall => of_machine(403),
-            Signal::RequestTimeout => of_machine(408),
-            Signal::InternalError => of_machine(500),
-            Signal::BadGateway => of_machine(502),
-            Signal::ServiceUnavailable => of_machine(503),
-            Signal::GatewayTimeout => of_machine(504),
+            Signal::Firewall => of_proxy(403),
+            Signal::RequestTimeout => of_proxy(408),
+            Signal::InternalError => of_proxy(500),
+            Signal::BadGateway => of_proxy(502),
+            Signal::ServiceUnavailable => of_proxy(503),
+            Signal::GatewayTimeout => of_proxy(504),
             Signal::UnknownError => {
                 of_exchange(503, -1000, "Unknown error, please check your request or try again later.")
             }

@@ -2,6 +2,8 @@
 //!
 //! The recorder gets each event, and the journal takes the collected changes after each request. The market maker's orders are
 //! not recorded.
+//!
+//! *Marks* are the values from which an engine continues, apart from orders and accounts: the highest id, the prices and the countdowns.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,13 +55,13 @@ pub(crate) struct Recorder {
 
 impl Recorder {
     /// Records an event of an account. The caller leaves out the market maker.
-    pub(crate) fn learn(&mut self, event: &Event) {
+    pub(crate) fn record(&mut self, event: &Event) {
         match event {
             Event::Report(report) if report.execution != Execution::Rejected => {
-                self.learn_order(&report.order);
+                self.record_order(&report.order);
                 self.trades.extend(report.fill.clone());
             }
-            Event::Trailed(order) => self.learn_order(order),
+            Event::Trailed(order) => self.record_order(order),
             // A report of a leg comes with each event of a list.
             Event::List(list) => self.lists.push(OrderList::clone(list)),
             Event::Algo(algo) => self.algo_orders.push(AlgoOrder::clone(algo)),
@@ -75,7 +77,8 @@ impl Recorder {
         }
     }
 
-    fn learn_order(&mut self, order: &Order) {
+    /// Records the new state of an order. It replaces an earlier state that is not written yet.
+    fn record_order(&mut self, order: &Order) {
         self.orders.retain(|known| known.id != order.id || known.symbol != order.symbol);
         self.orders.push(order.clone());
     }
@@ -87,9 +90,12 @@ impl Recorder {
             && self.trades.is_empty()
             && self.algo_orders.is_empty()
             && self.accounts.is_empty();
-        if is_idle && marks.ids <= self.written.ids && marks.is_set_as(&self.written) {
+
+        // A new last price alone is not worth a line: the market maker changes it all the time.
+        if is_idle && marks.ids <= self.written.ids && marks.has_same_settings(&self.written) {
             return None;
         }
+
         let accounts = std::mem::take(&mut self.accounts);
         Some(Change {
             marks: Some(self.reserve(marks)),
@@ -105,6 +111,7 @@ impl Recorder {
 
     /// Writes the complete state, in changes with a limited number of rows.
     pub(crate) fn write_everything(&mut self, engine: &Engine, truth: &View, write: &mut dyn FnMut(Change)) {
+        // The complete state contains the collected changes, so they are dropped.
         *self = Recorder { written: std::mem::take(&mut self.written), ..Recorder::default() };
         write(Change {
             marks: Some(self.reserve(engine.marks())),
@@ -119,6 +126,7 @@ impl Recorder {
         in_lines(truth.income(), |income| write(Change { income, ..Change::default() }));
     }
 
+    /// Returns the marks to write, and stores them as written. Their `ids` is the end of the reserved ids, which moves only when the engine has passed it.
     fn reserve(&mut self, marks: EngineMarks) -> EngineMarks {
         let is_used_up = marks.ids > self.written.ids;
         let ids = if is_used_up { marks.ids + IDS_RESERVED } else { self.written.ids };

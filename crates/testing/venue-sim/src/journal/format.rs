@@ -48,6 +48,7 @@ impl Line {
     }
 }
 
+/// Returns the first line of a journal, with the name and the version of the format.
 pub(super) fn header() -> Vec<u8> {
     format!("{}\n", json!({"format": FORMAT, "version": VERSION})).into_bytes()
 }
@@ -70,28 +71,32 @@ pub(crate) struct RestoredMarket {
 impl RestoredState {
     /// Parses a journal. Skips a last line without a line feed: its write never completed, so it was never acknowledged.
     pub(super) fn read(bytes: &[u8]) -> Result<RestoredState, JournalError> {
-        let mut kept = RestoredState::default();
+        let mut restored = RestoredState::default();
         if bytes.is_empty() {
-            return Ok(kept);
+            return Ok(restored);
         }
-        let whole = bytes.iter().rposition(|byte| *byte == b'\n').ok_or(JournalError::Foreign)?;
-        let mut lines = bytes[..whole].split(|byte| *byte == b'\n');
+
+        let last_line_feed = bytes.iter().rposition(|byte| *byte == b'\n').ok_or(JournalError::Foreign)?;
+        let mut lines = bytes[..last_line_feed].split(|byte| *byte == b'\n');
         check_header(lines.next().unwrap_or_default())?;
-        for (place, line) in lines.enumerate() {
-            let damaged = |reason| JournalError::Damaged { line: place + 2, reason };
+
+        for (index, line) in lines.enumerate() {
+            // Lines count from 1, and the header is the first.
+            let damaged = |reason| JournalError::Damaged { line: index + 2, reason };
             let line: Line = serde_json::from_slice(line).map_err(|error| damaged(error.to_string()))?;
-            kept.names = line.names.or(kept.names);
+            restored.names = line.names.or(restored.names);
             for movement in line.wallet {
-                kept.wallet.store(movement);
+                restored.wallet.store(movement);
             }
-            for (market, change) in [(&mut kept.spot, line.spot), (&mut kept.futures, line.futures)] {
-                market.learn(change.unwrap_or_default()).map_err(damaged)?;
+            for (market, change) in [(&mut restored.spot, line.spot), (&mut restored.futures, line.futures)] {
+                market.record(change.unwrap_or_default()).map_err(damaged)?;
             }
         }
-        Ok(kept)
+        Ok(restored)
     }
 }
 
+/// Checks that the first line names this format, in the version that this program reads.
 fn check_header(line: &[u8]) -> Result<(), JournalError> {
     let header: Value = serde_json::from_slice(line).map_err(|_| JournalError::Foreign)?;
     match header["version"].as_u64() {
@@ -108,25 +113,27 @@ impl Default for RestoredMarket {
 }
 
 impl RestoredMarket {
-    fn learn(&mut self, change: Change) -> Result<(), String> {
+    /// Applies the changes of one line. A change of an order that is already closed is an error, because an order closes only once.
+    fn record(&mut self, change: Change) -> Result<(), String> {
         self.marks = change.marks.unwrap_or_else(|| std::mem::take(&mut self.marks));
         for order in &change.orders {
             if self.view.order(&order.symbol, order.id).is_some_and(|known| !known.status.is_open()) {
                 return Err(format!("order {} on {} is already closed", order.id, order.symbol));
             }
-            self.view.learn_order(order);
+            self.view.record_order(order);
         }
+
         for trade in &change.trades {
-            self.view.learn_fill(trade);
+            self.view.record_fill(trade);
         }
         for list in &change.lists {
-            self.view.learn_list(list);
+            self.view.record_list(list);
         }
         for algo in &change.algo_orders {
-            self.view.learn_algo(algo);
+            self.view.record_algo(algo);
         }
         for income in &change.income {
-            self.view.learn_income(income);
+            self.view.record_income(income);
         }
         self.view.resume(change.accounts, change.forgotten);
         Ok(())

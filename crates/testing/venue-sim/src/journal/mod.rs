@@ -2,7 +2,7 @@
 //! settings, and countdowns, and keeps ids unique.
 //!
 //! A journal is a file of JSON lines. The first line names the format; each further one contains the state that one command has
-//! changed. The line is appended before any client hears of the change, so that everything a client was told survives a killed
+//! changed. The line is appended before any client hears of the change, so that everything that a client has seen survives a killed
 //! process. The journal is rewritten at each start, and when it has grown long.
 //!
 //! It does not contain the market maker's orders, market trades and candles, requests in the ledger, faults, settings, sessions,
@@ -62,15 +62,15 @@ impl Journal {
         options: Options,
         now_ms: i64,
     ) -> Result<(Journal, Venue), JournalError> {
-        let kept = RestoredState::read(&storage.read()?)?;
-        let mut venue = Venue::resume(options, now_ms, &kept)?;
+        let restored = RestoredState::read(&storage.read()?)?;
+        let mut venue = Venue::resume(options, now_ms, &restored)?;
         venue.record();
         let mut journal = Journal { storage, bytes: 0, bytes_max: 0 };
         journal.rewrite(&mut venue)?;
         Ok((journal, venue))
     }
 
-    /// Writes the changes since the last call. Nobody may be told of them before it returns, nor after an error.
+    /// Writes the changes since the last call. They must not reach a client before it returns, nor after an error.
     pub fn append_changes(&mut self, venue: &mut Venue) -> io::Result<()> {
         if venue.take_needs_rewrite() {
             return self.rewrite(venue);
@@ -82,6 +82,7 @@ impl Journal {
         if self.bytes > self.bytes_max { self.rewrite(venue) } else { Ok(()) }
     }
 
+    /// Replaces the journal with the complete current state, and sets the size at which that happens again.
     fn rewrite(&mut self, venue: &mut Venue) -> io::Result<()> {
         let mut bytes = format::header();
         venue.write_everything(&mut |line: &Line| bytes.extend(line.to_bytes()));
@@ -121,12 +122,15 @@ mod tests {
         }
     }
 
+    /// Deposits make the journal grow beyond a lowered limit. It must then be short again, and restore the same balances.
     #[test]
     fn long_journal_is_rewritten() {
         let storage = Counting::default();
         let options = Options { quoting: None, ..Options::default() };
         let (mut journal, mut venue) = Journal::open(Box::new(storage.clone()), options.clone(), 0).unwrap();
         journal.bytes_max = journal.bytes + 10_000;
+
+        // Opening the journal was the first replacement.
         while storage.0.lock().1 == 1 {
             venue.deposit(r#"{"asset": "BTC", "amount": "1"}"#).unwrap();
             journal.append_changes(&mut venue).unwrap();

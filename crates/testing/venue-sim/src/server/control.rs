@@ -25,7 +25,7 @@ pub(super) fn router(hub: Arc<Hub>) -> Router {
         .route("/identity", get(identity))
         .route("/ledger", get(ledger))
         .route("/usage", get(usage))
-        .route("/faults", act(Venue::arm).get(armed).delete(disarm))
+        .route("/faults", act(Venue::arm).get(list_faults).delete(disarm))
         .route("/fill", act(Venue::fill))
         .route("/price", act(Venue::move_price))
         .route("/amend", act(Venue::amend))
@@ -53,21 +53,22 @@ pub(super) fn router(hub: Arc<Hub>) -> Router {
         .with_state(hub)
 }
 
+/// Returns the `POST` route of an operation. It advances the exchange's clock, runs the operation on the body, and answers an error with 400.
 fn act(act: Act) -> MethodRouter<Arc<Hub>> {
     post(move |State(hub): State<Arc<Hub>>, body: String| async move {
-        let done = hub.with(|venue, now_ms| {
+        let result = hub.with(|venue, now_ms| {
             venue.advance(now_ms);
             act(venue, &body)
         });
-        match done {
-            Ok(value) => shown(StatusCode::OK, &value),
-            Err(error) => shown(StatusCode::BAD_REQUEST, &json!({"error": error})),
+        match result {
+            Ok(value) => json_response(StatusCode::OK, &value),
+            Err(error) => json_response(StatusCode::BAD_REQUEST, &json!({"error": error})),
         }
     })
 }
 
 async fn identity(State(hub): State<Arc<Hub>>) -> Response {
-    shown(StatusCode::OK, &hub.with(|venue, _| venue.identity()))
+    json_response(StatusCode::OK, &hub.with(|venue, _| venue.identity()))
 }
 
 async fn ledger(State(hub): State<Arc<Hub>>) -> Response {
@@ -75,26 +76,29 @@ async fn ledger(State(hub): State<Arc<Hub>>) -> Response {
         venue.advance(now_ms);
         venue.ledger()
     });
-    shown(StatusCode::OK, &ledger)
+    json_response(StatusCode::OK, &ledger)
 }
 
 async fn usage(State(hub): State<Arc<Hub>>) -> Response {
-    shown(StatusCode::OK, &hub.with(|venue, _| venue.usage()))
+    json_response(StatusCode::OK, &hub.with(|venue, _| venue.usage()))
 }
 
-async fn armed(State(hub): State<Arc<Hub>>) -> Response {
-    shown(StatusCode::OK, &hub.with(|venue, _| venue.list_faults()))
+async fn list_faults(State(hub): State<Arc<Hub>>) -> Response {
+    json_response(StatusCode::OK, &hub.with(|venue, _| venue.list_faults()))
 }
 
 async fn disarm(State(hub): State<Arc<Hub>>, Query(query): Query<BTreeMap<String, String>>) -> Response {
     let name = query.get("name").map(String::as_str);
-    shown(StatusCode::OK, &hub.with(|venue, _| venue.disarm(name)))
+    json_response(StatusCode::OK, &hub.with(|venue, _| venue.disarm(name)))
 }
 
 async fn no_such_path() -> Response {
-    shown(StatusCode::NOT_FOUND, &json!({"error": "unknown path; docs/simulated-exchange.md lists all"}))
+    json_response(
+        StatusCode::NOT_FOUND,
+        &json!({"error": "unknown path; docs/simulated-exchange.md lists all"}),
+    )
 }
 
-fn shown(status: StatusCode, value: &Value) -> Response {
+fn json_response(status: StatusCode, value: &Value) -> Response {
     (status, [(header::CONTENT_TYPE, "application/json")], value.to_string()).into_response()
 }

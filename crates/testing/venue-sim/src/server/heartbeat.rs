@@ -45,17 +45,22 @@ impl Heartbeat {
     pub(super) async fn next(&mut self) -> HeartbeatAction {
         loop {
             let Pace { interval, timeout } = Pace::of(self.product, *self.timeout.borrow_and_update());
+
+            // A shorter timeout also shortens the wait for the next ping.
             self.next = self.next.min(Instant::now() + interval);
-            let silent_at = self.unanswered.front().map(|(_, sent)| *sent + timeout);
+
+            // The oldest unanswered ping times out first. Without one, that arm is disabled.
+            let deadline = self.unanswered.front().map(|(_, sent)| *sent + timeout);
             tokio::select! {
                 biased;
                 Ok(()) = self.timeout.changed() => {}
-                () = sleep_until(silent_at.unwrap_or(self.next)), if silent_at.is_some() => return HeartbeatAction::Silence,
+                () = sleep_until(deadline.unwrap_or(self.next)), if deadline.is_some() => return HeartbeatAction::Silence,
                 () = sleep_until(self.next) => return HeartbeatAction::Ping(self.ping(interval)),
             }
         }
     }
 
+    /// Records a ping as sent, schedules the next one, and returns its payload: the ping's number.
     fn ping(&mut self, interval: Duration) -> String {
         let now = Instant::now();
         self.next = now + interval;

@@ -60,7 +60,7 @@ impl Hub {
         result
     }
 
-    /// Registers a new connection. `open` returns its id. Returns `None` if there are too many connections.
+    /// Registers a new WebSocket connection, which `open` creates in the exchange. Returns its id and its outgoing frames, each delayed by the network; `None` if there are too many connections.
     pub(crate) fn link(
         &self,
         open: impl FnOnce(&mut Venue, i64) -> u64,
@@ -74,10 +74,12 @@ impl Hub {
             );
             return None;
         }
+
         let now_ms = (self.clock)();
         let id = open(&mut inner.venue, now_ms);
         inner.links.insert(id, sender);
         self.publish(&mut inner);
+
         let frames = stream::unfold(receiver, |mut receiver| async {
             let (arrival, frame) = receiver.recv().await?;
             wait_until(arrival).await;
@@ -102,6 +104,7 @@ impl Hub {
         network.wait_for(|network| applies(network.block(address))).await.expect("the hub owns the sender");
     }
 
+    /// Removes a WebSocket connection that has closed.
     pub(crate) fn unlink(&self, id: u64) {
         let mut inner = self.inner.lock();
         inner.links.remove(&id);
@@ -125,14 +128,18 @@ impl Hub {
         failure.unwrap_or_else(|| io::Error::other("the journal cannot be written"))
     }
 
+    /// Writes the exchange's changes to the journal, and only then sends its messages. After a failed write it never sends again, and wakes [`Hub::failure`].
     fn publish(&self, inner: &mut Inner) {
+        // The control API can have changed the timeout, and open connections must see that.
         let pong_timeout = inner.venue.pong_timeout();
         self.pong_timeout.send_if_modified(|known| std::mem::replace(known, pong_timeout) != pong_timeout);
+
         if self.is_broken() {
             return;
         }
-        let kept = inner.journal.as_mut().map_or(Ok(()), |journal| journal.append_changes(&mut inner.venue));
-        match kept {
+        let written =
+            inner.journal.as_mut().map_or(Ok(()), |journal| journal.append_changes(&mut inner.venue));
+        match written {
             Ok(()) => inner.send(self.arrival()),
             Err(error) => {
                 inner.failure = Some(error);
@@ -147,8 +154,8 @@ impl Inner {
     /// Sends the pending messages. Closes a connection that does not read them.
     fn send(&mut self, arrival: Instant) {
         for (id, frame) in self.venue.take_frames() {
-            let full = |link: &mpsc::Sender<_>| link.try_send((arrival, frame)).is_err();
-            if self.links.get(&id).is_some_and(full) {
+            let fails_to_queue = |link: &mpsc::Sender<_>| link.try_send((arrival, frame)).is_err();
+            if self.links.get(&id).is_some_and(fails_to_queue) {
                 self.links.remove(&id);
                 self.venue.disconnect(id);
             }
@@ -156,7 +163,7 @@ impl Inner {
     }
 }
 
-/// Returns at once for a time that has passed, whereas a timer would wait for its next tick.
+/// Waits until `time`. Returns at once if it has passed, whereas a timer would wait for its next tick.
 async fn wait_until(time: Instant) {
     if time > Instant::now() {
         sleep_until(time).await;

@@ -83,22 +83,25 @@ pub async fn serve_venue(
     stop: impl Future<Output = ()> + Send,
 ) -> io::Result<()> {
     let hub = Arc::new(Hub::new(venue, journal, clock));
-    let mut doors = Router::new().route("/ws-api/v3", get(socket::api));
+
+    let mut exchange_router = Router::new().route("/ws-api/v3", get(socket::api));
     for prefix in socket::PREFIXES {
-        doors = doors
+        exchange_router = exchange_router
             .route(&format!("{prefix}/ws"), get(socket::raw))
             .route(&format!("{prefix}/ws/{{*streams}}"), get(socket::raw))
             .route(&format!("{prefix}/stream"), get(socket::combined));
     }
-    let doors = doors.fallback(rest::answer).layer(from_fn_with_state(hub.clone(), transit::carry));
-    let doors = doors.with_state(hub.clone());
-    let operator = control::router(hub.clone());
+    let exchange_router =
+        exchange_router.fallback(rest::answer).layer(from_fn_with_state(hub.clone(), transit::carry));
+    let exchange_router = exchange_router.with_state(hub.clone());
+    let control_router = control::router(hub.clone());
+
     let result = tokio::select! {
         biased;
         () = stop => Ok(()),
         error = hub.failure() => Err(error),
-        result = accept(exchange, |client| serve_client(client, doors.clone(), hub.clone())) => result,
-        result = accept(control, |client| serve_connection(client, operator.clone(), hub.clone())) => result,
+        result = accept(exchange, |client| serve_client(client, exchange_router.clone(), hub.clone())) => result,
+        result = accept(control, |client| serve_connection(client, control_router.clone(), hub.clone())) => result,
         () = keep_time(hub.clone()) => Ok(()),
     };
     hub.with(|venue, _| venue.shut_down());
@@ -115,6 +118,7 @@ async fn keep_time(hub: Arc<Hub>) {
     }
 }
 
+/// Serves each incoming connection in a task of its own, and closes those beyond the limit. Ends when the listener ends or fails, which also aborts the tasks.
 async fn accept<F: Future<Output = ()> + Send + 'static>(
     mut incoming: impl Stream<Item = io::Result<Connection>> + Send + Unpin,
     serve: impl Fn(Connection) -> F,
@@ -158,6 +162,7 @@ async fn serve_connection(connection: Connection, router: Router, hub: Arc<Hub>)
         let (router, hub) = (router.clone(), hub.clone());
         async move { deliver(router.oneshot(request.map(Body::new)).await, &hub) }
     });
+
     let mut builder = Builder::new(TokioExecutor::new()).http1_only();
     // The date would come from this machine's clock instead of the one that the caller passes in.
     builder
@@ -166,6 +171,7 @@ async fn serve_connection(connection: Connection, router: Router, hub: Arc<Hub>)
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_TIMEOUT)
         .max_buf_size(HEADER_BYTES_MAX);
+
     let service = TowerToHyperService::new(service);
     let ended = builder.serve_connection_with_upgrades(TokioIo::new(socket), service).await;
     if let Err(error) = ended {
@@ -173,7 +179,7 @@ async fn serve_connection(connection: Connection, router: Router, hub: Arc<Hub>)
     }
 }
 
-/// Returns the answer, or an error if it must not be sent.
+/// Returns the answer, or an error if it must not be sent. An error makes hyper close the connection without an answer.
 fn deliver(answered: Result<Response, Infallible>, hub: &Hub) -> io::Result<Response> {
     let Ok(response) = answered;
     if hub.is_broken() {

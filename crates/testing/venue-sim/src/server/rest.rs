@@ -21,6 +21,7 @@ use super::{Address, DropConnection};
 use crate::fault::{Redirect, RequestAct};
 use crate::venue::{Arrival, Body, Call, Reply};
 
+/// Turns an HTTP request into a [`Call`] and handles it.
 pub(super) async fn answer(
     State(hub): State<Arc<Hub>>,
     Extension(Address(address)): Extension<Address>,
@@ -31,14 +32,15 @@ pub(super) async fn answer(
     let api_key = head.headers.get("x-mbx-apikey").and_then(|key| key.to_str().ok());
     let query = head.uri.query().unwrap_or_default();
     let call = Call::rest(&address, head.method.as_str(), head.uri.path(), query, &text, api_key);
-    treat(hub, call).await
+    handle(hub, call).await
 }
 
-async fn treat(hub: Arc<Hub>, call: Call) -> Response {
+/// Executes a request and returns its answer. If a fault applies, it does the fault's part on the connection: it delays, cuts or drops the answer, or skips the execution.
+async fn handle(hub: Arc<Hub>, call: Call) -> Response {
     let arrival = hub.with(|venue, now_ms| venue.arrive(now_ms, &call));
     let execute = || hub.with(|venue, now_ms| venue.execute(now_ms, &arrival, &call));
     match &arrival.act {
-        None | Some(RequestAct::Answer(_) | RequestAct::Rewrite(_)) => shown(execute()),
+        None | Some(RequestAct::Answer(_) | RequestAct::Rewrite(_)) => to_response(execute()),
         Some(RequestAct::DropRequest) => abandoned(),
         Some(RequestAct::DropResponse) => {
             execute();
@@ -56,10 +58,10 @@ async fn treat(hub: Arc<Hub>, call: Call) -> Response {
         Some(RequestAct::EngineDelay(delay)) => {
             let reply = execute();
             sleep(Duration::from_millis(delay.answer_after_ms)).await;
-            shown(reply)
+            to_response(reply)
         }
         Some(RequestAct::Close) => {
-            let mut response = shown(execute());
+            let mut response = to_response(execute());
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
             response
         }
@@ -67,26 +69,30 @@ async fn treat(hub: Arc<Hub>, call: Call) -> Response {
     }
 }
 
+/// Applies the fault `delay`: waits before the execution, and again before the answer.
 async fn delayed(hub: &Hub, arrival: &Arrival, call: &Call) -> Response {
     let Some(RequestAct::Delay(delay)) = &arrival.act else { return abandoned() };
     sleep(Duration::from_millis(delay.before_ms)).await;
     let reply = hub.with(|venue, now_ms| venue.execute(now_ms, arrival, call));
     sleep(Duration::from_millis(delay.after_ms)).await;
-    shown(reply)
+    to_response(reply)
 }
 
-fn shown(reply: Reply) -> Response {
-    let (content_type, body) = written(&reply.body);
+/// Converts an answer of the exchange to a complete HTTP response.
+fn to_response(reply: Reply) -> Response {
+    let (content_type, body) = encode_body(&reply.body);
     head(&reply, content_type, Bytes::from(body))
 }
 
-fn written(body: &Body) -> (&'static str, String) {
+/// Returns the content type and the text of a body.
+fn encode_body(body: &Body) -> (&'static str, String) {
     match body {
         Body::Json(value) => ("application/json;charset=UTF-8", value.to_string()),
         Body::Html(text) => ("text/html", text.clone()),
     }
 }
 
+/// Builds a response with the status and the headers of `reply`, around the given body.
 fn head(reply: &Reply, content_type: &'static str, body: Bytes) -> Response {
     let mut response = Response::new(body);
     *response.status_mut() = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
@@ -102,15 +108,15 @@ fn head(reply: &Reply, content_type: &'static str, body: Bytes) -> Response {
 
 /// Announces the full length, sends only some bytes, then closes the connection.
 fn cut_short(reply: Reply, after_bytes: usize) -> Response {
-    let (content_type, body) = written(&reply.body);
+    let (content_type, body) = encode_body(&reply.body);
     let length = body.len();
-    let begun = body.into_bytes().into_iter().take(after_bytes).collect::<Vec<u8>>();
+    let first_bytes = body.into_bytes().into_iter().take(after_bytes).collect::<Vec<u8>>();
     let cut = async {
         // Lets the bytes before the error go out first.
         yield_now().await;
         Err(io::Error::other("a fault cuts the body"))
     };
-    let parts = stream::iter([Ok(begun)]).chain(stream::once(cut));
+    let parts = stream::iter([Ok(first_bytes)]).chain(stream::once(cut));
     let mut response = head(&reply, content_type, Bytes::from_stream(parts));
     response.headers_mut().insert(header::CONTENT_LENGTH, HeaderValue::from(length));
     response
@@ -130,6 +136,7 @@ fn plain(status: StatusCode) -> Response {
     response
 }
 
+/// Returns a response that is never sent: its mark makes the server close the connection instead.
 fn abandoned() -> Response {
     let mut response = plain(StatusCode::INTERNAL_SERVER_ERROR);
     response.extensions_mut().insert(DropConnection);

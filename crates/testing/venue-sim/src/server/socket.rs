@@ -60,6 +60,7 @@ pub(super) const PREFIXES: [&str; 8] = [
     "/fstream/private",
 ];
 
+/// Returns the product of a stream's path: spot without a prefix, futures with one.
 fn product(uri: &Uri) -> Product {
     let is_spot = uri.path().starts_with("/ws") || uri.path().starts_with("/stream");
     if is_spot { Product::Spot } else { Product::Futures }
@@ -74,7 +75,7 @@ pub(super) async fn raw(
     streams: Option<Path<String>>,
     upgrade: WebSocketUpgrade,
 ) -> Response {
-    let by_query = uri.query().and_then(|query| value(query, "listenKey=")).map(str::to_owned);
+    let by_query = uri.query().and_then(|query| query_value(query, "listenKey=")).map(str::to_owned);
     let streams = streams.map(|Path(streams)| streams).or(by_query).unwrap_or_default();
     listen(hub, address, product(&uri), false, streams, upgrade)
 }
@@ -88,14 +89,16 @@ pub(super) async fn combined(
     upgrade: WebSocketUpgrade,
 ) -> Response {
     let query = query.unwrap_or_default();
-    let streams = value(&query, "streams=").or(value(&query, "listenKey="));
+    let streams = query_value(&query, "streams=").or(query_value(&query, "listenKey="));
     listen(hub, address, product(&uri), true, streams.unwrap_or_default().to_owned(), upgrade)
 }
 
-fn value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
+/// Returns the value of a query parameter. `name` includes the `=`.
+fn query_value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
     query.split('&').find_map(|pair| pair.strip_prefix(name))
 }
 
+/// Upgrades the connection and serves market streams on it until it closes. `streams` has the names of the first subscriptions, separated by slashes.
 fn listen(
     hub: Arc<Hub>,
     address: String,
@@ -108,11 +111,13 @@ fn listen(
         let names: Vec<&str> = streams.split('/').filter(|name| !name.is_empty()).collect();
         let linked = hub.link(|venue, now_ms| venue.listen(now_ms, product, is_combined, &names));
         let Some((id, frames)) = linked else { return };
-        let instructed = hub.clone();
+
+        let shared_hub = hub.clone();
         let instruct = move |text: String| {
-            let answer = instructed.with(|venue, _| venue.instruct(id, &text));
+            let answer = shared_hub.with(|venue, _| venue.instruct(id, &text));
             tokio::spawn(async move { SocketAnswer::Text(answer.to_string()) })
         };
+
         run_connection(&hub, &address, product, socket, frames, instruct).await;
         hub.unlink(id);
     })
@@ -129,7 +134,7 @@ enum SocketAnswer {
     Never,
 }
 
-/// Runs one connection until either side closes it. Answers are sent as soon as they are ready.
+/// Runs one connection until either side closes it. `frames` are the exchange's messages for it. `answer` starts a task for each request, and answers are sent as soon as they are ready, in any order.
 async fn run_connection(
     hub: &Hub,
     address: &str,
@@ -143,7 +148,7 @@ async fn run_connection(
     let mut age = pin!(sleep(CONNECTION_AGE_MAX));
     let mut blocked = pin!(hub.blocked(address, |block| block != Block::Nothing));
     loop {
-        let room = answers.len() < REQUESTS_IN_FLIGHT_MAX;
+        let has_room = answers.len() < REQUESTS_IN_FLIGHT_MAX;
         // The order is fixed instead of random, so that the same seed gives the same conversation.
         let outgoing = tokio::select! {
             biased;
@@ -157,7 +162,7 @@ async fn run_connection(
                 Ok(SocketAnswer::Elsewhere) => continue,
                 Ok(SocketAnswer::Never) | Err(_) => return,
             },
-            message = socket.recv(), if room => match message {
+            message = socket.recv(), if has_room => match message {
                 Some(Ok(Message::Text(text))) => {
                     answers.push(answer(text.as_str().to_owned()));
                     continue;
@@ -170,13 +175,15 @@ async fn run_connection(
                 Some(Ok(Message::Close(_)) | Err(_)) | None => return,
             },
             // At the limit of requests no message is read, and so no pong either. No ping may time out then.
-            beat = heartbeat.next(), if room => match beat {
+            beat = heartbeat.next(), if has_room => match beat {
                 HeartbeatAction::Ping(payload) => Message::Ping(payload.into()),
                 HeartbeatAction::Silence => Message::Close(None),
             },
             () = &mut age => Message::Close(None),
         };
         let is_last = matches!(outgoing, Message::Close(_));
+
+        // After a failed write of the journal, a message could report a change that a restart loses.
         if hub.is_broken() {
             return;
         }
@@ -205,6 +212,7 @@ impl Api {
         answer
     }
 
+    /// Parses a request of the WebSocket API and handles it. Refuses invalid JSON, and a request without a method.
     async fn answer(&self, text: String) -> SocketAnswer {
         let request: Value = match serde_json::from_str(&text) {
             Ok(request) => request,
@@ -216,14 +224,15 @@ impl Api {
             return SocketAnswer::Text(refused(&id, 400, -1102, msg));
         };
         let call = Call::ws(&self.address, self.id, method, request.get("params"));
-        self.treat(&id, &call).await
+        self.handle(&id, &call).await
     }
 
-    async fn treat(&self, id: &Value, call: &Call) -> SocketAnswer {
+    /// Executes a request and returns its answer. If a fault applies, it does the fault's part on the connection: it delays or drops the answer, or skips the execution.
+    async fn handle(&self, id: &Value, call: &Call) -> SocketAnswer {
         let arrival = self.hub.with(|venue, now_ms| venue.arrive(now_ms, call));
         let execute = || self.hub.with(|venue, now_ms| venue.execute_ws(now_ms, &arrival, call, id));
         match &arrival.act {
-            None | Some(RequestAct::Answer(_) | RequestAct::Rewrite(_)) => self.say(&execute()),
+            None | Some(RequestAct::Answer(_) | RequestAct::Rewrite(_)) => self.answer_with(&execute()),
             Some(RequestAct::DropRequest | RequestAct::Redirect(_)) => SocketAnswer::Never,
             Some(RequestAct::DropResponse | RequestAct::CutBody(_)) => {
                 execute();
@@ -240,32 +249,34 @@ impl Api {
                 sleep(Duration::from_millis(delay.before_ms)).await;
                 let answer = execute();
                 sleep(Duration::from_millis(delay.after_ms)).await;
-                self.say(&answer)
+                self.answer_with(&answer)
             }
             Some(RequestAct::EngineDelay(delay)) => {
                 let answer = execute();
                 sleep(Duration::from_millis(delay.answer_after_ms)).await;
-                self.say(&answer)
+                self.answer_with(&answer)
             }
-            Some(RequestAct::Close) => self.say_last(&execute()),
+            Some(RequestAct::Close) => self.answer_and_close(&execute()),
         }
     }
 
     /// Answers, and then closes the connection if the client is banned.
-    fn say(&self, answer: &Value) -> SocketAnswer {
+    fn answer_with(&self, answer: &Value) -> SocketAnswer {
         if answer["status"] == BANNED {
-            self.say_last(answer)
+            self.answer_and_close(answer)
         } else {
             SocketAnswer::Text(answer.to_string())
         }
     }
 
-    fn say_last(&self, answer: &Value) -> SocketAnswer {
+    /// Queues the answer as the connection's last frame, so that the close follows it.
+    fn answer_and_close(&self, answer: &Value) -> SocketAnswer {
         self.hub.with(|venue, _| venue.close(self.id, answer.to_string()));
         SocketAnswer::Elsewhere
     }
 }
 
+/// Formats an error in the envelope of the WebSocket API.
 fn refused(id: &Value, status: u16, code: i64, msg: &str) -> String {
     json!({"id": id, "status": status, "error": {"code": code, "msg": msg}}).to_string()
 }

@@ -37,6 +37,7 @@ impl RequestContext<'_> {
         self.known_key().uid
     }
 
+    /// Returns the API key. Panics for an endpoint that requires none.
     pub(crate) fn known_key(&self) -> Key {
         self.key.expect("a signed endpoint requires an API key")
     }
@@ -52,10 +53,12 @@ pub struct Call {
     method: Option<String>,
     pub(super) path: Option<String>,
     ws_method: Option<String>,
-    pub(super) door: Option<&'static Endpoint>,
+    /// `None` if no endpoint has this path or method.
+    pub(super) endpoint: Option<&'static Endpoint>,
     pub(super) params: Result<Params, Refusal>,
     leg_client_order_ids: Vec<String>,
     pub(super) api_key: Option<String>,
+    /// The text that the signature must cover.
     pub(super) payload: String,
     pub(super) session: Option<u64>,
 }
@@ -85,7 +88,7 @@ impl Call {
             method: Some(method.into()),
             path: Some(path.into()),
             ws_method: None,
-            door: by_path(method, path),
+            endpoint: by_path(method, path),
             leg_client_order_ids: params.as_ref().map(leg_client_order_ids).unwrap_or_default(),
             params,
             api_key: api_key.map(str::to_owned),
@@ -105,7 +108,7 @@ impl Call {
             method: None,
             path: None,
             ws_method: Some(method.into()),
-            door: by_method(method),
+            endpoint: by_method(method),
             api_key: sent.and_then(|params| params.raw("apiKey")).map(str::to_owned),
             payload: sent.map(Params::payload).unwrap_or_default(),
             leg_client_order_ids: sent.map(leg_client_order_ids).unwrap_or_default(),
@@ -114,23 +117,25 @@ impl Call {
         }
     }
 
+    /// Returns the unchecked value of the first of these parameters that the request has.
     pub(super) fn raw(&self, names: &[&str]) -> Option<&str> {
         let params = self.params.as_ref().ok()?;
         names.iter().find_map(|name| params.raw(name))
     }
 
-    /// Returns the request weight that Binance documents.
+    /// Returns the request weight that Binance documents; 1 for an unknown endpoint or malformed parameters.
     pub(super) fn weight(&self) -> u32 {
-        match (self.door, &self.params) {
-            (Some(door), Ok(params)) => door.weight(params),
+        match (self.endpoint, &self.params) {
+            (Some(endpoint), Ok(params)) => endpoint.weight(params),
             _ => 1,
         }
     }
 
     pub(super) fn weighs_only_if_refused(&self) -> bool {
-        self.door.is_some_and(|door| door.operation.weighs_only_if_refused())
+        self.endpoint.is_some_and(|endpoint| endpoint.operation.weighs_only_if_refused())
     }
 
+    /// Returns the properties of the request that a fault can match.
     pub(super) fn facts(&self, account: Option<&'static str>) -> RequestFacts<'_> {
         RequestFacts {
             account,
@@ -145,6 +150,7 @@ impl Call {
         }
     }
 
+    /// Returns the request's row for the ledger. The ledger assigns the number, and adds the result after the execution.
     pub(super) fn row(
         &self,
         arrived_ms: i64,
@@ -181,6 +187,7 @@ fn leg_client_order_ids(params: &Params) -> Vec<String> {
     let legs = ["aboveClientOrderId", "stopClientOrderId", "belowClientOrderId", "limitClientOrderId"];
     let of_list = legs.into_iter().filter_map(|name| params.raw(name));
 
+    // A batch of new orders is a JSON list of objects, and a batch of cancels is a list of client order ids.
     let batch = params.raw("batchOrders").or(params.raw("origClientOrderIdList"));
     let batch: Vec<Value> = batch.and_then(|list| serde_json::from_str(list).ok()).unwrap_or_default();
     let of_batch = batch.iter().filter_map(|order| order.as_str().or(order["newClientOrderId"].as_str()));

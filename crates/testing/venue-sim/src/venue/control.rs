@@ -130,6 +130,7 @@ pub(super) fn signed_amount(text: &str) -> Result<Decimal, String> {
     Ok(change)
 }
 
+/// Parses the JSON body of a control request. An empty body counts as `{}`.
 pub(super) fn read<'a, T: Deserialize<'a>>(body: &'a str) -> Result<T, String> {
     let body = if body.trim().is_empty() { "{}" } else { body };
     serde_json::from_str(body).map_err(|error| error.to_string())
@@ -143,7 +144,7 @@ impl Venue {
         let faults: Result<Vec<Fault>, String> = list
             .iter()
             .enumerate()
-            .map(|(place, fault)| Fault::parse(fault).map_err(|error| format!("faults[{place}]: {error}")))
+            .map(|(index, fault)| Fault::parse(fault).map_err(|error| format!("faults[{index}]: {error}")))
             .collect();
         Ok(json!({"ids": self.faults.arm(faults?)?}))
     }
@@ -174,23 +175,27 @@ impl Venue {
         Ok(json!({"per_10_seconds": per_10_seconds, "per_day": per_day}))
     }
 
+    /// Adds an amount to an account's balance, or withdraws a negative one. Returns the account's balances.
     pub fn deposit(&mut self, body: &str) -> Result<Value, String> {
         let Deposit { product: word, account, asset, amount } = read(body)?;
         let product = product(word.as_deref())?;
         let account = self.key_of_account(account.as_deref())?.account;
         let change = signed_amount(&amount)?;
+
+        // A futures account holds only the quote asset of the contracts.
         let is_spot = product == Product::Spot;
-        let known =
+        let holds_asset =
             |symbol: &crate::engine::Symbol| (is_spot && symbol.base == asset) || symbol.quote == asset;
-        if !self.engine(product).symbols().any(|(symbol, _)| known(symbol)) {
+        if !self.engine(product).symbols().any(|(symbol, _)| holds_asset(symbol)) {
             return Err(format!("unknown asset {asset:?}: no symbol trades it"));
         }
+
         let command = Command::Transfer { account: account.into(), asset, change };
         self.command(product, command).map_err(|rejection| rejection.to_string())?;
         Ok(json!({"balances": shown_balances(self.engine(product), account)}))
     }
 
-    /// Sets the trading status of symbols.
+    /// Sets the trading status of symbols, and returns the status of all. A delisting first expires the symbol's orders.
     pub fn halt(&mut self, body: &str) -> Result<Value, String> {
         let Halt { product: word, symbol, status } = read(body)?;
         let no_such = format!("unknown status {status:?}; use TRADING, HALT, BREAK, CANCEL_ONLY or DELISTED");
@@ -199,6 +204,7 @@ impl Venue {
             (None, None) => PRODUCTS.to_vec(),
             _ => vec![product(word.as_deref())?],
         };
+
         for product in products {
             for symbol in self.symbols_named(product, symbol.as_deref())? {
                 if status == SymbolStatus::Delisted {
@@ -209,12 +215,13 @@ impl Venue {
                 self.command(product, command).map_err(|rejection| rejection.to_string())?;
             }
         }
-        let shown = |segment: &Segment| {
+
+        let statuses = |segment: &Segment| {
             let symbols = segment.engine.all_symbols();
-            let shown = symbols.map(|(symbol, status)| (symbol.name.clone(), json!(status.as_str())));
-            Map::from_iter(shown)
+            let by_name = symbols.map(|(symbol, status)| (symbol.name.clone(), json!(status.as_str())));
+            Map::from_iter(by_name)
         };
-        Ok(json!({"symbols": shown(&self.spot), "futures_symbols": shown(&self.futures)}))
+        Ok(json!({"symbols": statuses(&self.spot), "futures_symbols": statuses(&self.futures)}))
     }
 
     /// Returns the name of one symbol, or of all. Includes delisted ones.
@@ -238,6 +245,7 @@ impl Venue {
         if on {
             self.announce_shutdown();
         }
+
         if expire_orders {
             for product in PRODUCTS {
                 for symbol in self.symbols_named(product, None)? {
@@ -246,15 +254,18 @@ impl Venue {
                 }
             }
         }
+
         if close_connections {
             self.close_all();
         }
         Ok(json!({"maintenance": on}))
     }
 
-    /// Changes the network, query lags, clock, quoting and limits.
+    /// Changes the settings that the body names: network, query lags, clock, quoting, rules and rate limits. Returns the current settings.
     pub fn change_settings(&mut self, body: &str) -> Result<Value, String> {
         let settings: Settings = read(body)?;
+
+        // The two settings that can be invalid come first, so that an error changes nothing.
         let pong_timeout_ms = settings.pong_timeout_ms.unwrap_or(self.pong_timeout_ms);
         if pong_timeout_ms < PONG_TIMEOUT_MS_MIN {
             return Err(format!(
@@ -263,6 +274,7 @@ impl Venue {
         }
         self.futures.engine.rules = self.changed_rules(settings.futures.clone())?;
         self.pong_timeout_ms = pong_timeout_ms;
+
         self.network.send_modify(|network| {
             network.round_trip_ms = settings.round_trip_ms.unwrap_or(network.round_trip_ms);
             network.requires_length = settings.require_content_length.unwrap_or(network.requires_length);
@@ -273,40 +285,42 @@ impl Venue {
             database.lag_ms = settings.database_lag_ms.map_or(database.lag_ms, i64::from);
         }
         self.change_spot_rules(&settings);
+
+        // The clock jumps here, because `advance` never moves it back.
         if let Some(skew_ms) = settings.clock_skew_ms {
             self.now_ms += i64::from(skew_ms) - self.skew_ms;
             self.skew_ms = skew_ms.into();
         }
+
         self.allows_self_trades = settings.allow_self_trades.unwrap_or(self.allows_self_trades);
         match settings.quoting {
             Some(true) if self.spot.house.is_none() => self.quote(Quoting::default()),
             Some(false) => self.stop_quoting(),
             _ => {}
         }
-        if let Some(requests) = settings.requests_per_5_minutes {
-            self.spot.usage.allowance.raw_requests_per_5_minutes = Some(requests);
-        }
-        for (allowance, weight, orders_10s, orders_longer) in [
-            (
-                &mut self.spot.usage.allowance,
-                settings.weight_per_minute,
-                settings.orders_per_10_seconds,
-                settings.orders_per_day,
-            ),
-            (
-                &mut self.futures.usage.allowance,
-                settings.futures_weight_per_minute,
-                settings.futures_orders_per_10_seconds,
-                settings.futures_orders_per_minute,
-            ),
-        ] {
-            allowance.weight_per_minute = weight.unwrap_or(allowance.weight_per_minute);
-            allowance.orders_per_10_seconds = orders_10s.unwrap_or(allowance.orders_per_10_seconds);
-            allowance.orders_per_longer = orders_longer.unwrap_or(allowance.orders_per_longer);
-        }
+
+        self.change_rate_limits(&settings);
         Ok(self.settings())
     }
 
+    /// Applies the rate limits that `settings` names. The others keep their value.
+    fn change_rate_limits(&mut self, settings: &Settings) {
+        let spot = &mut self.spot.usage.allowance;
+        if let Some(requests) = settings.requests_per_5_minutes {
+            spot.raw_requests_per_5_minutes = Some(requests);
+        }
+        spot.weight_per_minute = settings.weight_per_minute.unwrap_or(spot.weight_per_minute);
+        spot.orders_per_10_seconds = settings.orders_per_10_seconds.unwrap_or(spot.orders_per_10_seconds);
+        spot.orders_per_longer = settings.orders_per_day.unwrap_or(spot.orders_per_longer);
+
+        let futures = &mut self.futures.usage.allowance;
+        futures.weight_per_minute = settings.futures_weight_per_minute.unwrap_or(futures.weight_per_minute);
+        futures.orders_per_10_seconds =
+            settings.futures_orders_per_10_seconds.unwrap_or(futures.orders_per_10_seconds);
+        futures.orders_per_longer = settings.futures_orders_per_minute.unwrap_or(futures.orders_per_longer);
+    }
+
+    /// Applies the settings of spot that `settings` names: fees, rounding, planted deviations, test network and delistings.
     fn change_spot_rules(&mut self, settings: &Settings) {
         let engine = &mut self.spot.engine;
         if let Some(asset) = &settings.fee_asset {
@@ -326,6 +340,7 @@ impl Venue {
         }
     }
 
+    /// Returns the current settings, as the answer to `POST /settings`.
     fn settings(&self) -> Value {
         let network = self.network.borrow();
         let (spot, futures) = (self.allowance(Product::Spot), self.allowance(Product::Futures));

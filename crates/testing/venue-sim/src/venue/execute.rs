@@ -56,15 +56,18 @@ impl Venue {
         self.advance(now_ms);
         let is_banned = self.segment(call.product).usage.is_banned(&call.address, self.now_ms);
         self.ledger.requests_while_banned += u64::from(is_banned);
-        if call.door.is_some() {
+        if call.endpoint.is_some() {
             *self.ledger.counts.entry(call.name.clone()).or_default() += 1;
         }
+
         let account = self.account_of(call);
         // A banned address always gets the answer of the ban; a fault must not replace it.
-        let met = if is_banned { None } else { self.faults.meet_request(&call.facts(account)) };
-        let (name, act) = met.map_or((None, None), |(name, act)| (Some(name), Some(act)));
-        let is_of_orders = call.door.is_some_and(|door| door.operation.is_of_orders());
-        let number = is_of_orders.then(|| self.ledger.arrived(call.row(self.now_ms, account, name)));
+        let fault = if is_banned { None } else { self.faults.effect_on_request(&call.facts(account)) };
+        let (fault_name, act) = fault.unzip();
+
+        // The ledger has a row only for requests that change orders.
+        let is_of_orders = call.endpoint.is_some_and(|endpoint| endpoint.operation.is_of_orders());
+        let number = is_of_orders.then(|| self.ledger.arrived(call.row(self.now_ms, account, fault_name)));
         Arrival { arrived_ms: self.now_ms, number, act }
     }
 
@@ -81,37 +84,40 @@ impl Venue {
         self.envelope(call, answered, id)
     }
 
+    /// Returns the answer that the client gets: the real one, or the one that the request's fault puts in its place. The fault also decides whether and when the request is executed.
     fn answer(&mut self, now_ms: i64, arrival: &Arrival, call: &Call) -> RawAnswer {
         self.advance(now_ms);
         if self.is_test_network && call.path.as_deref().is_some_and(|path| !path.starts_with(SPOT_PATH)) {
-            return RawAnswer::Machine { status: 404, text: "Not Found".into(), retry_at_ms: None };
+            return RawAnswer::Proxy { status: 404, text: "Not Found".into(), retry_at_ms: None };
         }
+
         match &arrival.act {
             Some(RequestAct::Answer(answer)) => {
                 if answer.executed == Some(true) {
-                    let _true_answer = self.carry_out(arrival, call);
+                    let _true_answer = self.charge_and_execute(arrival, call);
                 }
                 self.forge(call, answer)
             }
             Some(RequestAct::EngineDelay(delay)) => self.delay_execution(arrival, call, delay),
             Some(RequestAct::Rewrite(rewrite)) => {
-                let mut result = self.carry_out(arrival, call);
+                let mut result = self.charge_and_execute(arrival, call);
                 if let Ok(answer) = &mut result {
                     rewrite.apply(answer);
                 }
                 RawAnswer::Exchange(result)
             }
-            _ => RawAnswer::Exchange(self.carry_out(arrival, call)),
+            _ => RawAnswer::Exchange(self.charge_and_execute(arrival, call)),
         }
     }
 
-    fn carry_out(&mut self, arrival: &Arrival, call: &Call) -> Result<Value, Refusal> {
+    /// Charges a request to the rate limits, checks it and executes it. Returns its real result, which the ledger also records.
+    fn charge_and_execute(&mut self, arrival: &Arrival, call: &Call) -> Result<Value, Refusal> {
         let result = self.charge(call).and_then(|()| {
             let result = self.check_request(arrival, call).and_then(|handled| handled.finish(self));
             self.charge_refused(call, result.is_err());
             result
         });
-        self.write_down(arrival.number, &result);
+        self.record_result(arrival.number, &result);
         result
     }
 
@@ -123,6 +129,7 @@ impl Venue {
             self.charge_refused(call, true);
             self.check_request(arrival, call)
         });
+
         let result = match handled {
             Ok(Handled::ForEngine(_)) if self.late.waiting.len() >= LATE_REQUESTS_MAX => {
                 Err(Refusal::overloaded())
@@ -130,31 +137,32 @@ impl Venue {
             Ok(Handled::ForEngine(step)) => {
                 let delay_ms = i64::try_from(delay.ms).unwrap_or(i64::MAX);
                 self.late.numbers += 1;
-                let place = (self.now_ms.saturating_add(delay_ms), self.late.numbers);
-                self.late.waiting.insert(place, LateRequest { step, number: arrival.number });
+                let queue_key = (self.now_ms.saturating_add(delay_ms), self.late.numbers);
+                self.late.waiting.insert(queue_key, LateRequest { step, number: arrival.number });
                 return self.forge(call, &delay.answer);
             }
             Ok(Handled::Answered(value)) => Ok(value),
             Err(refusal) => Err(refusal),
         };
-        self.write_down(arrival.number, &result);
+        self.record_result(arrival.number, &result);
         RawAnswer::Exchange(result)
     }
 
     /// Executes the delayed requests that are due.
-    pub(super) fn carry_out_late(&mut self) {
+    pub(super) fn execute_due_requests(&mut self) {
         while let Some(first) = self.late.waiting.first_entry() {
-            if first.key().0 > self.now_ms {
+            let (due_ms, _) = *first.key();
+            if due_ms > self.now_ms {
                 return;
             }
             let LateRequest { step, number } = first.remove();
             let result = step(self);
-            self.write_down(number, &result);
+            self.record_result(number, &result);
         }
     }
 
     /// Records the real result of a request in the ledger.
-    fn write_down(&mut self, number: Option<u64>, result: &Result<Value, Refusal>) {
+    fn record_result(&mut self, number: Option<u64>, result: &Result<Value, Refusal>) {
         let Some(number) = number else { return };
         let (status, code) = match result {
             Ok(_) => (200, None),
@@ -178,31 +186,37 @@ impl Venue {
         }
     }
 
+    /// Checks endpoint, API key and parameter names, then runs the handler. A request that changes orders comes back as a step that the engine has yet to execute.
     fn check_request(&mut self, arrival: &Arrival, call: &Call) -> Result<Handled, Refusal> {
-        let door = call.door.ok_or_else(|| no_such_door(call))?;
-        if self.in_maintenance && !door.operation.is_of_status() {
+        let endpoint = call.endpoint.ok_or_else(|| no_such_endpoint(call))?;
+        if self.in_maintenance && !endpoint.operation.is_of_status() {
             return Err(Refusal::shutting_down());
         }
         let params = call.params.as_ref().map_err(Clone::clone)?;
-        let key = match door.security {
-            Security::Anybody | Security::Session => None,
+
+        let key = match endpoint.security {
+            Security::Public | Security::Session => None,
             Security::Keyed => Some(self.key_of(call)?),
-            Security::Signed => Some(self.authenticate(arrival.arrived_ms, call, door, params)?),
+            Security::Signed => Some(self.authenticate(arrival.arrived_ms, call, endpoint, params)?),
         };
         if let Some(key) = key {
-            key.permit(door.operation)?;
+            key.permit(endpoint.operation)?;
         }
+
+        // As at Binance, a parameter that the endpoint does not read is an error.
         let sent = params.names().count();
-        let read = params.names().filter(|name| door.reads(name)).count();
+        let read = params.names().filter(|name| endpoint.reads(name)).count();
         if read < sent {
             return Err(Refusal::unread(read, sent));
         }
-        let visitor = RequestContext { product: call.product, params, key, session: call.session };
-        run(self, door.operation, &visitor)
+
+        let request = RequestContext { product: call.product, params, key, session: call.session };
+        run(self, endpoint.operation, &request)
     }
 }
 
-fn no_such_door(call: &Call) -> Refusal {
+/// Returns the refusal of a request without an endpoint: 400 over WebSocket, 405 for a known path with another method, and otherwise 404.
+fn no_such_endpoint(call: &Call) -> Refusal {
     match &call.path {
         None => Refusal::new(400, -1020, "This operation is not supported."),
         Some(path) if is_path(path) => Refusal::new(405, -1020, "This operation is not supported."),

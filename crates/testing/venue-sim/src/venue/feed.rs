@@ -60,19 +60,20 @@ impl Feed {
         }
     }
 
-    pub(crate) fn tell_trade(&mut self, trade: &Trade, now_ms: i64) {
+    /// Sends a trade to the trade streams of its symbol.
+    pub(crate) fn send_trade(&mut self, trade: &Trade, now_ms: i64) {
         let symbol = trade.symbol.to_lowercase();
         match self.product {
-            Product::Spot => self.tell(&format!("{symbol}@trade"), &wire::trade_message(trade, now_ms)),
+            Product::Spot => self.send(&format!("{symbol}@trade"), &wire::trade_message(trade, now_ms)),
             Product::Futures => {
-                self.tell(&format!("{symbol}@trade"), &futures::trade_message(trade, now_ms));
-                self.tell(&format!("{symbol}@aggTrade"), &futures::aggregate_message(trade, now_ms));
+                self.send(&format!("{symbol}@trade"), &futures::trade_message(trade, now_ms));
+                self.send(&format!("{symbol}@aggTrade"), &futures::aggregate_message(trade, now_ms));
             }
         }
     }
 
-    /// Sends the best quotes that have changed.
-    pub(crate) fn tell_quotes(&mut self, engine: &Engine, now_ms: i64) {
+    /// Sends the best bid and ask of each symbol on which they have changed since its last message.
+    pub(crate) fn send_quotes(&mut self, engine: &Engine, now_ms: i64) {
         if self.listeners.is_empty() {
             return;
         }
@@ -82,23 +83,25 @@ impl Feed {
             if self.quotes.insert(symbol.name.clone(), best) == Some(best) {
                 continue;
             }
+
             let message = match self.product {
                 Product::Spot => wire::quote_message(&symbol.name, &depth),
                 Product::Futures => futures::quote_message(&symbol.name, &depth, now_ms),
             };
-            self.tell(&format!("{}@bookTicker", symbol.name.to_lowercase()), &message);
+            self.send(&format!("{}@bookTicker", symbol.name.to_lowercase()), &message);
             if self.product == Product::Futures {
-                self.tell("!bookTicker", &message);
+                self.send("!bookTicker", &message);
             }
         }
     }
 
     /// Sends the changed levels of each book, once per interval.
-    pub(crate) fn tell_depths(&mut self, now_ms: i64, engine: &mut Engine) {
+    pub(crate) fn send_depths(&mut self, now_ms: i64, engine: &mut Engine) {
         if now_ms < self.depths_next_ms {
             return;
         }
         self.depths_next_ms = now_ms + DEPTH_INTERVAL_MS;
+
         let symbols: Vec<String> = engine.symbols().map(|(symbol, _)| symbol.name.clone()).collect();
         for symbol in symbols {
             let changes = engine.take_depth_changes(&symbol).unwrap_or_default();
@@ -106,6 +109,7 @@ impl Feed {
             if changes.bids.is_empty() && changes.asks.is_empty() {
                 continue;
             }
+
             let change = DepthChange { symbol: &symbol, before, changes: &changes };
             let message = match self.product {
                 Product::Spot => wire::depth_message(&change, now_ms),
@@ -113,7 +117,7 @@ impl Feed {
             };
             let speeds = if self.product == Product::Futures { FUTURES_DEPTH_SPEEDS } else { &[""] };
             for speed in speeds {
-                self.tell(&format!("{}@depth{speed}", symbol.to_lowercase()), &message);
+                self.send(&format!("{}@depth{speed}", symbol.to_lowercase()), &message);
             }
         }
     }
@@ -124,7 +128,7 @@ impl Feed {
     }
 
     /// Sends a message to all subscribers of a stream.
-    pub(crate) fn tell(&mut self, stream: &str, message: &Value) {
+    pub(crate) fn send(&mut self, stream: &str, message: &Value) {
         let listening = self.listeners.iter().filter(|(_, listener)| listener.streams.contains(stream));
         self.frames.extend(listening.map(|(id, listener)| {
             let text = if listener.is_combined {
@@ -136,6 +140,7 @@ impl Feed {
         }));
     }
 
+    /// Sends `serverShutdown` to every connection, whatever its streams are.
     pub(crate) fn announce_shutdown(&mut self, now_ms: i64) {
         let message = json!({"e": "serverShutdown", "E": now_ms});
         let combined = json!({"stream": "!serverShutdown", "data": message});
@@ -159,6 +164,7 @@ impl Feed {
         self.frames.extend(ids.map(|id| (id, Frame::Close)));
     }
 
+    /// Removes a connection that has closed.
     pub(crate) fn leave(&mut self, id: u64) {
         self.listeners.remove(&id);
     }
@@ -179,17 +185,19 @@ impl Venue {
         id
     }
 
-    /// Handles a request of a subscriber, such as `SUBSCRIBE`, and returns the answer.
+    /// Handles a request of a subscriber, such as `SUBSCRIBE`, and returns the answer; null if the connection `id` has closed.
     pub fn instruct(&mut self, id: u64, text: &str) -> Value {
         let Ok(request) = serde_json::from_str::<Value>(text) else {
             return json!({"code": 3, "msg": "Invalid JSON: expected value at line 1 column 1"});
         };
         let request_id = request["id"].clone();
-        let is_there = |product: &Product| self.segment(*product).feed.listeners.contains_key(&id);
-        let Some(product) = PRODUCTS.into_iter().find(is_there) else { return Value::Null };
+
+        let has_connection = |product: &Product| self.segment(*product).feed.listeners.contains_key(&id);
+        let Some(product) = PRODUCTS.into_iter().find(has_connection) else { return Value::Null };
         let Some(listener) = self.segment_mut(product).feed.listeners.get_mut(&id) else {
             return Value::Null;
         };
+
         let names = request["params"].as_array().into_iter().flatten();
         let names = names.filter_map(Value::as_str).map(str::to_owned);
         let result = match request["method"].as_str() {

@@ -98,6 +98,7 @@ impl Venue {
         self.schedule.fundings.iter()
     }
 
+    /// Does the recurring work that is due: funding, liquidations and the streams that repeat a state.
     pub(super) fn advance_futures(&mut self) {
         self.pay_due_funding();
         self.liquidate_uncovered();
@@ -132,6 +133,7 @@ impl Venue {
         }
     }
 
+    /// Liquidates the positions whose margin is used up, unless the setting `liquidates` is off.
     pub(super) fn liquidate_uncovered(&mut self) {
         if self.futures_rules().liquidates {
             self.futures_command(FuturesCommand::LiquidateUncovered)
@@ -139,15 +141,17 @@ impl Venue {
         }
     }
 
+    /// Sends the current state, such as the mark price, to each subscribed stream that repeats it. Does so at most once per interval.
     fn send_snapshots(&mut self) {
         let previous_ms = self.schedule.last_snapshots_ms;
         if self.now_ms < previous_ms + SNAPSHOT_INTERVAL_MS {
             return;
         }
+
         self.schedule.last_snapshots_ms = self.now_ms;
         for stream in self.futures.feed.subscribed() {
             for message in snapshots(self, &stream, previous_ms) {
-                self.futures.feed.tell(&stream, &message);
+                self.futures.feed.send(&stream, &message);
             }
         }
     }

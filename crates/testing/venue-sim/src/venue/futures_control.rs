@@ -123,6 +123,8 @@ impl Venue {
             hedge_mode: hedge_mode.unwrap_or(before.hedge_mode),
             multi_assets: multi_assets.unwrap_or(before.multi_assets),
         };
+
+        // Every margin type is checked before the first command runs, so that its refusal changes nothing.
         let mut commands: Vec<Command> =
             vec![FuturesCommand::SetModes { account: account.into(), modes }.into()];
         for symbol in symbols {
@@ -169,8 +171,9 @@ impl Venue {
     pub fn liquidate(&mut self, body: &str) -> Result<Value, String> {
         let Liquidate { account, symbol, position_side, kind, quantity, price } = read(body)?;
         let account = self.key_of_account(account.as_deref())?.account;
-        let (contract, engine) = (self.contract(&symbol)?, &self.futures.engine);
-        let positions = engine.positions(account).find(|(name, _)| *name == symbol).unwrap_or_default().1;
+        let contract = self.contract(&symbol)?;
+        let engine = &self.futures.engine;
+        let (_, positions) = engine.positions(account).find(|(name, _)| *name == symbol).unwrap_or_default();
         let size = positions.of(position_side).quantity.abs();
         if size.is_zero() {
             return Err(format!("account {account} has no position {position_side} in {symbol}"));
@@ -196,23 +199,23 @@ impl Venue {
         if algo_id.is_none() && client_algo_id.is_none() {
             return Err("missing algo_id or client_algo_id of the algo order".into());
         }
+
         let which = OrderSelector { order_id: algo_id, client_order_id: client_algo_id };
-        let is_there = self.futures.truth.algo_orders().any(|algo| {
+        let is_pending = self.futures.truth.algo_orders().any(|algo| {
             let is_on_symbol = symbol.as_ref().is_none_or(|symbol| *symbol == algo.stop.symbol);
             algo.is_pending() && algo.is_selected(account, &which) && is_on_symbol
         });
-        if !is_there {
+        if !is_pending {
             return Err("no such pending algo order on this account and symbol".into());
         }
 
         let command =
             FuturesCommand::TriggerAlgo { account: account.into(), which: which.clone(), fails: fail };
         let states = self.intervene(command)?.algo_orders;
-        Ok(states
-            .iter()
-            .rfind(|algo| algo.is_selected(account, &which))
-            .map(futures::algo_order)
-            .unwrap_or_default())
+
+        // The outcome has every state that the stop went through, and those of stops that it triggered in turn.
+        let last_state = states.iter().rfind(|algo| algo.is_selected(account, &which));
+        Ok(last_state.map(futures::algo_order).unwrap_or_default())
     }
 
     /// Books income of any type into a futures wallet.
@@ -232,9 +235,10 @@ impl Venue {
             NewIncome { id: tran_id, account: account.into(), symbol, kind, amount: signed_amount(&amount)? };
         let command = FuturesCommand::PayIncome(income).into();
         self.futures.engine.apply(self.now_ms, command).map_err(|rejection| rejection.to_string())?;
+
         let audience =
             if events.unwrap_or(true) { Audience::KeyHolders(&self.listen_keys) } else { Audience::Nobody };
-        self.futures.spread(self.now_ms, &mut self.faults, audience);
+        self.futures.publish_events(self.now_ms, &mut self.faults, audience);
         Ok(json!({"wallet": show(self.futures.engine.wallet(account))}))
     }
 
@@ -270,10 +274,12 @@ impl Venue {
         Ok(rules)
     }
 
+    /// Returns a listed futures symbol.
     fn contract(&self, symbol: &str) -> Result<&Symbol, String> {
         self.futures.engine.symbol(symbol).ok_or(format!("unknown symbol {symbol:?}"))
     }
 
+    /// Executes a futures command. A rejection becomes the error text of the control API.
     fn intervene(&mut self, command: FuturesCommand) -> Result<Outcome, String> {
         self.futures_command(command).map_err(|rejection| rejection.to_string())
     }
@@ -287,6 +293,7 @@ fn unless_unchanged<T>(result: Result<T, Rejection>) -> Result<(), String> {
     }
 }
 
+/// Parses an amount that must lie in `range` and on its step. The error calls it `name`.
 fn within(name: &str, text: &str, range: &Range) -> Result<Decimal, String> {
     let Range { min, max, step } = *range;
     let is_valid = |amount: &Decimal| (min..=max).contains(amount) && amount::is_multiple(*amount, step);
@@ -294,6 +301,7 @@ fn within(name: &str, text: &str, range: &Range) -> Result<Decimal, String> {
     parsed.ok_or(format!("{name} {text:?} must be a multiple of {step} from {min} to {max}"))
 }
 
+/// Returns the rate if it lies between -1 and 1.
 fn funding_rate(rate: Decimal) -> Result<Decimal, String> {
     if rate.abs() > Decimal::ONE {
         return Err(format!("funding rate {rate} must be from -1 to 1"));

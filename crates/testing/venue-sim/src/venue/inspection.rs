@@ -35,7 +35,7 @@ impl Venue {
         json!({"weight": self.spot.usage.weight_total, "futures_weight": self.futures.usage.weight_total, "requests": self.ledger.counts})
     }
 
-    /// Returns every order request, order, trade and balance, whatever the callers were told.
+    /// Returns every order request, order, trade and balance, as they really are, whatever a fault made the clients see.
     pub fn ledger(&self) -> Value {
         let mut ledger = json!({
             "now_ms": self.now_ms,
@@ -45,7 +45,7 @@ impl Venue {
             "requests_while_banned": self.ledger.requests_while_banned,
             "faults": self.faults.list(),
         });
-        extend(&mut ledger, self.truth(Product::Spot));
+        extend(&mut ledger, self.product_ledger(Product::Spot));
         let lists = self.spot.truth.lists();
         ledger["lists"] = lists.map(|list| with_account(wire::list(list), &list.account)).collect();
         ledger["wallet"] = self.wallet.movements().map(|movement| json!(movement)).collect();
@@ -53,13 +53,14 @@ impl Venue {
         ledger
     }
 
+    /// Returns the part `futures` of the ledger: orders, trades, algo orders, income, mark prices and accounts.
     fn futures_ledger(&self) -> Value {
         let Segment { truth, engine, .. } = &self.futures;
         let algo_order = |algo: &AlgoOrder| with_account(futures::algo_order(algo), &algo.stop.account);
         let income = |income: &Income| with_account(futures::income(income), &income.account);
         let mark = |name: &String| (name.clone(), json!(engine.mark_price(name).map(show)));
 
-        let mut ledger = self.truth(Product::Futures);
+        let mut ledger = self.product_ledger(Product::Futures);
         ledger["algo_orders"] = truth.algo_orders().map(algo_order).collect();
         ledger["income"] = truth.income().map(income).collect();
         ledger["mark_prices"] = engine.symbols().map(|(symbol, _)| mark(&symbol.name)).collect();
@@ -70,8 +71,8 @@ impl Venue {
         ledger
     }
 
-    /// Returns the real state of one market.
-    fn truth(&self, product: Product) -> Value {
+    /// Returns the orders, trades and balances of one product, without the lag of queries.
+    fn product_ledger(&self, product: Product) -> Value {
         let Segment { truth, engine, .. } = self.segment(product);
         let order = |order: &Order| with_account(shown_order(product, order), &order.account);
         let fill = |fill: &Fill| with_account(shown_fill(product, fill), &fill.account);
@@ -90,6 +91,7 @@ impl Venue {
     }
 }
 
+/// Adds the field `account` to a row of the ledger.
 fn with_account(mut value: Value, account: &str) -> Value {
     value["account"] = json!(account);
     value

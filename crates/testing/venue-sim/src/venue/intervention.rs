@@ -1,4 +1,4 @@
-//! The operations of the control API on orders: what the market, a person or the exchange does behind a client's back.
+//! The operations of the control API on orders: what the market, a person or the exchange does without a request of the client.
 //!
 //! Each operation takes the JSON body of the request. An invalid body returns an error text and changes nothing.
 
@@ -81,21 +81,23 @@ impl Venue {
     /// `POST /api/v3/orderList/oco`, but without signature and timestamp.
     pub fn place_manual_order(&mut self, body: &str) -> Result<Value, String> {
         let mut body: Value = read(body)?;
-        let product = product(take_word(&mut body, "product")?.as_deref())?;
-        let key = self.key_of_account(take_word(&mut body, "account")?.as_deref())?;
+        let product = product(take_string_field(&mut body, "product")?.as_deref())?;
+        let key = self.key_of_account(take_string_field(&mut body, "account")?.as_deref())?;
         let params = Params::from_json(Some(&body)).map_err(|refusal| refusal.msg)?;
-        let visitor = RequestContext { product, params: &params, key: Some(key), session: None };
+        let request = RequestContext { product, params: &params, key: Some(key), session: None };
+
         let operation = match product {
             Product::Spot if params.raw("aboveType").is_some() => Operation::PlaceList,
             Product::Spot => Operation::PlaceOrder,
             Product::Futures if params.raw("algoType").is_some() => Operation::Futures(Act::PlaceAlgoOrder),
             Product::Futures => Operation::Futures(Act::PlaceOrder),
         };
-        let handled = run(self, operation, &visitor);
+
+        let handled = run(self, operation, &request);
         handled.and_then(|handled| handled.finish(self)).map_err(|refusal| refusal.msg)
     }
 
-    /// Fills a resting order, with the market maker as the other side.
+    /// Fills a resting order, with the market maker as the other side. Returns the order.
     pub fn fill(&mut self, body: &str) -> Result<Value, String> {
         let Fill { target, quantity, sor } = read(body)?;
         let (product, order) = self.resting_order(&target)?;
@@ -103,6 +105,7 @@ impl Venue {
         if quantity.is_zero() || quantity > order.remaining() {
             return Err(format!("quantity must be above 0 and at most {}", show(order.remaining())));
         }
+
         let (symbol, order_id) = (target.symbol, order.id);
         let command = match (sor, product) {
             (false, _) => Command::Fill { symbol, order_id, quantity },
@@ -133,7 +136,7 @@ impl Venue {
 
         let now_ms = self.now_ms;
         self.segment_mut(product).move_price(now_ms, &symbol, price);
-        self.spread(product);
+        self.publish_events(product);
         self.liquidate_uncovered();
         Ok(json!({"last_price": self.engine(product).last_price(&name).map(show)}))
     }
@@ -147,11 +150,13 @@ impl Venue {
         if order.list_id.is_some() {
             return Err("the order is a leg of a list, which this exchange cannot amend".into());
         }
+
         let quantity = parse_quantity(&quantity)?;
         if quantity <= order.executed || quantity >= order.quantity {
             let (executed, ordered) = (show(order.executed), show(order.quantity));
             return Err(format!("quantity must be above {executed} and below {ordered}"));
         }
+
         let (symbol, order_id) = (target.symbol, order.id);
         let client_order_id = new_client_order_id.unwrap_or_else(|| self.draw_client_order_id());
         self.change_order(Product::Spot, Command::Amend { symbol, order_id, quantity, client_order_id })
@@ -178,6 +183,7 @@ impl Venue {
         Ok(json!({"symbols": symbols}))
     }
 
+    /// Returns the order that a request names, if it is in the book. A pending stop is an error.
     fn resting_order(&self, target: &Target) -> Result<(Product, &Order), String> {
         let (product, order) = self.open_order(target)?;
         if !order.is_working {
@@ -186,16 +192,18 @@ impl Venue {
         Ok((product, order))
     }
 
+    /// Returns the open order that a request names, with its product. If both ids are given, both must match.
     fn open_order(&self, target: &Target) -> Result<(Product, &Order), String> {
         let product = product(target.product.as_deref())?;
         let account = self.key_of_account(target.account.as_deref())?.account;
         if target.order_id.is_none() && target.client_order_id.is_none() {
             return Err("missing order_id or client_order_id of the order".into());
         }
+
         let found = self.engine(product).open_orders(&target.symbol).find(|order| {
-            let by_id = target.order_id.is_none_or(|id| id == order.id);
-            let by_name = target.client_order_id.as_ref().is_none_or(|id| *id == order.client_order_id);
-            order.account == account && by_id && by_name
+            let has_id = target.order_id.is_none_or(|id| id == order.id);
+            let has_client_id = target.client_order_id.as_ref().is_none_or(|id| *id == order.client_order_id);
+            order.account == account && has_id && has_client_id
         });
         Ok((product, found.ok_or("no such open order on this account and symbol")?))
     }
@@ -211,8 +219,8 @@ fn parse_quantity(text: &str) -> Result<Decimal, String> {
     amount::parse(text).ok_or(format!("quantity {text:?} is not an amount"))
 }
 
-/// Removes a field that is not an order parameter of the exchange.
-fn take_word(order: &mut Value, name: &str) -> Result<Option<String>, String> {
+/// Removes a string field that only the control API reads, so that the rest are order parameters. Returns its value.
+fn take_string_field(order: &mut Value, name: &str) -> Result<Option<String>, String> {
     match order.as_object_mut().and_then(|order| order.remove(name)) {
         None | Some(Value::Null) => Ok(None),
         Some(Value::String(word)) => Ok(Some(word)),

@@ -55,19 +55,20 @@ struct KeyChange {
 }
 
 impl Key {
-    /// Returns the two keys of an account.
-    pub(super) fn both(of: &Identity) -> [Key; 2] {
-        let Identity { account, uid, .. } = *of;
-        [(of.api_key, Scheme::Hmac(of.secret)), (of.ed25519_api_key, Scheme::Ed25519(of.ed25519_public_key))]
-            .map(|(api_key, scheme)| Key {
-                api_key,
-                account,
-                uid,
-                scheme,
-                permission: Permission::Trade,
-                reads_histories: true,
-                may_withdraw: false,
-            })
+    /// Returns the HMAC key and the Ed25519 key of an account, with the permission to trade.
+    pub(super) fn both(identity: &Identity) -> [Key; 2] {
+        let Identity { account, uid, .. } = *identity;
+        let hmac = (identity.api_key, Scheme::Hmac(identity.secret));
+        let ed25519 = (identity.ed25519_api_key, Scheme::Ed25519(identity.ed25519_public_key));
+        [hmac, ed25519].map(|(api_key, scheme)| Key {
+            api_key,
+            account,
+            uid,
+            scheme,
+            permission: Permission::Trade,
+            reads_histories: true,
+            may_withdraw: false,
+        })
     }
 
     pub(crate) fn may_trade(&self) -> bool {
@@ -94,14 +95,16 @@ impl Venue {
         &self,
         arrived_ms: i64,
         call: &Call,
-        door: &Endpoint,
+        endpoint: &Endpoint,
         params: &Params,
     ) -> Result<Key, Refusal> {
-        let by_logon = self.logged_on(call, params).filter(|_| door.operation != Operation::Logon);
+        // A session that has logged on needs no key and no signature, except for another logon.
+        let by_logon = self.logged_on(call, params).filter(|_| endpoint.operation != Operation::Logon);
         let key = match by_logon {
             Some(key) => key,
             None => self.key_of(call)?,
         };
+
         let timestamp_ms = params.time_ms("timestamp")?.ok_or_else(|| Refusal::missing("timestamp"))?;
         let window_ms = receive_window_ms(params)?;
         if timestamp_ms >= arrived_ms + AHEAD_MS_MAX {
@@ -111,17 +114,20 @@ impl Venue {
             if arrived_ms - timestamp_ms > window_ms {
                 return Err(Refusal::outside_window());
             }
+
+            // A fault can delay the request between its arrival and now.
             if self.now_ms - timestamp_ms > window_ms {
-                self.refuse_late(door.operation)?;
+                self.refuse_late(endpoint.operation)?;
             }
         }
+
         if by_logon.is_none() && !key.scheme.verify(&call.payload, params.need("signature")?) {
             return Err(Refusal::bad_signature());
         }
         Ok(key)
     }
 
-    /// Refuses a request whose window has closed between its arrival and the engine.
+    /// Refuses a request whose window has closed between its arrival and the engine. A futures stop passes if the setting `window_checked_for_stops` is off.
     fn refuse_late(&self, operation: Operation) -> Result<(), Refusal> {
         match operation {
             Operation::Futures(Act::PlaceAlgoOrder) if !self.futures_rules().window_checked_for_stops => {
@@ -147,6 +153,7 @@ impl Venue {
         by_logon.or_else(|| self.key_of(call).ok()).map(|key| key.account)
     }
 
+    /// Returns the API key that the request names, or refuses a missing, malformed or unknown one. The signature is not checked.
     pub(super) fn key_of(&self, call: &Call) -> Result<Key, Refusal> {
         let api_key = match (&call.api_key, call.session) {
             (Some(api_key), _) => api_key,
@@ -175,6 +182,7 @@ impl Venue {
             return Err("missing field `permission`, `wallet` or `withdrawals`".into());
         }
         let account = self.key_of_account(account.as_deref())?.account;
+
         let mut changed = Vec::new();
         for key in self.keys.iter_mut().filter(|key| key.account == account) {
             if api_key.as_ref().is_none_or(|api_key| api_key == key.api_key) {
@@ -184,6 +192,7 @@ impl Venue {
                 changed.push(key.api_key);
             }
         }
+
         if changed.is_empty() {
             return Err(format!("account {account} has no such API key; GET /identity lists its keys"));
         }

@@ -18,7 +18,7 @@ const LETTERS: usize = 64;
 /// The listen key of each account that has requested one.
 #[derive(Clone, Debug)]
 pub(crate) struct ListenKeys {
-    chance: Random,
+    rng: Random,
     keys: BTreeMap<String, ListenKey>,
 }
 
@@ -29,26 +29,26 @@ struct ListenKey {
 }
 
 impl ListenKeys {
-    pub(crate) fn new(chance: Random) -> ListenKeys {
-        ListenKeys { chance, keys: BTreeMap::new() }
+    pub(crate) fn new(rng: Random) -> ListenKeys {
+        ListenKeys { rng, keys: BTreeMap::new() }
     }
 
     /// Renews the account's key, or creates one. Returns it.
     pub(crate) fn start(&mut self, account: &str, now_ms: i64) -> String {
-        if let Some(key) = self.keep(account, now_ms) {
+        if let Some(key) = self.renew(account, now_ms) {
             return key;
         }
-        let key = self.chance.letters(LETTERS);
+        let key = self.rng.letters(LETTERS);
         let until_ms = now_ms + LISTEN_KEY_MS_MAX;
         self.keys.insert(account.into(), ListenKey { key: key.clone(), until_ms });
         key
     }
 
     /// Renews the account's key and returns it; `None` if there is none.
-    pub(crate) fn keep(&mut self, account: &str, now_ms: i64) -> Option<String> {
-        let kept = self.keys.get_mut(account)?;
-        kept.until_ms = now_ms + LISTEN_KEY_MS_MAX;
-        Some(kept.key.clone())
+    pub(crate) fn renew(&mut self, account: &str, now_ms: i64) -> Option<String> {
+        let renewed = self.keys.get_mut(account)?;
+        renewed.until_ms = now_ms + LISTEN_KEY_MS_MAX;
+        Some(renewed.key.clone())
     }
 
     /// Removes the account's key and returns it.
@@ -57,14 +57,14 @@ impl ListenKeys {
     }
 
     /// Removes the expired keys and returns them.
-    pub(crate) fn take_ended(&mut self, now_ms: i64) -> Vec<String> {
-        let is_over = |key: &ListenKey| key.until_ms <= now_ms;
-        let ended = self.keys.values().filter(|key| is_over(key)).map(|key| key.key.clone()).collect();
-        self.keys.retain(|_, key| !is_over(key));
+    pub(crate) fn take_expired(&mut self, now_ms: i64) -> Vec<String> {
+        let is_expired = |key: &ListenKey| key.until_ms <= now_ms;
+        let ended = self.keys.values().filter(|key| is_expired(key)).map(|key| key.key.clone()).collect();
+        self.keys.retain(|_, key| !is_expired(key));
         ended
     }
 
-    /// Returns the connections on `feed` that are subscribed by the current keys.
+    /// Returns the receiver of account events that sends each one on `feed`, to the subscribers of the account's listen key.
     pub(crate) fn listeners<'a>(&'a self, feed: &'a mut Feed) -> KeyHolders<'a> {
         KeyHolders { keys: &self.keys, feed }
     }
@@ -77,9 +77,9 @@ pub(crate) struct KeyHolders<'a> {
 }
 
 impl Listeners for KeyHolders<'_> {
-    fn tell(&mut self, account: &str, event: &Value) {
+    fn send(&mut self, account: &str, event: &Value) {
         if let Some(key) = self.keys.get(account) {
-            self.feed.tell(&key.key, event);
+            self.feed.send(&key.key, event);
         }
     }
 

@@ -3,6 +3,8 @@
 //! A request takes two calls, so that a fault can act in between: [`Venue::arrive`] records it and finds its fault,
 //! [`Venue::execute`] checks and executes it. [`Venue::take_frames`] returns the messages for WebSocket connections. It never
 //! fails on input: a bad request is answered with Binance's error.
+//!
+//! Spot and futures are separate *segments*. The *ledger* records what really happened, whatever a fault made a client see. The *house* is the market maker.
 
 mod call;
 mod control;
@@ -138,7 +140,8 @@ impl Stream {
         }
     }
 
-    fn chance(self, seed: u64) -> Random {
+    /// Returns this consumer's generator under a seed.
+    fn rng(self, seed: u64) -> Random {
         Random::new(seed, self as u64)
     }
 }
@@ -164,6 +167,7 @@ pub struct Venue {
     delist_schedule: BTreeMap<String, i64>,
     wallet: WalletHistory,
     pong_timeout_ms: u32,
+    /// The generator of client order ids, for requests that bring none.
     names: Random,
     faults: Faults,
     ledger: Ledger,
@@ -188,7 +192,7 @@ impl Venue {
     pub(crate) fn resume(
         options: Options,
         now_ms: i64,
-        kept: &RestoredState,
+        restored: &RestoredState,
     ) -> Result<Venue, UnknownSymbol> {
         let seed = options.seed;
         let lags_ms = [options.memory_lag_ms, options.database_lag_ms];
@@ -204,30 +208,40 @@ impl Venue {
             allows_self_trades: options.allow_self_trades,
             is_test_network: options.test_network,
             delist_schedule: BTreeMap::new(),
-            wallet: kept.wallet.clone(),
+            wallet: restored.wallet.clone(),
             pong_timeout_ms: PONG_TIMEOUT_MS,
-            names: kept.names.map_or_else(|| Stream::Names.chance(seed), Random::at),
-            faults: Faults::new(Stream::Faults.chance(seed)),
+            names: restored.names.map_or_else(|| Stream::Names.rng(seed), Random::at),
+            faults: Faults::new(Stream::Faults.rng(seed)),
             ledger: Ledger::default(),
             begun_ms: now_ms,
             spot: Segment::new(Product::Spot, options.spot, &options.accounts, lags_ms),
             futures: Segment::new(Product::Futures, options.futures, &options.accounts, lags_ms),
             sessions: session::Sessions::default(),
-            listen_keys: ListenKeys::new(Stream::ListenKeys.chance(seed)),
+            listen_keys: ListenKeys::new(Stream::ListenKeys.rng(seed)),
             schedule: futures::Schedule::new(now_ms),
             late: LateRequests::default(),
         };
+
         venue.spot.engine.set_rounding(options.quote_rounding);
         venue.futures.engine.rules = options.futures_rules;
-        venue.spot.resume(&kept.spot)?;
-        venue.futures.resume(&kept.futures)?;
-        venue.spot.endow(now_ms, &options.accounts, &DEPOSITS, &BTreeMap::new());
-        venue.futures.endow(now_ms, &options.accounts, &FUTURES_DEPOSITS, &options.futures_accounts);
+
+        // The journal comes first, because only accounts that it does not know get the initial deposits.
+        venue.spot.resume(&restored.spot)?;
+        venue.futures.resume(&restored.futures)?;
+        venue.spot.fund_new_accounts(now_ms, &options.accounts, &DEPOSITS, &BTreeMap::new());
+        venue.futures.fund_new_accounts(
+            now_ms,
+            &options.accounts,
+            &FUTURES_DEPOSITS,
+            &options.futures_accounts,
+        );
+
         if let Some(quoting) = options.quoting {
             venue.quote(quoting);
-            venue.spot.resume_house(&kept.spot);
-            venue.futures.resume_house(&kept.futures);
+            venue.spot.resume_house(&restored.spot);
+            venue.futures.resume_house(&restored.futures);
         }
+
         venue.advance(now_ms);
         Ok(venue)
     }
@@ -236,28 +250,32 @@ impl Venue {
     /// events. The time never goes back.
     pub fn advance(&mut self, now_ms: i64) {
         self.now_ms = self.now_ms.max(now_ms + self.skew_ms);
-        self.carry_out_late();
-        for key in self.listen_keys.take_ended(self.now_ms) {
+        self.execute_due_requests();
+        for key in self.listen_keys.take_expired(self.now_ms) {
             self.announce_expiry(&key);
         }
+
+        // `now_ms` is the caller's clock. The exchange's own differs from it by the setting `clock_skew_ms`.
         for product in PRODUCTS {
             let own_ms = self.now_ms;
             self.segment_mut(product).advance(now_ms, own_ms);
-            self.spread(product);
+            self.publish_events(product);
         }
         self.advance_futures();
-        self.spot.tell_due(self.now_ms, Audience::Sessions(&mut self.sessions));
-        self.futures.tell_due(self.now_ms, Audience::KeyHolders(&self.listen_keys));
+
+        self.spot.send_due(self.now_ms, Audience::Sessions(&mut self.sessions));
+        self.futures.send_due(self.now_ms, Audience::KeyHolders(&self.listen_keys));
         for product in PRODUCTS {
             let own_ms = self.now_ms;
             let Segment { feed, engine, .. } = self.segment_mut(product);
-            feed.tell_depths(own_ms, engine);
+            feed.send_depths(own_ms, engine);
         }
     }
 
+    /// Sends `listenKeyExpired` to the subscribers of a listen key.
     fn announce_expiry(&mut self, listen_key: &str) {
         let event = json!({"e": "listenKeyExpired", "E": self.now_ms, "listenKey": listen_key});
-        self.futures.feed.tell(listen_key, &event);
+        self.futures.feed.send(listen_key, &event);
     }
 
     /// Returns the network in front of the exchange, which the control API can change.
@@ -297,6 +315,7 @@ impl Venue {
         self.allows_self_trades
     }
 
+    /// Returns whether a planted deviation from Binance is active.
     pub(crate) fn deviates(&self, deviation: Deviation) -> bool {
         self.spot.engine.deviations().contains(&deviation)
     }
@@ -318,11 +337,13 @@ impl Venue {
         &self.segment(product).engine
     }
 
+    /// Returns the view that queries of single orders, open orders and balances read. It lags behind the engine by `memory_lag_ms`.
     pub(crate) fn memory(&mut self, product: Product) -> &View {
         let now_ms = self.now_ms;
         self.segment_mut(product).memory.at(now_ms)
     }
 
+    /// Returns the view that listings of past orders and trades read. It lags behind the engine by `database_lag_ms`.
     pub(crate) fn database(&mut self, product: Product) -> &View {
         let now_ms = self.now_ms;
         self.segment_mut(product).database.at(now_ms)
@@ -336,18 +357,21 @@ impl Venue {
         self.begun_ms
     }
 
+    /// Returns the rate limits of a product.
     pub(crate) fn allowance(&self, product: Product) -> RateLimits {
         self.segment(product).usage.allowance
     }
 
+    /// Returns an account's order counts: in the current ten seconds, and in the current day (spot) or minute (futures).
     pub(crate) fn order_counts(&mut self, product: Product, account: &str) -> [u32; 2] {
         let now_ms = self.now_ms;
         self.segment_mut(product).usage.orders(account, now_ms)
     }
 
-    pub(crate) fn count_orders(&mut self, visitor: &RequestContext<'_>, orders: u32) -> Result<(), Refusal> {
-        let (product, now_ms) = (visitor.product, self.now_ms);
-        self.segment_mut(product).usage.count_orders(product, visitor.account(), now_ms, orders)
+    /// Counts new orders of the request's account, or refuses all of them if they exceed an order rate limit.
+    pub(crate) fn count_orders(&mut self, request: &RequestContext<'_>, orders: u32) -> Result<(), Refusal> {
+        let (product, now_ms) = (request.product, self.now_ms);
+        self.segment_mut(product).usage.count_orders(product, request.account(), now_ms, orders)
     }
 
     pub(crate) fn draw_client_order_id(&mut self) -> String {
@@ -367,23 +391,25 @@ impl Venue {
     pub(crate) fn command(&mut self, product: Product, command: Command) -> Result<Outcome, Rejection> {
         let now_ms = self.now_ms;
         let outcome = self.segment_mut(product).engine.apply(now_ms, command);
-        self.spread(product);
+        self.publish_events(product);
         outcome
     }
 
-    fn spread(&mut self, product: Product) {
+    /// Passes the new events of a product's engine to queries, streams and the journal.
+    fn publish_events(&mut self, product: Product) {
         let (segment, audience) = match product {
             Product::Spot => (&mut self.spot, Audience::Sessions(&mut self.sessions)),
             Product::Futures => (&mut self.futures, Audience::KeyHolders(&self.listen_keys)),
         };
-        segment.spread(self.now_ms, &mut self.faults, audience);
+        segment.publish_events(self.now_ms, &mut self.faults, audience);
     }
 
+    /// Starts the market makers of both products. They place their first quotes when the time next advances.
     fn quote(&mut self, quoting: Quoting) {
         let seed = self.seed;
         for product in PRODUCTS {
-            let chance = Stream::of_house(product).chance(seed);
-            self.segment_mut(product).quote(quoting, chance);
+            let rng = Stream::of_house(product).rng(seed);
+            self.segment_mut(product).quote(quoting, rng);
         }
     }
 
@@ -391,11 +417,11 @@ impl Venue {
         let now_ms = self.now_ms;
         for product in PRODUCTS {
             self.segment_mut(product).stop_quoting(now_ms);
-            self.spread(product);
+            self.publish_events(product);
         }
     }
 
-    /// Returns the pending messages for WebSocket connections, in order.
+    /// Returns the pending messages, each with the id of its WebSocket connection, in order.
     pub fn take_frames(&mut self) -> Vec<(u64, Frame)> {
         let mut frames = self.sessions.take_frames();
         frames.extend(self.spot.feed.take_frames());

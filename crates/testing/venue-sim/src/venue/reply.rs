@@ -38,7 +38,7 @@ pub(super) enum RawAnswer {
     /// An answer of the exchange.
     Exchange(Result<Value, Refusal>),
     /// An answer of a proxy in front of the exchange.
-    Machine { status: u16, text: String, retry_at_ms: Option<i64> },
+    Proxy { status: u16, text: String, retry_at_ms: Option<i64> },
 }
 
 impl Venue {
@@ -47,19 +47,24 @@ impl Venue {
         let meaning = answer.signal.map(Signal::meaning);
         let status = meaning.as_ref().map(|meaning| meaning.status).or(answer.status).unwrap_or(500);
         let retry_at_ms = self.retry_at(status, answer);
-        let until = retry_at_ms.unwrap_or_default();
+        let until_ms = retry_at_ms.unwrap_or_default();
         if status == BANNED {
-            self.segment_mut(call.product).usage.ban(&call.address, until);
+            self.segment_mut(call.product).usage.ban(&call.address, until_ms);
         }
+
+        // The script's own code and message override those of its signal, which is a predefined answer.
         let error = meaning.and_then(|meaning| meaning.error);
         let code = answer.code.or(error.map(|(code, _)| code));
-        let known_text = || error.map_or(String::new(), |(_, text)| text.replace("%s", &until.to_string()));
+        let known_text =
+            || error.map_or(String::new(), |(_, text)| text.replace("%s", &until_ms.to_string()));
         let text = answer.msg.clone().unwrap_or_else(known_text);
+
+        // An answer without a code stands for one of a proxy in front of the exchange.
         match code {
             Some(code) => {
                 RawAnswer::Exchange(Err(Refusal { retry_at_ms, ..Refusal::new(status, code, text) }))
             }
-            None => RawAnswer::Machine { status, text, retry_at_ms },
+            None => RawAnswer::Proxy { status, text, retry_at_ms },
         }
     }
 
@@ -76,6 +81,7 @@ impl Venue {
         }
     }
 
+    /// Returns the header `Retry-After`, in seconds rounded up. Futures omit it if their setting `retry_after` is off.
     fn retry_after(&self, call: &Call, retry_at_ms: Option<i64>) -> Option<(&'static str, String)> {
         if call.product == Product::Futures && !self.futures_rules().retry_after {
             return None;
@@ -96,13 +102,14 @@ impl Venue {
     pub(super) fn reply(&mut self, call: &Call, answered: RawAnswer) -> Reply {
         let result = match answered {
             RawAnswer::Exchange(result) => result,
-            RawAnswer::Machine { status, text, retry_at_ms } => {
+            RawAnswer::Proxy { status, text, retry_at_ms } => {
                 self.close_if_banned(status, call);
                 let headers = self.retry_after(call, retry_at_ms).into_iter().collect();
                 let body = Body::Html(format!("<html><body><h1>{status}</h1>{text}</body></html>\n"));
                 return Reply { status, headers, body };
             }
         };
+
         let mut headers = self.headers(call);
         match result {
             Ok(body) => Reply { status: 200, headers, body: Body::Json(body) },
@@ -118,11 +125,12 @@ impl Venue {
     pub(super) fn envelope(&mut self, call: &Call, answered: RawAnswer, id: &Value) -> Value {
         let result = match answered {
             RawAnswer::Exchange(result) => result,
-            RawAnswer::Machine { status, retry_at_ms, .. } => {
+            RawAnswer::Proxy { status, retry_at_ms, .. } => {
                 let msg = "An unknown error occurred while processing the request.";
                 Err(Refusal { retry_at_ms, ..Refusal::new(status, -1000, msg) })
             }
         };
+
         let mut envelope = match result {
             Ok(result) => json!({"id": id, "status": 200, "result": result}),
             Err(refusal) => {
@@ -134,26 +142,30 @@ impl Venue {
                 json!({"id": id, "status": refusal.status, "error": error})
             }
         };
+
         if self.returns_rate_limits(call) {
             envelope["rateLimits"] = self.rate_limits(call);
         }
         envelope
     }
 
+    /// Returns the rate limit headers of an HTTP answer: the address's used weight and, for a request that places orders, the account's order counts.
     fn headers(&mut self, call: &Call) -> Vec<(&'static str, String)> {
         let now_ms = self.now_ms;
         let used = self.segment_mut(call.product).usage.weight(&call.address, now_ms).to_string();
         let mut headers = vec![("x-mbx-used-weight", used.clone()), ("x-mbx-used-weight-1m", used)];
-        let counts = matches!(call.door, Some(door) if door.operation.counts_orders());
-        if counts && let Some(account) = self.account_of(call) {
+
+        let counts_orders = matches!(call.endpoint, Some(endpoint) if endpoint.operation.counts_orders());
+        if counts_orders && let Some(account) = self.account_of(call) {
             let limits = self.allowance(call.product).orders();
             let counts = self.order_counts(call.product, account);
-            let told = limits.iter().zip(counts);
-            headers.extend(told.map(|((interval, _), count)| (interval.header, count.to_string())));
+            let by_interval = limits.iter().zip(counts);
+            headers.extend(by_interval.map(|((interval, _), count)| (interval.header, count.to_string())));
         }
         headers
     }
 
+    /// Returns whether a WebSocket answer contains `rateLimits`. The request's parameter overrides the choice of its session.
     fn returns_rate_limits(&self, call: &Call) -> bool {
         match call.raw(&["returnRateLimits"]) {
             Some(text) => text == "true",
@@ -164,13 +176,16 @@ impl Venue {
         }
     }
 
+    /// Returns `rateLimits` of a WebSocket answer: the account's order counts if the request places orders, then the address's used weight.
     fn rate_limits(&mut self, call: &Call) -> Value {
-        let counts = matches!(call.door, Some(door) if door.operation.counts_orders());
+        let counts_orders = matches!(call.endpoint, Some(endpoint) if endpoint.operation.counts_orders());
         let mut rows = match self.account_of(call) {
-            Some(account) if counts => crate::api::order_limits(self, call.product, account),
+            Some(account) if counts_orders => crate::api::order_limits(self, call.product, account),
             _ => Vec::new(),
         };
-        let (limit, now_ms) = (self.allowance(call.product).weight_per_minute, self.now_ms);
+
+        let limit = self.allowance(call.product).weight_per_minute;
+        let now_ms = self.now_ms;
         rows.push(json!({
             "rateLimitType": "REQUEST_WEIGHT",
             "interval": "MINUTE",

@@ -14,7 +14,7 @@ impl Venue {
         }
     }
 
-    /// Returns whether rows were wiped or aged since the last call. No line can do that, so the journal must be rewritten.
+    /// Returns whether rows were wiped or aged since the last call. An appended line cannot express that, so the journal must be rewritten.
     pub(crate) fn take_needs_rewrite(&mut self) -> bool {
         std::mem::take(&mut self.needs_rewrite)
     }
@@ -34,6 +34,7 @@ impl Venue {
     pub(crate) fn write_everything(&mut self, write: &mut dyn FnMut(&Line)) {
         write(&Line { names: Some(self.names.state()), ..Line::default() });
 
+        // All movements are written here, so none is left for the next appended line.
         self.wallet.take_changed();
         let movements: Vec<_> = self.wallet.movements().cloned().collect();
         for movements in movements.chunks(JOURNAL_ROWS_PER_LINE) {

@@ -2,6 +2,8 @@
 //!
 //! A segment runs for each of its commands, and whenever the time advances. Each has its own accounts, prices and limits. The
 //! clock, the faults and the API keys are shared. If a journal names an unknown symbol, the exchange does not start.
+//!
+//! The *house* is the market maker. A *view* holds the orders, fills and balances that the engine's events have reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -67,8 +69,11 @@ pub(crate) struct Segment {
     pub(crate) candles: Candles,
     /// The candles of the mark price; empty for spot.
     pub(crate) mark_candles: Candles,
+    /// The view without a lag, for the ledger and the journal.
     pub(crate) truth: View,
+    /// The view for queries of single orders, open orders and balances.
     pub(crate) memory: LaggingView,
+    /// The view for listings of past orders and trades.
     pub(crate) database: LaggingView,
     pub(crate) stream: UserStream,
     pub(crate) feed: Feed,
@@ -102,12 +107,14 @@ impl Segment {
     }
 
     /// Restores the state from a journal.
-    pub(crate) fn resume(&mut self, kept: &RestoredMarket) -> Result<(), UnknownSymbol> {
-        let RestoredMarket { view, marks } = kept;
+    pub(crate) fn resume(&mut self, restored: &RestoredMarket) -> Result<(), UnknownSymbol> {
+        let RestoredMarket { view, marks } = restored;
         self.engine.resume(marks)?;
         for (name, held) in view.all_holdings() {
             self.engine.resume_account(&name, &held)?;
         }
+
+        // Orders enter the book in the order in which they became active, which restores their time priority.
         let mut open: Vec<&Order> = view.open_orders().collect();
         open.sort_by_key(|order| (order.working_ms, order.id));
         for order in open {
@@ -119,6 +126,7 @@ impl Segment {
         for algo in view.algo_orders().filter(|algo| !algo.status.is_final()) {
             self.engine.resume_algo(algo)?;
         }
+
         self.truth = view.clone();
         self.memory.resume(view.clone());
         self.database.resume(view.clone());
@@ -126,7 +134,7 @@ impl Segment {
     }
 
     /// Gives each new account its initial deposits and settings. Queries show them at once, whatever their lag.
-    pub(crate) fn endow(
+    pub(crate) fn fund_new_accounts(
         &mut self,
         now_ms: i64,
         accounts: &[Identity],
@@ -137,18 +145,20 @@ impl Segment {
             if self.truth.holdings(identity.account).is_some() {
                 continue;
             }
+
             for (asset, amount) in deposits {
                 let account = identity.account.into();
                 let change = Decimal::from(*amount);
                 let deposit = Command::Transfer { account, asset: (*asset).into(), change };
                 self.engine.apply(now_ms, deposit).expect("deposits are always accepted");
             }
+
             let Some(settings) = settings.get(identity.account) else { continue };
             for command in settings.commands(identity.account, &self.symbols()) {
                 self.engine.apply(now_ms, command).expect("a new account accepts every setting");
             }
         }
-        self.learn_silently();
+        self.publish_to_views();
     }
 
     /// Removes all orders and trades of these symbols without an event, and unlocks their balances.
@@ -158,7 +168,7 @@ impl Segment {
                 .apply(now_ms, Command::ExpireAll { symbol })
                 .expect("the caller has checked the symbol");
         }
-        self.learn_silently();
+        self.publish_to_views();
         self.truth.wipe(symbols);
         self.memory.wipe(symbols);
         self.database.wipe(symbols);
@@ -175,18 +185,20 @@ impl Segment {
     /// Records the current mark price of a contract in its candles.
     pub(crate) fn note_mark(&mut self, symbol: &str, at_ms: i64) {
         if self.product == Product::Futures {
-            self.mark_candles.learn_price(symbol, at_ms, self.engine.mark_price(symbol).unwrap_or_default());
+            self.mark_candles.record_price(symbol, at_ms, self.engine.mark_price(symbol).unwrap_or_default());
         }
     }
 
     /// Publishes the engine's events to queries without their lag, and to no stream. The initial deposits are no income.
-    fn learn_silently(&mut self) {
+    fn publish_to_views(&mut self) {
         let is_shown = |event: &Event| !is_of_house(event) && !matches!(event, Event::Income(_));
         for event in self.engine.take_events().into_iter().filter(is_shown) {
             let event = Arc::new(event);
-            self.truth.learn(&event);
-            self.memory.tell(i64::MIN / 2, &event);
-            self.database.tell(i64::MIN / 2, &event);
+            self.truth.record(&event);
+
+            // A time far in the past is due whatever the lag is.
+            self.memory.enqueue(i64::MIN / 2, &event);
+            self.database.enqueue(i64::MIN / 2, &event);
         }
     }
 
@@ -194,13 +206,14 @@ impl Segment {
         self.engine.symbols().map(|(symbol, _)| symbol.clone()).collect()
     }
 
-    pub(crate) fn quote(&mut self, quoting: Quoting, chance: Random) {
-        self.house = Some(MarketMaker::new(quoting, chance));
+    pub(crate) fn quote(&mut self, quoting: Quoting, rng: Random) {
+        self.house = Some(MarketMaker::new(quoting, rng));
     }
 
-    pub(crate) fn resume_house(&mut self, kept: &RestoredMarket) {
+    /// Lets the market maker continue from the last prices in the journal.
+    pub(crate) fn resume_house(&mut self, restored: &RestoredMarket) {
         if let Some(house) = &mut self.house {
-            house.resume(&kept.marks.markets);
+            house.resume(&restored.marks.markets);
         }
     }
 
@@ -224,11 +237,12 @@ impl Segment {
         self.engine.apply(now_ms, command).expect("the caller has checked the symbol");
     }
 
-    /// Advances the time. `told_ms` is the caller's clock, `now_ms` the exchange's own.
-    pub(crate) fn advance(&mut self, told_ms: i64, now_ms: i64) {
+    /// Fires the countdowns that are due, and renews the market maker's quotes if their interval has passed. The interval runs on the caller's clock `caller_ms`, and commands get the exchange's own time `now_ms`.
+    pub(crate) fn advance(&mut self, caller_ms: i64, now_ms: i64) {
         self.engine.apply(now_ms, Command::Elapse).expect("the clock can always advance");
+
         let Some(house) = &mut self.house else { return };
-        if !house.is_due(told_ms) {
+        if !house.is_due(caller_ms) {
             return;
         }
         let all: Vec<&Symbol> = self.engine.symbols().map(|(symbol, _)| symbol).collect();
@@ -241,43 +255,48 @@ impl Segment {
     }
 
     /// Publishes the engine's events to queries, streams and the journal.
-    pub(crate) fn spread(&mut self, now_ms: i64, faults: &mut Faults, mut audience: Audience<'_>) {
+    pub(crate) fn publish_events(&mut self, now_ms: i64, faults: &mut Faults, mut audience: Audience<'_>) {
         for event in self.engine.take_events() {
+            // A trade is public market data, and belongs to no account.
             if let Event::Trade(trade) = &event {
-                self.candles.learn(trade);
+                self.candles.record(trade);
                 self.note_mark(&trade.symbol, trade.at_ms);
-                self.feed.tell_trade(trade, now_ms);
+                self.feed.send_trade(trade, now_ms);
                 continue;
             }
+
+            // No client can query the market maker's account, and the journal omits it.
             if is_of_house(&event) {
                 continue;
             }
+
             self.count_fill(now_ms, &event);
             let event = Arc::new(event);
             if let Some(recorder) = &mut self.recorder {
-                recorder.learn(&event);
+                recorder.record(&event);
             }
-            self.truth.learn(&event);
-            self.memory.tell(now_ms, &event);
-            self.database.tell(now_ms, &event);
+            self.truth.record(&event);
+            self.memory.enqueue(now_ms, &event);
+            self.database.enqueue(now_ms, &event);
+
             let Segment { stream, engine, feed, .. } = self;
             match &mut audience {
-                Audience::Sessions(sessions) => stream.tell(now_ms, &event, engine, faults, *sessions),
+                Audience::Sessions(sessions) => stream.send(now_ms, &event, engine, faults, *sessions),
                 Audience::KeyHolders(keys) => {
-                    stream.tell(now_ms, &event, engine, faults, &mut keys.listeners(feed));
+                    stream.send(now_ms, &event, engine, faults, &mut keys.listeners(feed));
                 }
                 Audience::Nobody => {}
             }
         }
-        self.feed.tell_quotes(&self.engine, now_ms);
+        self.feed.send_quotes(&self.engine, now_ms);
     }
 
     /// Sends the account events that were delayed until now.
-    pub(crate) fn tell_due(&mut self, now_ms: i64, audience: Audience<'_>) {
+    pub(crate) fn send_due(&mut self, now_ms: i64, audience: Audience<'_>) {
         match audience {
-            Audience::Sessions(sessions) => self.stream.tell_due(now_ms, sessions),
+            Audience::Sessions(sessions) => self.stream.send_due(now_ms, sessions),
             Audience::KeyHolders(keys) => {
-                self.stream.tell_due(now_ms, &mut keys.listeners(&mut self.feed));
+                self.stream.send_due(now_ms, &mut keys.listeners(&mut self.feed));
             }
             Audience::Nobody => {}
         }

@@ -69,6 +69,7 @@ impl Sessions {
         self.close_those(|id, session| session.address == address && Some(id) != but);
     }
 
+    /// Closes the sessions for which `which` returns true, given their id and their state.
     fn close_those(&mut self, which: impl Fn(u64, &Session) -> bool) {
         let closed: Vec<u64> =
             self.open.iter().filter(|(id, session)| which(**id, session)).map(|(id, _)| *id).collect();
@@ -84,7 +85,8 @@ impl Sessions {
 }
 
 impl Listeners for Sessions {
-    fn tell(&mut self, account: &str, event: &Value) {
+    /// Sends an event to each subscription to the account whose filter it passes.
+    fn send(&mut self, account: &str, event: &Value) {
         for (id, session) in &self.open {
             for (subscription, wanted) in &session.subscriptions {
                 if wanted.account == account && wanted.filter.passes(event) {
@@ -106,8 +108,9 @@ impl Venue {
         self.advance(now_ms);
         let is_banned = self.spot.usage.is_banned(address, self.now_ms);
         self.ledger.requests_while_banned += u64::from(is_banned);
-        // A client beyond its limit learns so from the answer to its first request.
+        // The connection opens even beyond the rate limit. The client gets the refusal as the answer to its first request.
         let _too_much = self.spot.usage.charge(address, self.now_ms, CONNECTION_WEIGHT);
+
         let id = self.new_connection();
         let session = Session {
             address: address.into(),
@@ -122,8 +125,8 @@ impl Venue {
     }
 
     /// Sends a last message to a connection and closes it.
-    pub fn close(&mut self, id: u64, last_word: String) {
-        self.sessions.frames.push((id, Frame::Text(last_word)));
+    pub fn close(&mut self, id: u64, last_message: String) {
+        self.sessions.frames.push((id, Frame::Text(last_message)));
         self.sessions.frames.push((id, Frame::Close));
     }
 
@@ -140,18 +143,19 @@ impl Venue {
         self.futures.feed.leave(id);
     }
 
-    pub(crate) fn session_mut(&mut self, visitor: &RequestContext<'_>) -> Result<&mut Session, Refusal> {
-        let session = visitor.session.and_then(|id| self.sessions.open.get_mut(&id));
+    /// Returns the session of a request. Refuses a request that came over REST, or whose connection has closed.
+    pub(crate) fn session_mut(&mut self, request: &RequestContext<'_>) -> Result<&mut Session, Refusal> {
+        let session = request.session.and_then(|id| self.sessions.open.get_mut(&id));
         session.ok_or_else(|| Refusal::new(400, -1020, "This operation is not supported."))
     }
 
     /// Ends a subscription and notifies its session.
-    pub(crate) fn end_subscription(&mut self, visitor: &RequestContext<'_>, id: u64) -> Result<(), Refusal> {
+    pub(crate) fn end_subscription(&mut self, request: &RequestContext<'_>, id: u64) -> Result<(), Refusal> {
         let now_ms = self.now_ms;
-        self.session_mut(visitor)?.subscriptions.remove(&id);
+        self.session_mut(request)?.subscriptions.remove(&id);
         let event = json!({"e": "eventStreamTerminated", "E": now_ms});
         let text = json!({"subscriptionId": id, "event": event}).to_string();
-        self.sessions.frames.extend(visitor.session.map(|session| (session, Frame::Text(text))));
+        self.sessions.frames.extend(request.session.map(|session| (session, Frame::Text(text))));
         Ok(())
     }
 

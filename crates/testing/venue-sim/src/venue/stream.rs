@@ -12,7 +12,8 @@ use crate::fault::{EventAct, EventFacts, Faults};
 
 /// The connections that are subscribed to accounts.
 pub(crate) trait Listeners {
-    fn tell(&mut self, account: &str, event: &Value);
+    /// Sends an event to the connections that are subscribed to an account.
+    fn send(&mut self, account: &str, event: &Value);
     /// Closes the connections that are subscribed to an account.
     fn close(&mut self, account: &str);
 }
@@ -33,7 +34,8 @@ impl UserStream {
         UserStream { product, held: Vec::new(), delayed: BTreeMap::new(), numbers: 0 }
     }
 
-    pub(crate) fn tell(
+    /// Formats an event and sends it to the subscribers of its account, unless a fault drops, repeats, delays or changes it. An event that Binance's stream does not have is skipped.
+    pub(crate) fn send(
         &mut self,
         now_ms: i64,
         event: &Event,
@@ -47,12 +49,13 @@ impl UserStream {
         };
         let (Some(account), Some(mut value)) = (event.account(), value) else { return };
         let account = account.to_owned();
-        match faults.meet_event(&facts(event, &value)) {
-            None => self.tell_now(listeners, &account, &value),
+
+        match faults.effect_on_event(&facts(event, &value)) {
+            None => self.send_now(listeners, &account, &value),
             Some(EventAct::Lose) => {}
             Some(EventAct::Duplicate) => {
-                self.tell_now(listeners, &account, &value);
-                self.tell_now(listeners, &account, &value);
+                self.send_now(listeners, &account, &value);
+                self.send_now(listeners, &account, &value);
             }
             Some(EventAct::Reorder) => self.held.push((account, value)),
             Some(EventAct::Delay(delay)) => {
@@ -63,26 +66,28 @@ impl UserStream {
             Some(EventAct::CloseStream) => listeners.close(&account),
             Some(EventAct::Rewrite(rewrite)) => {
                 rewrite.apply(&mut value);
-                self.tell_now(listeners, &account, &value);
+                self.send_now(listeners, &account, &value);
             }
         }
     }
 
-    fn tell_now(&mut self, listeners: &mut dyn Listeners, account: &str, value: &Value) {
-        listeners.tell(account, value);
+    /// Sends an event, and after it those that the fault `reorder` has held back.
+    fn send_now(&mut self, listeners: &mut dyn Listeners, account: &str, value: &Value) {
+        listeners.send(account, value);
         for (account, value) in std::mem::take(&mut self.held) {
-            listeners.tell(&account, &value);
+            listeners.send(&account, &value);
         }
     }
 
     /// Sends the delayed events that are due.
-    pub(crate) fn tell_due(&mut self, now_ms: i64, listeners: &mut dyn Listeners) {
+    pub(crate) fn send_due(&mut self, now_ms: i64, listeners: &mut dyn Listeners) {
         while let Some(first) = self.delayed.first_entry() {
-            if first.key().0 > now_ms {
+            let (due_ms, _) = *first.key();
+            if due_ms > now_ms {
                 return;
             }
             let (account, value) = first.remove();
-            self.tell_now(listeners, &account, &value);
+            self.send_now(listeners, &account, &value);
         }
     }
 }
@@ -98,6 +103,7 @@ fn facts<'a>(event: &'a Event, value: &'a Value) -> EventFacts<'a> {
     };
     EventFacts {
         event: kind,
+        // Spot has the execution type in `x`, and futures in `o.x`. An algo order has only its status, in `o.X`.
         execution: value["x"].as_str().or(value["o"]["x"].as_str()).or(value["o"]["X"].as_str()),
         symbol: Some(symbol),
         client_order_id: Some(client_order_id),

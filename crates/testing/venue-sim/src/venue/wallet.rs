@@ -94,7 +94,7 @@ impl Venue {
         }
         let sends_events = events.unwrap_or(is_promised);
         let audience = if sends_events { Audience::Sessions(&mut self.sessions) } else { Audience::Nobody };
-        self.spot.spread(self.now_ms, &mut self.faults, audience);
+        self.spot.publish_events(self.now_ms, &mut self.faults, audience);
 
         let mut answer = json!({"balances": shown_balances(&self.spot.engine, account)});
         if let Some(movement) = movement {
@@ -104,6 +104,7 @@ impl Venue {
         Ok(answer)
     }
 
+    /// Returns the balance changes and the history row that a request causes. Changes nothing.
     fn booking(&self, account: &str, change: Change) -> Result<Booking, String> {
         let row = |kind, asset: &str, amount, pending| Movement {
             id: self.wallet.next_id(),

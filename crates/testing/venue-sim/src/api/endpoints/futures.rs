@@ -3,8 +3,8 @@
 //! Each row has the operation, HTTP method, path, security, request weight and parameters. A request without a row is refused
 //! with -1020.
 
-use super::Security::{Anybody, Keyed, Signed};
-use super::{Act, Endpoint, Operation, Security, door};
+use super::Security::{Keyed, Public, Signed};
+use super::{Act, Endpoint, Operation, Security, row};
 
 const ORDER: &[&str] = &[
     "symbol",
@@ -75,6 +75,7 @@ const TRADES: &[&str] = &["symbol", "fromId", "startTime", "endTime", "limit"];
 const CANDLES: &[&str] = &["symbol", "interval", "startTime", "endTime", "limit"];
 const ROWS: &[&str] = &["symbol", "orderId", "startTime", "endTime", "fromId", "limit"];
 
+/// Creates the row of a futures endpoint. Futures have no WebSocket API here.
 const fn rest(
     act: Act,
     method: &'static str,
@@ -83,26 +84,26 @@ const fn rest(
     weight: u32,
     parameters: &'static [&'static str],
 ) -> Endpoint {
-    door(Operation::Futures(act), Some((method, path)), None, security, weight, parameters)
+    row(Operation::Futures(act), Some((method, path)), None, security, weight, parameters)
 }
 
-pub(super) const DOORS: &[Endpoint] = &[
-    rest(Act::Ping, "GET", "/fapi/v1/ping", Anybody, 1, &[]),
-    rest(Act::Time, "GET", "/fapi/v1/time", Anybody, 1, &[]),
-    rest(Act::ExchangeInfo, "GET", "/fapi/v1/exchangeInfo", Anybody, 1, &[]),
-    rest(Act::Depth, "GET", "/fapi/v1/depth", Anybody, 5, LISTED),
-    rest(Act::Trades, "GET", "/fapi/v1/trades", Anybody, 5, LISTED),
+pub(super) const ENDPOINTS: &[Endpoint] = &[
+    rest(Act::Ping, "GET", "/fapi/v1/ping", Public, 1, &[]),
+    rest(Act::Time, "GET", "/fapi/v1/time", Public, 1, &[]),
+    rest(Act::ExchangeInfo, "GET", "/fapi/v1/exchangeInfo", Public, 1, &[]),
+    rest(Act::Depth, "GET", "/fapi/v1/depth", Public, 5, LISTED),
+    rest(Act::Trades, "GET", "/fapi/v1/trades", Public, 5, LISTED),
     rest(Act::OldTrades, "GET", "/fapi/v1/historicalTrades", Keyed, 20, TRADES),
-    rest(Act::AggregateTrades, "GET", "/fapi/v1/aggTrades", Anybody, 20, TRADES),
-    rest(Act::Candles, "GET", "/fapi/v1/klines", Anybody, 5, CANDLES),
-    rest(Act::TickerPrice, "GET", "/fapi/v1/ticker/price", Anybody, 1, SYMBOL),
-    rest(Act::TickerPrice, "GET", "/fapi/v2/ticker/price", Anybody, 1, SYMBOL),
-    rest(Act::TickerBook, "GET", "/fapi/v1/ticker/bookTicker", Anybody, 2, SYMBOL),
-    rest(Act::TickerDay, "GET", "/fapi/v1/ticker/24hr", Anybody, 1, SYMBOL),
-    rest(Act::MarkPrice, "GET", "/fapi/v1/premiumIndex", Anybody, 1, SYMBOL),
-    rest(Act::MarkCandles, "GET", "/fapi/v1/markPriceKlines", Anybody, 5, CANDLES),
-    rest(Act::FundingRates, "GET", "/fapi/v1/fundingRate", Anybody, 1, FUNDINGS),
-    rest(Act::FundingInfo, "GET", "/fapi/v1/fundingInfo", Anybody, 0, &[]),
+    rest(Act::AggregateTrades, "GET", "/fapi/v1/aggTrades", Public, 20, TRADES),
+    rest(Act::Candles, "GET", "/fapi/v1/klines", Public, 5, CANDLES),
+    rest(Act::TickerPrice, "GET", "/fapi/v1/ticker/price", Public, 1, SYMBOL),
+    rest(Act::TickerPrice, "GET", "/fapi/v2/ticker/price", Public, 1, SYMBOL),
+    rest(Act::TickerBook, "GET", "/fapi/v1/ticker/bookTicker", Public, 2, SYMBOL),
+    rest(Act::TickerDay, "GET", "/fapi/v1/ticker/24hr", Public, 1, SYMBOL),
+    rest(Act::MarkPrice, "GET", "/fapi/v1/premiumIndex", Public, 1, SYMBOL),
+    rest(Act::MarkCandles, "GET", "/fapi/v1/markPriceKlines", Public, 5, CANDLES),
+    rest(Act::FundingRates, "GET", "/fapi/v1/fundingRate", Public, 1, FUNDINGS),
+    rest(Act::FundingInfo, "GET", "/fapi/v1/fundingInfo", Public, 0, &[]),
     // These three count towards the order limits and have no request weight.
     rest(Act::PlaceOrder, "POST", "/fapi/v1/order", Signed, 0, ORDER),
     rest(Act::AmendOrder, "PUT", "/fapi/v1/order", Signed, 0, AMENDMENT),

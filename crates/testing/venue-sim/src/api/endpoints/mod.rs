@@ -129,7 +129,7 @@ impl Operation {
 /// The authentication that an endpoint requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Security {
-    Anybody,
+    Public,
     /// Requires an API key.
     Keyed,
     /// Requires an API key, a timestamp and a signature; after a session logon only the timestamp.
@@ -161,7 +161,8 @@ const REPLACE: &[&str] = &[
 /// Parameters that every request may have.
 const COMMON: &[&str] = &["timestamp", "recvWindow", "signature", "apiKey", "returnRateLimits"];
 
-const fn door(
+/// Creates a row of the table of endpoints.
+const fn row(
     operation: Operation,
     rest: Option<(&'static str, &'static str)>,
     ws: Option<&'static str>,
@@ -177,28 +178,28 @@ const fn get(path: &'static str) -> Option<(&'static str, &'static str)> {
 }
 
 /// Returns all endpoints.
-fn doors() -> impl Iterator<Item = &'static Endpoint> {
-    spot::DOORS.iter().chain(futures::DOORS)
+fn all_endpoints() -> impl Iterator<Item = &'static Endpoint> {
+    spot::ENDPOINTS.iter().chain(futures::ENDPOINTS)
 }
 
 /// Returns the endpoint for an HTTP method and path.
 pub(crate) fn by_path(method: &str, path: &str) -> Option<&'static Endpoint> {
-    doors().find(|door| door.rest == Some((method, path)))
+    all_endpoints().find(|endpoint| endpoint.rest == Some((method, path)))
 }
 
 /// Returns whether the path exists with any method.
 pub(crate) fn is_path(path: &str) -> bool {
-    doors().any(|door| door.rest.is_some_and(|(_, of_door)| of_door == path))
+    all_endpoints().any(|endpoint| endpoint.rest.is_some_and(|(_, known_path)| known_path == path))
 }
 
 /// Returns the endpoint for a method of the WebSocket API, with or without the version prefix.
 pub(crate) fn by_method(method: &str) -> Option<&'static Endpoint> {
     let method = method.strip_prefix("v3/").unwrap_or(method);
-    doors().find(|door| door.ws == Some(method))
+    all_endpoints().find(|endpoint| endpoint.ws == Some(method))
 }
 
 impl Endpoint {
-    /// Returns the weight of a request, which may depend on its parameters.
+    /// Returns what a request costs of the address's rate limit. The weight may depend on the parameters.
     pub(crate) fn weight(&self, params: &Params) -> u32 {
         let has = |name| params.raw(name).is_some();
         match self.operation {

@@ -3,8 +3,8 @@
 //! Each row has the operation, REST endpoint, WebSocket method, security, request weight and parameters. A request without a row
 //! is refused with -1020.
 
-use super::Security::{Anybody, Keyed, Session, Signed};
-use super::{Endpoint, Operation, door, get};
+use super::Security::{Keyed, Public, Session, Signed};
+use super::{Endpoint, Operation, get, row};
 
 const ORDER: &[&str] = &[
     "symbol",
@@ -34,53 +34,46 @@ const TICKER: &[&str] = &["symbol", "symbols", "symbolStatus", "type"];
 const TRADES: &[&str] = &["symbol", "fromId", "startTime", "endTime", "limit"];
 const CANDLES: &[&str] = &["symbol", "interval", "startTime", "endTime", "timeZone", "limit"];
 const ROWS: &[&str] = &["symbol", "orderId", "startTime", "endTime", "fromId", "limit"];
-pub(super) const DOORS: &[Endpoint] = &[
-    door(Operation::Ping, get("/api/v3/ping"), Some("ping"), Anybody, 1, &[]),
-    door(Operation::Time, get("/api/v3/time"), Some("time"), Anybody, 1, &[]),
-    // Binance has no such endpoint. By it a client tells this exchange from a tunnel to the real one.
-    door(Operation::Simulator, get("/api/v3/simulator"), None, Anybody, 1, &[]),
-    door(
+pub(super) const ENDPOINTS: &[Endpoint] = &[
+    row(Operation::Ping, get("/api/v3/ping"), Some("ping"), Public, 1, &[]),
+    row(Operation::Time, get("/api/v3/time"), Some("time"), Public, 1, &[]),
+    // Binance has no such endpoint. A client uses it to distinguish this exchange from a tunnel to the real one.
+    row(Operation::Simulator, get("/api/v3/simulator"), None, Public, 1, &[]),
+    row(
         Operation::ExchangeInfo,
         get("/api/v3/exchangeInfo"),
         Some("exchangeInfo"),
-        Anybody,
+        Public,
         20,
         &["symbol", "symbols", "permissions", "showPermissionSets", "symbolStatus"],
     ),
-    door(
+    row(
         Operation::Depth,
         get("/api/v3/depth"),
         Some("depth"),
-        Anybody,
+        Public,
         5,
         &["symbol", "limit", "symbolStatus"],
     ),
-    door(
+    row(
         Operation::Trades,
         get("/api/v3/trades"),
         Some("trades.recent"),
-        Anybody,
+        Public,
         25,
         &["symbol", "limit", "symbolStatus"],
     ),
-    door(
-        Operation::OldTrades,
-        get("/api/v3/historicalTrades"),
-        Some("trades.historical"),
-        Anybody,
-        25,
-        TRADES,
-    ),
-    door(Operation::AggregateTrades, get("/api/v3/aggTrades"), Some("trades.aggregate"), Anybody, 4, TRADES),
-    door(Operation::Candles, get("/api/v3/klines"), Some("klines"), Anybody, 2, CANDLES),
-    door(Operation::Candles, get("/api/v3/uiKlines"), Some("uiKlines"), Anybody, 2, CANDLES),
-    door(Operation::AveragePrice, get("/api/v3/avgPrice"), Some("avgPrice"), Anybody, 2, &["symbol"]),
-    door(Operation::TickerPrice, get("/api/v3/ticker/price"), Some("ticker.price"), Anybody, 2, TICKER),
-    door(Operation::TickerBook, get("/api/v3/ticker/bookTicker"), Some("ticker.book"), Anybody, 2, TICKER),
-    door(Operation::TickerDay, get("/api/v3/ticker/24hr"), Some("ticker.24hr"), Anybody, 2, TICKER),
-    door(Operation::PlaceOrder, Some(("POST", "/api/v3/order")), Some("order.place"), Signed, 1, ORDER),
-    door(Operation::TestOrder, Some(("POST", "/api/v3/order/test")), Some("order.test"), Signed, 1, ORDER),
-    door(
+    row(Operation::OldTrades, get("/api/v3/historicalTrades"), Some("trades.historical"), Public, 25, TRADES),
+    row(Operation::AggregateTrades, get("/api/v3/aggTrades"), Some("trades.aggregate"), Public, 4, TRADES),
+    row(Operation::Candles, get("/api/v3/klines"), Some("klines"), Public, 2, CANDLES),
+    row(Operation::Candles, get("/api/v3/uiKlines"), Some("uiKlines"), Public, 2, CANDLES),
+    row(Operation::AveragePrice, get("/api/v3/avgPrice"), Some("avgPrice"), Public, 2, &["symbol"]),
+    row(Operation::TickerPrice, get("/api/v3/ticker/price"), Some("ticker.price"), Public, 2, TICKER),
+    row(Operation::TickerBook, get("/api/v3/ticker/bookTicker"), Some("ticker.book"), Public, 2, TICKER),
+    row(Operation::TickerDay, get("/api/v3/ticker/24hr"), Some("ticker.24hr"), Public, 2, TICKER),
+    row(Operation::PlaceOrder, Some(("POST", "/api/v3/order")), Some("order.place"), Signed, 1, ORDER),
+    row(Operation::TestOrder, Some(("POST", "/api/v3/order/test")), Some("order.test"), Signed, 1, ORDER),
+    row(
         Operation::CancelOrder,
         Some(("DELETE", "/api/v3/order")),
         Some("order.cancel"),
@@ -88,7 +81,7 @@ pub(super) const DOORS: &[Endpoint] = &[
         1,
         &["symbol", "orderId", "origClientOrderId", "newClientOrderId", "cancelRestrictions"],
     ),
-    door(
+    row(
         Operation::CancelReplace,
         Some(("POST", "/api/v3/order/cancelReplace")),
         Some("order.cancelReplace"),
@@ -96,7 +89,7 @@ pub(super) const DOORS: &[Endpoint] = &[
         1,
         ORDER,
     ),
-    door(
+    row(
         Operation::CancelOpenOrders,
         Some(("DELETE", "/api/v3/openOrders")),
         Some("openOrders.cancelAll"),
@@ -104,7 +97,7 @@ pub(super) const DOORS: &[Endpoint] = &[
         1,
         &["symbol"],
     ),
-    door(
+    row(
         Operation::PlaceList,
         Some(("POST", "/api/v3/orderList/oco")),
         Some("orderList.place.oco"),
@@ -112,7 +105,7 @@ pub(super) const DOORS: &[Endpoint] = &[
         1,
         LIST,
     ),
-    door(
+    row(
         Operation::PlaceOlderList,
         Some(("POST", "/api/v3/order/oco")),
         Some("orderList.place"),
@@ -120,7 +113,7 @@ pub(super) const DOORS: &[Endpoint] = &[
         1,
         LIST,
     ),
-    door(
+    row(
         Operation::CancelList,
         Some(("DELETE", "/api/v3/orderList")),
         Some("orderList.cancel"),
@@ -128,7 +121,7 @@ pub(super) const DOORS: &[Endpoint] = &[
         1,
         &["symbol", "orderListId", "listClientOrderId", "newClientOrderId"],
     ),
-    door(
+    row(
         Operation::QueryList,
         get("/api/v3/orderList"),
         Some("orderList.status"),
@@ -136,8 +129,8 @@ pub(super) const DOORS: &[Endpoint] = &[
         4,
         &["orderListId", "origClientOrderId"],
     ),
-    door(Operation::OpenLists, get("/api/v3/openOrderList"), Some("openOrderLists.status"), Signed, 6, &[]),
-    door(
+    row(Operation::OpenLists, get("/api/v3/openOrderList"), Some("openOrderLists.status"), Signed, 6, &[]),
+    row(
         Operation::AllLists,
         get("/api/v3/allOrderList"),
         Some("allOrderLists"),
@@ -145,7 +138,7 @@ pub(super) const DOORS: &[Endpoint] = &[
         20,
         &["fromId", "startTime", "endTime", "limit"],
     ),
-    door(
+    row(
         Operation::QueryOrder,
         get("/api/v3/order"),
         Some("order.status"),
@@ -153,10 +146,10 @@ pub(super) const DOORS: &[Endpoint] = &[
         4,
         &["symbol", "orderId", "origClientOrderId"],
     ),
-    door(Operation::OpenOrders, get("/api/v3/openOrders"), Some("openOrders.status"), Signed, 6, &["symbol"]),
-    door(Operation::AllOrders, get("/api/v3/allOrders"), Some("allOrders"), Signed, 20, ROWS),
-    door(Operation::MyTrades, get("/api/v3/myTrades"), Some("myTrades"), Signed, 20, ROWS),
-    door(
+    row(Operation::OpenOrders, get("/api/v3/openOrders"), Some("openOrders.status"), Signed, 6, &["symbol"]),
+    row(Operation::AllOrders, get("/api/v3/allOrders"), Some("allOrders"), Signed, 20, ROWS),
+    row(Operation::MyTrades, get("/api/v3/myTrades"), Some("myTrades"), Signed, 20, ROWS),
+    row(
         Operation::MyAllocations,
         get("/api/v3/myAllocations"),
         Some("myAllocations"),
@@ -164,7 +157,7 @@ pub(super) const DOORS: &[Endpoint] = &[
         20,
         &["symbol", "orderId", "startTime", "endTime", "fromAllocationId", "limit"],
     ),
-    door(
+    row(
         Operation::Account,
         get("/api/v3/account"),
         Some("account.status"),
@@ -172,7 +165,7 @@ pub(super) const DOORS: &[Endpoint] = &[
         20,
         &["omitZeroBalances"],
     ),
-    door(
+    row(
         Operation::OrderCount,
         get("/api/v3/rateLimit/order"),
         Some("account.rateLimits.orders"),
@@ -180,7 +173,7 @@ pub(super) const DOORS: &[Endpoint] = &[
         40,
         &[],
     ),
-    door(
+    row(
         Operation::Commission,
         get("/api/v3/account/commission"),
         Some("account.commission"),
@@ -188,10 +181,10 @@ pub(super) const DOORS: &[Endpoint] = &[
         20,
         &["symbol"],
     ),
-    door(Operation::SystemStatus, get("/sapi/v1/system/status"), None, Anybody, 1, &[]),
-    door(Operation::Coins, get("/sapi/v1/capital/config/getall"), None, Signed, 10, &[]),
-    door(Operation::TradeFees, get("/sapi/v1/asset/tradeFee"), None, Signed, 1, &["symbol"]),
-    door(
+    row(Operation::SystemStatus, get("/sapi/v1/system/status"), None, Public, 1, &[]),
+    row(Operation::Coins, get("/sapi/v1/capital/config/getall"), None, Signed, 10, &[]),
+    row(Operation::TradeFees, get("/sapi/v1/asset/tradeFee"), None, Signed, 1, &["symbol"]),
+    row(
         Operation::UserAssets,
         Some(("POST", "/sapi/v3/asset/getUserAsset")),
         None,
@@ -199,14 +192,14 @@ pub(super) const DOORS: &[Endpoint] = &[
         5,
         &["asset", "needBtcValuation"],
     ),
-    door(Operation::KeyPermissions, get("/sapi/v1/account/apiRestrictions"), None, Signed, 1, &[]),
-    door(Operation::AccountStatus, get("/sapi/v1/account/status"), None, Signed, 1, &[]),
-    door(Operation::TradingStatus, get("/sapi/v1/account/apiTradingStatus"), None, Signed, 1, &[]),
-    door(Operation::DelistSchedule, get("/sapi/v1/spot/delist-schedule"), None, Keyed, 100, &[]),
-    door(Operation::Deposits, get("/sapi/v1/capital/deposit/hisrec"), None, Signed, 1, HISTORY),
+    row(Operation::KeyPermissions, get("/sapi/v1/account/apiRestrictions"), None, Signed, 1, &[]),
+    row(Operation::AccountStatus, get("/sapi/v1/account/status"), None, Signed, 1, &[]),
+    row(Operation::TradingStatus, get("/sapi/v1/account/apiTradingStatus"), None, Signed, 1, &[]),
+    row(Operation::DelistSchedule, get("/sapi/v1/spot/delist-schedule"), None, Keyed, 100, &[]),
+    row(Operation::Deposits, get("/sapi/v1/capital/deposit/hisrec"), None, Signed, 1, HISTORY),
     // Binance charges this request to a limit of the account, which this exchange does not have.
-    door(Operation::Withdrawals, get("/sapi/v1/capital/withdraw/history"), None, Signed, 1, HISTORY),
-    door(
+    row(Operation::Withdrawals, get("/sapi/v1/capital/withdraw/history"), None, Signed, 1, HISTORY),
+    row(
         Operation::DustLog,
         get("/sapi/v1/asset/dribblet"),
         None,
@@ -214,16 +207,16 @@ pub(super) const DOORS: &[Endpoint] = &[
         1,
         &["accountType", "startTime", "endTime"],
     ),
-    door(Operation::NoMarginPairs, get("/sapi/v1/margin/allPairs"), None, Anybody, 1, &["symbol"]),
-    door(Operation::NoMarginPairs, get("/sapi/v1/margin/isolated/allPairs"), None, Anybody, 10, &["symbol"]),
+    row(Operation::NoMarginPairs, get("/sapi/v1/margin/allPairs"), None, Public, 1, &["symbol"]),
+    row(Operation::NoMarginPairs, get("/sapi/v1/margin/isolated/allPairs"), None, Public, 10, &["symbol"]),
     // ccxt loads the markets of all products.
-    door(Operation::NoCoinFutures, get("/dapi/v1/exchangeInfo"), None, Anybody, 1, &[]),
-    door(Operation::Logon, None, Some("session.logon"), Signed, 2, &[]),
-    door(Operation::Logout, None, Some("session.logout"), Session, 2, &[]),
-    door(Operation::SessionStatus, None, Some("session.status"), Session, 2, &[]),
-    door(Operation::Subscriptions, None, Some("session.subscriptions"), Session, 2, &[]),
-    door(Operation::Subscribe, None, Some("userDataStream.subscribe"), Session, 2, &["filter"]),
-    door(
+    row(Operation::NoCoinFutures, get("/dapi/v1/exchangeInfo"), None, Public, 1, &[]),
+    row(Operation::Logon, None, Some("session.logon"), Signed, 2, &[]),
+    row(Operation::Logout, None, Some("session.logout"), Session, 2, &[]),
+    row(Operation::SessionStatus, None, Some("session.status"), Session, 2, &[]),
+    row(Operation::Subscriptions, None, Some("session.subscriptions"), Session, 2, &[]),
+    row(Operation::Subscribe, None, Some("userDataStream.subscribe"), Session, 2, &["filter"]),
+    row(
         Operation::SubscribeBySignature,
         None,
         Some("userDataStream.subscribe.signature"),
@@ -231,5 +224,5 @@ pub(super) const DOORS: &[Endpoint] = &[
         2,
         &["filter"],
     ),
-    door(Operation::Unsubscribe, None, Some("userDataStream.unsubscribe"), Session, 2, &["subscriptionId"]),
+    row(Operation::Unsubscribe, None, Some("userDataStream.unsubscribe"), Session, 2, &["subscriptionId"]),
 ];

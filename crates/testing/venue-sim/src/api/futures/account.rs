@@ -2,11 +2,13 @@
 //! current.
 //!
 //! Only a query for positions can be refused, if its symbol is unknown.
+//!
+//! A *cross* position is covered by the whole wallet, an *isolated* one only by the part that is set aside for it.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};
 
-use super::super::symbols::named;
+use super::super::symbols::requested_symbols;
 use super::settings::NOTIONAL_MAX;
 use super::wire::{margin_word, plain};
 use crate::amount::{PLACES, add, mul, show, sub};
@@ -37,14 +39,16 @@ struct Holding {
 }
 
 impl Statement {
-    fn of(venue: &mut Venue, visitor: &RequestContext<'_>) -> Statement {
-        let account = visitor.account();
-        let engine = venue.engine(visitor.product);
+    /// Builds the statement of the request's account. It has a holding for every contract and position side, also flat ones.
+    fn of(venue: &mut Venue, request: &RequestContext<'_>) -> Statement {
+        let account = request.account();
+        let engine = venue.engine(request.product);
         let marks: Vec<(String, Decimal)> = engine
             .symbols()
             .map(|(symbol, _)| (symbol.name.clone(), engine.mark_price(&symbol.name).unwrap_or_default()))
             .collect();
-        let memory = venue.memory(visitor.product);
+
+        let memory = venue.memory(request.product);
         let held = memory.holdings(account).cloned().unwrap_or_default();
         let orders: Vec<&Order> = memory.open_orders().filter(|order| order.account == account).collect();
 
@@ -54,11 +58,13 @@ impl Statement {
             let of_side = |side: &PositionSide| Holding::of(symbol, *side, positions, *mark, &orders);
             holdings.extend(held.modes.sides().iter().map(of_side));
         }
+
         let total = holdings.iter().map(|holding| holding.margin).sum();
         let wallet = held.balances.get(MARGIN_ASSET).map(|balance| balance.free).unwrap_or_default();
         Statement { updated_ms: held.updated_ms, wallet, modes: held.modes, holdings, total }
     }
 
+    /// Formats the mark price at which a holding is liquidated; zero if there is none.
     fn liquidation_price(&self, holding: &Holding) -> String {
         let cross_surplus = sub(self.total.cross_balance(self.wallet), self.total.cross_maintenance);
         plain(holding.positions.liquidation_price(holding.side, holding.mark, cross_surplus).round_dp(PLACES))
@@ -93,6 +99,7 @@ impl Statement {
         })
     }
 
+    /// Formats the row of `assets` for the margin asset, the only asset of an account.
     fn asset(&self) -> Value {
         json!({
             "asset": MARGIN_ASSET,
@@ -113,6 +120,7 @@ impl Statement {
 }
 
 impl Holding {
+    /// Builds the holding of one position side. `orders` are all open orders of the account, on any symbol.
     fn of(
         symbol: &str,
         side: PositionSide,
@@ -152,13 +160,14 @@ impl Holding {
     }
 
     /// Returns whether there is a position or an open order. Some endpoints list only such contracts.
-    fn is_there(&self) -> bool {
+    fn is_in_use(&self) -> bool {
         !self.position().quantity.is_zero() || self.has_orders
     }
 }
 
-pub(super) fn account_v2(venue: &mut Venue, visitor: &RequestContext<'_>) -> Value {
-    let statement = Statement::of(venue, visitor);
+/// Handles `/fapi/v2/account`: returns the account with a position for every contract, also flat ones.
+pub(super) fn account_v2(venue: &mut Venue, request: &RequestContext<'_>) -> Value {
+    let statement = Statement::of(venue, request);
     let mut value = json!({
         "feeTier": 0,
         "feeBurn": false,
@@ -199,12 +208,12 @@ fn position_of_account_v2(holding: &Holding) -> Value {
 }
 
 /// Returns the account, with only those contracts that have a position or an open order.
-pub(super) fn account_v3(venue: &mut Venue, visitor: &RequestContext<'_>) -> Value {
-    let statement = Statement::of(venue, visitor);
+pub(super) fn account_v3(venue: &mut Venue, request: &RequestContext<'_>) -> Value {
+    let statement = Statement::of(venue, request);
     let mut value = statement.totals();
     value["assets"] = json!([statement.asset()]);
-    let there = statement.holdings.iter().filter(|holding| holding.is_there());
-    value["positions"] = there.map(position_of_account_v3).collect();
+    let in_use = statement.holdings.iter().filter(|holding| holding.is_in_use());
+    value["positions"] = in_use.map(position_of_account_v3).collect();
     value
 }
 
@@ -224,10 +233,11 @@ fn position_of_account_v3(holding: &Holding) -> Value {
     })
 }
 
-pub(super) fn balance(venue: &mut Venue, visitor: &RequestContext<'_>) -> Value {
-    let statement = Statement::of(venue, visitor);
+/// Handles both versions of `balance`: returns one row, for the margin asset.
+pub(super) fn balance(venue: &mut Venue, request: &RequestContext<'_>) -> Value {
+    let statement = Statement::of(venue, request);
     json!([{
-        "accountAlias": format!("SimU{}", visitor.uid()),
+        "accountAlias": format!("SimU{}", request.uid()),
         "asset": MARGIN_ASSET,
         "balance": show(statement.wallet),
         "crossWalletBalance": show(statement.cross_wallet()),
@@ -240,8 +250,8 @@ pub(super) fn balance(venue: &mut Venue, visitor: &RequestContext<'_>) -> Value 
 }
 
 /// Returns the positions on all contracts, or on the requested one.
-pub(super) fn position_risk_v2(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    risks(venue, visitor, |statement, holding| {
+pub(super) fn position_risk_v2(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    risks(venue, request, |statement, holding| {
         let position = holding.position();
         Some(json!({
             "symbol": holding.symbol,
@@ -265,8 +275,8 @@ pub(super) fn position_risk_v2(venue: &mut Venue, visitor: &RequestContext<'_>) 
 }
 
 /// Returns only contracts with a position or an open order.
-pub(super) fn position_risk_v3(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    risks(venue, visitor, |statement, holding| {
+pub(super) fn position_risk_v3(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    risks(venue, request, |statement, holding| {
         let (position, margin) = (holding.position(), &holding.margin);
         let value = json!({
             "symbol": holding.symbol,
@@ -290,17 +300,24 @@ pub(super) fn position_risk_v3(venue: &mut Venue, visitor: &RequestContext<'_>) 
             "askNotional": plain(holding.asks),
             "updateTime": position.updated_ms,
         });
-        holding.is_there().then_some(value)
+        holding.is_in_use().then_some(value)
     })
 }
 
+/// Formats the account's holdings with `row`, on all contracts or on the requested one. A holding is left out if `row` returns `None`.
 fn risks(
     venue: &mut Venue,
-    visitor: &RequestContext<'_>,
+    request: &RequestContext<'_>,
     row: impl Fn(&Statement, &Holding) -> Option<Value>,
 ) -> Result<Value, Refusal> {
-    let wanted = named(venue, visitor)?;
-    let statement = Statement::of(venue, visitor);
-    let named = |holding: &&Holding| wanted.as_ref().is_none_or(|names| names.contains(&holding.symbol));
-    Ok(statement.holdings.iter().filter(named).filter_map(|holding| row(&statement, holding)).collect())
+    let wanted = requested_symbols(venue, request)?;
+    let statement = Statement::of(venue, request);
+    let is_requested =
+        |holding: &&Holding| wanted.as_ref().is_none_or(|names| names.contains(&holding.symbol));
+    Ok(statement
+        .holdings
+        .iter()
+        .filter(is_requested)
+        .filter_map(|holding| row(&statement, holding))
+        .collect())
 }

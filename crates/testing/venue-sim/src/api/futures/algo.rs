@@ -4,10 +4,10 @@
 
 use serde_json::{Value, json};
 
-use super::super::symbols::named;
+use super::super::symbols::requested_symbols;
 use super::super::trading::{symbol, which};
 use super::super::{EngineStep, extend};
-use super::history::{Listing, is_remembered};
+use super::history::{Listing, is_retained};
 use super::order_fields::{self, OF_ALGO_ORDER};
 use super::refusal::of_order;
 use super::trading::{cancelled_all, count_order};
@@ -21,15 +21,16 @@ use crate::view::View;
 /// The only type of algo order.
 const CONDITIONAL: &str = "CONDITIONAL";
 
-pub(super) fn place(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
-    if visitor.params.need("algoType")? != CONDITIONAL {
+/// Checks a new algo order and counts it towards the order limits. Returns the step in which the engine accepts it.
+pub(super) fn place(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
+    if request.params.need("algoType")? != CONDITIONAL {
         return Err(Refusal::invalid("algoType"));
     }
-    let stop = order_fields::new_order(venue, visitor, &OF_ALGO_ORDER)?;
+    let stop = order_fields::new_order(venue, request, &OF_ALGO_ORDER)?;
     if !stop.order_type.has_stop() {
         return Err(Refusal::bad_order_type());
     }
-    count_order(venue, visitor, stop.terms.reduce_only || stop.terms.close_position)?;
+    count_order(venue, request, stop.terms.reduce_only || stop.terms.close_position)?;
 
     Ok(Box::new(move |venue| {
         let outcome = venue.futures_command(FuturesCommand::PlaceAlgo(stop)).map_err(of_order)?;
@@ -37,9 +38,10 @@ pub(super) fn place(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<E
     }))
 }
 
-pub(super) fn cancel(visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
-    let which = which(visitor.params, "algoId", "clientAlgoId")?;
-    let command = FuturesCommand::CancelAlgo { account: visitor.account().into(), which };
+/// Returns the step in which the engine cancels the pending algo order that the request names, on any symbol.
+pub(super) fn cancel(request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
+    let which = which(request.params, "algoId", "clientAlgoId")?;
+    let command = FuturesCommand::CancelAlgo { account: request.account().into(), which };
     Ok(Box::new(move |venue| {
         let outcome = venue.futures_command(command).map_err(Refusal::of_cancel)?;
         let stop = &outcome.algo_orders[0].stop;
@@ -48,9 +50,9 @@ pub(super) fn cancel(visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal
 }
 
 /// Cancels all pending algo orders on a symbol. Succeeds also if there are none.
-pub(super) fn cancel_all(venue: &Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
-    let symbol = symbol(venue, visitor)?;
-    let command = FuturesCommand::CancelAlgos { account: visitor.account().into(), symbol };
+pub(super) fn cancel_all(venue: &Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
+    let symbol = symbol(venue, request)?;
+    let command = FuturesCommand::CancelAlgos { account: request.account().into(), symbol };
     Ok(Box::new(move |venue| {
         venue.futures_command(command).map_err(Refusal::of_cancel)?;
         Ok(cancelled_all())
@@ -59,45 +61,48 @@ pub(super) fn cancel_all(venue: &Venue, visitor: &RequestContext<'_>) -> Result<
 
 /// Returns an algo order from the memory view, or else from the database view. Of several with one client id it returns the
 /// newest.
-pub(super) fn query(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let which = which(visitor.params, "algoId", "clientAlgoId")?;
+pub(super) fn query(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let which = which(request.params, "algoId", "clientAlgoId")?;
     let now_ms = venue.now_ms();
     let find = |view: &View| {
-        let found = view.algo_orders().rfind(|algo| algo.is_selected(visitor.account(), &which));
-        found.filter(|algo| is_algo_remembered(algo, now_ms)).map(algo_order)
+        let found = view.algo_orders().rfind(|algo| algo.is_selected(request.account(), &which));
+        found.filter(|algo| is_algo_retained(algo, now_ms)).map(algo_order)
     };
     let found = find(venue.memory(Product::Futures));
     found.or_else(|| find(venue.database(Product::Futures))).ok_or_else(Refusal::no_such_order)
 }
 
-pub(super) fn open(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let symbols = named(venue, visitor)?;
-    let id = visitor.params.id("algoId")?;
+/// Lists the account's pending algo orders from the memory view, optionally by symbol or id.
+pub(super) fn open(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbols = requested_symbols(venue, request)?;
+    let id = request.params.id("algoId")?;
     let open = venue.memory(Product::Futures).algo_orders().filter(|algo| {
         let is_named = symbols.as_ref().is_none_or(|symbols| symbols.contains(&algo.stop.symbol))
             && id.is_none_or(|id| id == algo.stop.id);
-        algo.is_pending() && algo.stop.account == visitor.account() && is_named
+        algo.is_pending() && algo.stop.account == request.account() && is_named
     });
     Ok(open.map(algo_order).collect())
 }
 
-pub(super) fn all(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let symbol = symbol(venue, visitor)?;
-    let first = visitor.params.id("algoId")?;
+/// Lists the account's algo orders on a symbol from the database view, in any status. `algoId` is the lowest id to list.
+pub(super) fn all(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, request)?;
+    let first = request.params.id("algoId")?;
     let now_ms = venue.now_ms();
-    let listing = Listing::of(visitor.params, now_ms, first.is_some(), ROWS_DEFAULT)?;
+    let listing = Listing::of(request.params, now_ms, first.is_some(), ROWS_DEFAULT)?;
     let listed = venue.database(Product::Futures).algo_orders().filter(|algo| {
         let stop = &algo.stop;
         let is_named =
-            stop.account == visitor.account() && stop.symbol == symbol && stop.id >= first.unwrap_or(0);
-        is_named && listing.holds(stop.created_ms) && is_algo_remembered(algo, now_ms)
+            stop.account == request.account() && stop.symbol == symbol && stop.id >= first.unwrap_or(0);
+        is_named && listing.contains(stop.created_ms) && is_algo_retained(algo, now_ms)
     });
     Ok(listing.rows(listed).into_iter().map(algo_order).collect())
 }
 
-fn is_algo_remembered(algo: &AlgoOrder, now_ms: i64) -> bool {
+/// Returns whether queries still find an algo order. One with a final status ages like a closed order.
+fn is_algo_retained(algo: &AlgoOrder, now_ms: i64) -> bool {
     let has_fills = algo.triggered.as_ref().is_some_and(|order| !order.executed.is_zero());
-    !algo.status.is_final() || is_remembered(algo.stop.created_ms, has_fills, now_ms)
+    !algo.status.is_final() || is_retained(algo.stop.created_ms, has_fills, now_ms)
 }
 
 /// Formats the answer to a new algo order.

@@ -36,6 +36,7 @@ pub(crate) fn event(event: &Event, now_ms: i64, engine: &Engine) -> Option<Value
     Some(json!({"e": kind, "E": now_ms, "T": at_ms, field: content}))
 }
 
+/// Formats the field `a` of `ACCOUNT_UPDATE`: the reason `m`, the changed balances `B` and the changed positions `P`.
 fn account_update(
     engine: &Engine,
     account: &str,
@@ -53,6 +54,7 @@ fn account_update(
         Cause::MarginType => ("MARGIN_TYPE_CHANGE", Decimal::ZERO),
     };
 
+    // `wb` is the whole wallet, `cw` the part that is not set aside for isolated positions, and `bc` the change apart from trading.
     let isolated = engine.positions(account).map(|(_, positions)| positions.net().isolated_wallet);
     let isolated = isolated.fold(Decimal::ZERO, add);
     let balance = |(asset, balance): &(String, Balance)| json!({"a": asset, "wb": show(balance.free), "cw": show(sub(balance.free, isolated)), "bc": show(change)});
@@ -65,6 +67,7 @@ fn account_update(
     json!({"m": reason, "B": balances.iter().map(balance).collect::<Value>(), "P": positions.collect::<Value>()})
 }
 
+/// Formats one position of `ACCOUNT_UPDATE`.
 fn position(symbol: &str, positions: &Positions, side: PositionSide, mark: Decimal) -> Value {
     let position = positions.of(side);
     json!({
@@ -81,6 +84,7 @@ fn position(symbol: &str, positions: &Positions, side: PositionSide, mark: Decim
     })
 }
 
+/// Formats the field `o` of `ORDER_TRADE_UPDATE`. The fields of the last fill are zero in a report without one.
 fn order_update(report: &Report) -> Value {
     let order = &report.order;
     let fill = report.fill.as_ref();
@@ -135,7 +139,7 @@ fn order_update(report: &Report) -> Value {
     value
 }
 
-/// Returns the expiry reason as a number; 0 for none.
+/// Returns Binance's code for the reason why an order expired; "0" for none.
 fn expiry(order: &Order) -> &'static str {
     match (order.status, order.expiry_reason) {
         (OrderStatus::ExpiredInMatch, _) => "1",

@@ -1,14 +1,16 @@
-//! Queries of futures orders, trades and income, within the limits of Binance's memory.
+//! Queries of futures orders, trades and income, within Binance's retention periods.
 //!
 //! They read from the lagging views. A closed order without fills is not found three days after its creation, and no closed order,
 //! trade or income after three months. A listing covers at most seven days, by default the last seven.
+//!
+//! The *memory* view answers queries of single orders, and the *database* view answers listings. Each has a lag of its own.
 
 use std::ops::RangeInclusive;
 
 use serde_json::{Value, json};
 
 use super::super::query::{find, limited};
-use super::super::symbols::named;
+use super::super::symbols::requested_symbols;
 use super::super::trading::{symbol, which};
 use super::wire;
 use crate::amount::show;
@@ -23,35 +25,38 @@ use crate::venue::{RequestContext, Venue};
 use crate::view::View;
 
 /// Returns an order from the memory view, or else from the database view.
-pub(super) fn order(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let symbol = symbol(venue, visitor)?;
-    let which = which(visitor.params, "orderId", "origClientOrderId")?;
+pub(super) fn order(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, request)?;
+    let which = which(request.params, "orderId", "origClientOrderId")?;
     let now_ms = venue.now_ms();
     let find = |view: &View| {
-        let found = find(view, visitor.account(), &symbol, &which);
-        found.filter(|order| is_order_remembered(order, now_ms)).map(wire::order)
+        let found = find(view, request.account(), &symbol, &which);
+        found.filter(|order| is_order_retained(order, now_ms)).map(wire::order)
     };
     let found = find(venue.memory(Product::Futures));
     found.or_else(|| find(venue.database(Product::Futures))).ok_or_else(Refusal::no_such_order)
 }
 
-pub(super) fn all_orders(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let symbol = symbol(venue, visitor)?;
-    let first = visitor.params.id("orderId")?;
+/// Lists the account's orders on a symbol, open and closed. `orderId` is the lowest id to list.
+pub(super) fn all_orders(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, request)?;
+    let first = request.params.id("orderId")?;
     let now_ms = venue.now_ms();
-    let listing = Listing::of(visitor.params, now_ms, first.is_some(), ROWS_DEFAULT)?;
+    let listing = Listing::of(request.params, now_ms, first.is_some(), ROWS_DEFAULT)?;
+
     let orders = venue.database(Product::Futures).orders_from(&symbol, first.unwrap_or(0));
     let listed = orders.filter(|order| {
-        order.account == visitor.account()
-            && listing.holds(order.created_ms)
-            && is_order_remembered(order, now_ms)
+        order.account == request.account()
+            && listing.contains(order.created_ms)
+            && is_order_retained(order, now_ms)
     });
     Ok(listing.rows(listed).into_iter().map(wire::order_of_listing).collect())
 }
 
-pub(super) fn trades(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let params = visitor.params;
-    let symbol = symbol(venue, visitor)?;
+/// Lists the account's fills on a symbol, from the trade `fromId` on or in a time range, but not both. Settings decide whether forced fills are listed, and whether a fee is negative.
+pub(super) fn trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let params = request.params;
+    let symbol = symbol(venue, request)?;
     let (first, order_id) = (params.id("fromId")?, params.id("orderId")?);
     if first.is_some() && (params.raw("startTime").is_some() || params.raw("endTime").is_some()) {
         return Err(Refusal::bad_combination());
@@ -61,11 +66,12 @@ pub(super) fn trades(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<
 
     let fills = venue.database(Product::Futures).fills_from(&symbol, first.unwrap_or(0));
     let listed = fills.filter(|fill| {
-        let is_named = fill.account == visitor.account() && order_id.is_none_or(|id| id == fill.order_id);
-        let is_kept =
-            is_remembered(fill.at_ms, true, now_ms) && (rules.forced_trades_listed || !fill.is_forced);
-        is_named && is_kept && listing.holds(fill.at_ms)
+        let is_named = fill.account == request.account() && order_id.is_none_or(|id| id == fill.order_id);
+        let is_visible =
+            is_retained(fill.at_ms, true, now_ms) && (rules.forced_trades_listed || !fill.is_forced);
+        is_named && is_visible && listing.contains(fill.at_ms)
     });
+
     let row = |fill: &Fill| {
         let mut row = wire::fill(fill);
         if rules.negative_fees && !fill.commission.is_zero() {
@@ -76,9 +82,10 @@ pub(super) fn trades(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<
     Ok(listing.rows(listed).into_iter().map(row).collect())
 }
 
-pub(super) fn incomes(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let params = visitor.params;
-    let symbol = named(venue, visitor)?.and_then(|mut names| names.pop());
+/// Lists the changes of the account's wallet, optionally by symbol and type. `page` counts from 1, and is read only with the setting `income_pages`.
+pub(super) fn incomes(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let params = request.params;
+    let symbol = requested_symbols(venue, request)?.and_then(|mut names| names.pop());
     let kind = params.text("incomeType")?;
     let now_ms = venue.now_ms();
     let mut listing = Listing::of(params, now_ms, false, INCOME_ROWS_DEFAULT)?;
@@ -94,8 +101,8 @@ pub(super) fn incomes(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result
     let listed = venue.database(Product::Futures).income().filter(|income| {
         let is_named =
             (symbol.is_none() || income.symbol == symbol) && kind.is_none_or(|kind| kind == income.kind);
-        let is_in_time = listing.holds(income.at_ms) && is_remembered(income.at_ms, true, now_ms);
-        income.account == visitor.account() && is_named && is_in_time
+        let is_in_time = listing.contains(income.at_ms) && is_retained(income.at_ms, true, now_ms);
+        income.account == request.account() && is_named && is_in_time
     });
     let listed: Vec<&Income> = listed.skip(pages_before.saturating_mul(listing.limit)).collect();
     Ok(listing.rows(listed.into_iter()).into_iter().map(income).collect())
@@ -116,12 +123,13 @@ pub(crate) fn income(income: &Income) -> Value {
     })
 }
 
-fn is_order_remembered(order: &Order, now_ms: i64) -> bool {
-    order.status.is_open() || is_remembered(order.created_ms, !order.executed.is_zero(), now_ms)
+/// Returns whether queries still find an order. An open one is always found.
+fn is_order_retained(order: &Order, now_ms: i64) -> bool {
+    order.status.is_open() || is_retained(order.created_ms, !order.executed.is_zero(), now_ms)
 }
 
 /// Returns whether queries still find a closed record.
-pub(super) fn is_remembered(created_ms: i64, has_fills: bool, now_ms: i64) -> bool {
+pub(super) fn is_retained(created_ms: i64, has_fills: bool, now_ms: i64) -> bool {
     let age_ms_max = if has_fills { FUTURES_HISTORY_MS_MAX } else { UNFILLED_ORDER_AGE_MS_MAX };
     now_ms - created_ms <= age_ms_max
 }
@@ -160,10 +168,12 @@ impl Listing {
         Ok(Listing { times_ms, limit, from_oldest: names_id || from_ms.is_some() })
     }
 
-    pub(super) fn holds(&self, at_ms: i64) -> bool {
+    /// Returns whether a time lies in the listing's range.
+    pub(super) fn contains(&self, at_ms: i64) -> bool {
         self.times_ms.contains(&at_ms)
     }
 
+    /// Applies the row limit. The result is oldest first.
     pub(super) fn rows<T>(&self, rows: impl DoubleEndedIterator<Item = T>) -> Vec<T> {
         limited(rows, self.limit, self.from_oldest)
     }

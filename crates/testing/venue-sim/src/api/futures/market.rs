@@ -6,7 +6,7 @@ use rust_decimal::Decimal;
 use serde_json::{Value, json};
 
 use super::super::query::limited;
-use super::super::symbols::named;
+use super::super::symbols::requested_symbols;
 use super::super::{candles, market};
 use crate::amount::show;
 use crate::candle::Interval;
@@ -16,52 +16,53 @@ use crate::rate;
 use crate::refusal::Refusal;
 use crate::venue::{Funding, RequestContext, Venue};
 
-pub(super) fn depth(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+pub(super) fn depth(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let now_ms = venue.now_ms();
-    Ok(otherwise(market::depth(venue, visitor)?, &[], &json!({"E": now_ms, "T": now_ms})))
+    Ok(with_fields_changed(market::depth(venue, request)?, &[], &json!({"E": now_ms, "T": now_ms})))
 }
 
-pub(super) fn trades(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    Ok(as_trades(market::trades(venue, visitor)?))
+pub(super) fn trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    Ok(as_trades(market::trades(venue, request)?))
 }
 
-pub(super) fn old_trades(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    Ok(as_trades(market::old_trades(venue, visitor)?))
+pub(super) fn old_trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    Ok(as_trades(market::old_trades(venue, request)?))
 }
 
 /// Marks trades as normal ones. Retail price improvement (RPI) does not exist here.
 fn as_trades(trades: Value) -> Value {
-    otherwise(trades, &["isBestMatch"], &json!({"isRPITrade": false}))
+    with_fields_changed(trades, &["isBestMatch"], &json!({"isRPITrade": false}))
 }
 
-pub(super) fn aggregate_trades(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let mut trades = market::aggregate_trades(venue, visitor)?;
+/// Returns spot's aggregate trades with the field `nq` of futures, and without `M`.
+pub(super) fn aggregate_trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let mut trades = market::aggregate_trades(venue, request)?;
     for trade in trades.as_array_mut().into_iter().flatten() {
         // The quantity without retail price improvement.
         trade["nq"] = trade["q"].clone();
     }
-    Ok(otherwise(trades, &["M"], &json!({})))
+    Ok(with_fields_changed(trades, &["M"], &json!({})))
 }
 
-pub(super) fn ticker_price(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+pub(super) fn ticker_price(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let now_ms = venue.now_ms();
-    Ok(otherwise(market::ticker_price(venue, visitor)?, &[], &json!({"time": now_ms})))
+    Ok(with_fields_changed(market::ticker_price(venue, request)?, &[], &json!({"time": now_ms})))
 }
 
-pub(super) fn ticker_book(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+pub(super) fn ticker_book(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let now_ms = venue.now_ms();
-    Ok(otherwise(market::ticker_book(venue, visitor)?, &[], &json!({"time": now_ms})))
+    Ok(with_fields_changed(market::ticker_book(venue, request)?, &[], &json!({"time": now_ms})))
 }
 
-pub(super) fn ticker_day(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+pub(super) fn ticker_day(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let of_spot = ["prevClosePrice", "bidPrice", "bidQty", "askPrice", "askQty"];
-    Ok(otherwise(market::ticker_day(venue, visitor)?, &of_spot, &json!({})))
+    Ok(with_fields_changed(market::ticker_day(venue, request)?, &of_spot, &json!({})))
 }
 
 /// Returns the mark price, which is also the index price, and the next funding.
-pub(super) fn mark_price(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+pub(super) fn mark_price(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let now_ms = venue.now_ms();
-    market::each(venue, visitor, |engine, symbol| {
+    market::each(venue, request, |engine, symbol| {
         let price = show(engine.mark_price(symbol).unwrap_or_default());
         json!({
             "symbol": symbol,
@@ -76,18 +77,19 @@ pub(super) fn mark_price(venue: &mut Venue, visitor: &RequestContext<'_>) -> Res
     })
 }
 
+/// Returns the first regular funding time after `now_ms`.
 pub(crate) fn next_funding_ms(now_ms: i64) -> i64 {
     rate::next(now_ms, FUNDING_INTERVAL_MS)
 }
 
-pub(super) fn mark_candles(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    candles::rows(venue, visitor, &venue.segment(Product::Futures).mark_candles)
+pub(super) fn mark_candles(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    candles::rows(venue, request, &venue.segment(Product::Futures).mark_candles)
 }
 
 /// Returns the history of funding, from 30 days before the start of the exchange on.
-pub(super) fn funding_rates(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let params = visitor.params;
-    let names = named(venue, visitor)?;
+pub(super) fn funding_rates(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let params = request.params;
+    let names = requested_symbols(venue, request)?;
     let (from_ms, to_ms) = (params.time_ms("startTime")?, params.time_ms("endTime")?);
     let limit = params.limit(FUNDING_ROWS_DEFAULT, ROWS_MAX)?;
 
@@ -112,6 +114,7 @@ pub(super) fn funding_rates(venue: &Venue, visitor: &RequestContext<'_>) -> Resu
 fn fundings(venue: &Venue, symbol: &Symbol) -> Vec<Funding> {
     let mut fundings: Vec<Funding> =
         venue.fundings().filter(|paid| paid.symbol == symbol.name).cloned().collect();
+
     let marks = &venue.segment(Product::Futures).mark_candles;
     let mut at_ms = next_funding_ms(venue.begun_ms() - CANDLES_BEFORE_START_MS);
     while at_ms <= venue.now_ms() {
@@ -124,8 +127,8 @@ fn fundings(venue: &Venue, symbol: &Symbol) -> Vec<Funding> {
     fundings
 }
 
-/// Removes and adds fields in an object, or in each object of a list.
-fn otherwise(mut value: Value, without: &[&str], with: &Value) -> Value {
+/// Removes the fields `without` and adds those of `with`, in an object or in each object of a list.
+fn with_fields_changed(mut value: Value, without: &[&str], with: &Value) -> Value {
     let change = |row: &mut Value| {
         let (Some(row), Some(with)) = (row.as_object_mut(), with.as_object()) else { return };
         row.retain(|name, _| !without.contains(&name.as_str()));

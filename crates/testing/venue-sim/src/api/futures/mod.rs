@@ -90,7 +90,7 @@ pub(crate) enum Act {
 }
 
 impl Act {
-    /// See [`super::Operation::is_of_orders`].
+    /// Returns whether the operation places, amends or cancels orders. The ledger records each such request.
     pub(crate) fn is_of_orders(self) -> bool {
         let cancels = matches!(
             self,
@@ -121,7 +121,7 @@ impl Act {
         )
     }
 
-    /// Returns the weight of a request if it depends on the parameters.
+    /// Returns what a request costs of the rate limit, if that depends on its parameters; `None` if the weight in the table of endpoints applies.
     pub(crate) fn weight(self, params: &Params) -> Option<u32> {
         let has_symbol = params.raw("symbol").is_some();
         match self {
@@ -147,65 +147,65 @@ impl Act {
     }
 }
 
-/// Handles an accepted request up to the engine.
-pub(super) fn run(venue: &mut Venue, act: Act, visitor: &RequestContext<'_>) -> Result<Handled, Refusal> {
+/// Runs the handler of an authenticated request. Returns its answer or, if it changes orders, the step that the engine has yet to execute.
+pub(super) fn run(venue: &mut Venue, act: Act, request: &RequestContext<'_>) -> Result<Handled, Refusal> {
     let answer = match act {
         Act::Ping => Ok(json!({})),
         Act::Time => Ok(json!({"serverTime": venue.now_ms()})),
         Act::ExchangeInfo => Ok(rules::exchange_info(venue)),
-        Act::Depth => market::depth(venue, visitor),
-        Act::Trades => market::trades(venue, visitor),
-        Act::OldTrades => market::old_trades(venue, visitor),
-        Act::AggregateTrades => market::aggregate_trades(venue, visitor),
-        Act::Candles => super::candles::candles(venue, visitor),
-        Act::TickerPrice => market::ticker_price(venue, visitor),
-        Act::TickerBook => market::ticker_book(venue, visitor),
-        Act::TickerDay => market::ticker_day(venue, visitor),
-        Act::MarkPrice => market::mark_price(venue, visitor),
-        Act::MarkCandles => market::mark_candles(venue, visitor),
-        Act::FundingRates => market::funding_rates(venue, visitor),
+        Act::Depth => market::depth(venue, request),
+        Act::Trades => market::trades(venue, request),
+        Act::OldTrades => market::old_trades(venue, request),
+        Act::AggregateTrades => market::aggregate_trades(venue, request),
+        Act::Candles => super::candles::candles(venue, request),
+        Act::TickerPrice => market::ticker_price(venue, request),
+        Act::TickerBook => market::ticker_book(venue, request),
+        Act::TickerDay => market::ticker_day(venue, request),
+        Act::MarkPrice => market::mark_price(venue, request),
+        Act::MarkCandles => market::mark_candles(venue, request),
+        Act::FundingRates => market::funding_rates(venue, request),
         // It lists only contracts whose interval or limits differ from the default.
         Act::FundingInfo => Ok(json!([])),
-        Act::PlaceOrder => return trading::place(venue, visitor).map(Handled::ForEngine),
-        Act::TestOrder => trading::test(venue, visitor),
-        Act::PlaceBatch => return trading::place_batch(venue, visitor).map(Handled::ForEngine),
-        Act::AmendOrder => return trading::amend(venue, visitor).map(Handled::ForEngine),
-        Act::CancelOrder => return trading::cancel(venue, visitor).map(Handled::ForEngine),
-        Act::CancelBatch => return trading::cancel_batch(venue, visitor).map(Handled::ForEngine),
-        Act::CancelOpenOrders => return trading::cancel_all(venue, visitor).map(Handled::ForEngine),
-        Act::Countdown => return trading::countdown(venue, visitor).map(Handled::ForEngine),
-        Act::QueryOrder => history::order(venue, visitor),
-        Act::QueryOpenOrder => trading::open_order(venue, visitor),
-        Act::OpenOrders => query::open_orders(venue, visitor, order),
-        Act::AllOrders => history::all_orders(venue, visitor),
-        Act::UserTrades => history::trades(venue, visitor),
-        Act::PlaceAlgoOrder => return algo::place(venue, visitor).map(Handled::ForEngine),
-        Act::CancelAlgoOrder => return algo::cancel(visitor).map(Handled::ForEngine),
-        Act::CancelAlgoOrders => return algo::cancel_all(venue, visitor).map(Handled::ForEngine),
-        Act::QueryAlgoOrder => algo::query(venue, visitor),
-        Act::OpenAlgoOrders => algo::open(venue, visitor),
-        Act::AllAlgoOrders => algo::all(venue, visitor),
-        Act::Income => history::incomes(venue, visitor),
-        Act::AccountV2 => Ok(account::account_v2(venue, visitor)),
-        Act::AccountV3 => Ok(account::account_v3(venue, visitor)),
-        Act::BalanceV2 => Ok(account::balance(venue, visitor)),
-        Act::BalanceV3 => Ok(account::balance(venue, visitor)),
-        Act::PositionRiskV2 => account::position_risk_v2(venue, visitor),
-        Act::PositionRiskV3 => account::position_risk_v3(venue, visitor),
-        Act::SetLeverage => settings::set_leverage(venue, visitor),
-        Act::SetMarginType => settings::set_margin_type(venue, visitor),
-        Act::PositionMode => Ok(json!({"dualSidePosition": settings::modes(venue, visitor).hedge_mode})),
-        Act::SetPositionMode => settings::set_position_mode(venue, visitor),
-        Act::AssetsMode => Ok(json!({"multiAssetsMargin": settings::modes(venue, visitor).multi_assets})),
-        Act::SetAssetsMode => settings::set_assets_mode(venue, visitor),
-        Act::AccountConfig => Ok(settings::account_config(venue, visitor)),
-        Act::SymbolConfig => settings::symbol_config(venue, visitor),
-        Act::Brackets => settings::brackets(venue, visitor),
-        Act::Commission => settings::commission(venue, visitor),
-        Act::OrderCount => super::account::order_count(venue, visitor),
-        Act::StartStream => settings::start_stream(venue, visitor),
-        Act::KeepStream => settings::keep_stream(venue, visitor),
-        Act::EndStream => settings::end_stream(venue, visitor),
+        Act::PlaceOrder => return trading::place(venue, request).map(Handled::ForEngine),
+        Act::TestOrder => trading::test(venue, request),
+        Act::PlaceBatch => return trading::place_batch(venue, request).map(Handled::ForEngine),
+        Act::AmendOrder => return trading::amend(venue, request).map(Handled::ForEngine),
+        Act::CancelOrder => return trading::cancel(venue, request).map(Handled::ForEngine),
+        Act::CancelBatch => return trading::cancel_batch(venue, request).map(Handled::ForEngine),
+        Act::CancelOpenOrders => return trading::cancel_all(venue, request).map(Handled::ForEngine),
+        Act::Countdown => return trading::countdown(venue, request).map(Handled::ForEngine),
+        Act::QueryOrder => history::order(venue, request),
+        Act::QueryOpenOrder => trading::open_order(venue, request),
+        Act::OpenOrders => query::open_orders(venue, request, order),
+        Act::AllOrders => history::all_orders(venue, request),
+        Act::UserTrades => history::trades(venue, request),
+        Act::PlaceAlgoOrder => return algo::place(venue, request).map(Handled::ForEngine),
+        Act::CancelAlgoOrder => return algo::cancel(request).map(Handled::ForEngine),
+        Act::CancelAlgoOrders => return algo::cancel_all(venue, request).map(Handled::ForEngine),
+        Act::QueryAlgoOrder => algo::query(venue, request),
+        Act::OpenAlgoOrders => algo::open(venue, request),
+        Act::AllAlgoOrders => algo::all(venue, request),
+        Act::Income => history::incomes(venue, request),
+        Act::AccountV2 => Ok(account::account_v2(venue, request)),
+        Act::AccountV3 => Ok(account::account_v3(venue, request)),
+        Act::BalanceV2 => Ok(account::balance(venue, request)),
+        Act::BalanceV3 => Ok(account::balance(venue, request)),
+        Act::PositionRiskV2 => account::position_risk_v2(venue, request),
+        Act::PositionRiskV3 => account::position_risk_v3(venue, request),
+        Act::SetLeverage => settings::set_leverage(venue, request),
+        Act::SetMarginType => settings::set_margin_type(venue, request),
+        Act::PositionMode => Ok(json!({"dualSidePosition": settings::modes(venue, request).hedge_mode})),
+        Act::SetPositionMode => settings::set_position_mode(venue, request),
+        Act::AssetsMode => Ok(json!({"multiAssetsMargin": settings::modes(venue, request).multi_assets})),
+        Act::SetAssetsMode => settings::set_assets_mode(venue, request),
+        Act::AccountConfig => Ok(settings::account_config(venue, request)),
+        Act::SymbolConfig => settings::symbol_config(venue, request),
+        Act::Brackets => settings::brackets(venue, request),
+        Act::Commission => settings::commission(venue, request),
+        Act::OrderCount => super::account::order_count(venue, request),
+        Act::StartStream => settings::start_stream(venue, request),
+        Act::KeepStream => settings::keep_stream(venue, request),
+        Act::EndStream => settings::end_stream(venue, request),
     };
     answer.map(Handled::Answered)
 }

@@ -23,19 +23,20 @@ pub(super) struct Names {
 pub(super) const OF_ORDER: Names = Names { client_id: "newClientOrderId", stop_price: "stopPrice" };
 pub(super) const OF_ALGO_ORDER: Names = Names { client_id: "clientAlgoId", stop_price: "triggerPrice" };
 
+/// Parses a new order or algo order. A request without a client id gets a generated one.
 pub(super) fn new_order(
     venue: &mut Venue,
-    visitor: &RequestContext<'_>,
+    request: &RequestContext<'_>,
     names: &Names,
 ) -> Result<NewOrder, Refusal> {
-    let params = visitor.params;
-    let symbol = symbol(venue, visitor)?;
+    let params = request.params;
+    let symbol = symbol(venue, request)?;
     let side = side(params)?;
     let order_type = wire::order_type(params.need("type")?).ok_or_else(Refusal::bad_order_type)?;
     refuse_unsupported(params)?;
     let terms = terms(params, side, order_type)?;
     Ok(NewOrder {
-        account: visitor.account().into(),
+        account: request.account().into(),
         symbol,
         client_order_id: client_id(params, names.client_id)?.unwrap_or_else(|| venue.draw_client_order_id()),
         side,
@@ -79,6 +80,7 @@ fn client_id(params: &Params, name: &str) -> Result<Option<String>, Refusal> {
     Ok(Some(text.to_owned()))
 }
 
+/// Refuses the parameters of features that this exchange lacks: price matching, trailing stops and good-till-date.
 pub(super) fn refuse_unsupported(params: &Params) -> Result<(), Refusal> {
     if params.raw("priceMatch").is_some_and(|mode| mode != "NONE") {
         return Err(Refusal::invalid("priceMatch"));
@@ -90,6 +92,7 @@ pub(super) fn refuse_unsupported(params: &Params) -> Result<(), Refusal> {
     }
 }
 
+/// Parses the fields that only futures orders have: position side, `closePosition`, `reduceOnly` and the trigger's price type.
 fn terms(params: &Params, side: Side, order_type: OrderType) -> Result<Terms, Refusal> {
     let position_side = match params.text("positionSide")? {
         None => PositionSide::Both,
@@ -100,6 +103,7 @@ fn terms(params: &Params, side: Side, order_type: OrderType) -> Result<Terms, Re
     let is_hedged = position_side != PositionSide::Both;
     let closes_hedged = position_side.is_closed_by(side);
 
+    // `closePosition` is only for a stop without a limit price and without a quantity. In hedge mode it must be on the closing side.
     let close_position = params.flag("closePosition")?.unwrap_or(false);
     if close_position {
         if !order_type.has_stop() || order_type.has_price() || (is_hedged && !closes_hedged) {
@@ -112,10 +116,12 @@ fn terms(params: &Params, side: Side, order_type: OrderType) -> Result<Terms, Re
         }
     }
 
+    // With `closePosition` and in hedge mode, the other parameters already decide whether the order reduces.
     let reduce_only = params.flag("reduceOnly")?;
     if reduce_only.is_some() && (close_position || is_hedged) {
         return Err(Refusal::not_required("reduceOnly"));
     }
+
     let working_type = match params.text("workingType")? {
         None => WorkingType::ContractPrice,
         Some(word) => WorkingType::parse(word).ok_or_else(|| Refusal::invalid("workingType"))?,
@@ -142,7 +148,7 @@ fn time_in_force(params: &Params, order_type: OrderType) -> Result<TimeInForce, 
     Ok(if order_type.has_price() { known } else { TimeInForce::Gtc })
 }
 
-/// Returns an amount that is either required or forbidden. `zero` is the error for an amount of zero.
+/// Returns an amount that is either required or forbidden. `zero` is the code and the message of the refusal of an amount of zero.
 fn amount(params: &Params, name: &str, is_wanted: bool, zero: (i64, &str)) -> Result<Decimal, Refusal> {
     match (params.amount(name)?, is_wanted) {
         (Some(amount), true) if amount.is_zero() => Err(Refusal::new(400, zero.0, zero.1)),
@@ -153,6 +159,7 @@ fn amount(params: &Params, name: &str, is_wanted: bool, zero: (i64, &str)) -> Re
     }
 }
 
+/// Returns the self-trade prevention mode, by default `EXPIRE_MAKER`. Futures have no `DECREMENT`.
 fn self_trade_prevention(params: &Params) -> Result<SelfTradePrevention, Refusal> {
     match params.text("selfTradePreventionMode")? {
         None => Ok(SelfTradePrevention::ExpireMaker),

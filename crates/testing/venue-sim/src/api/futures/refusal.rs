@@ -40,6 +40,7 @@ pub(super) fn of_order(rejection: Rejection) -> Refusal {
     Refusal::new(400, code, msg)
 }
 
+/// Returns the answer to a rejected amendment of an order.
 pub(super) fn of_amendment(rejection: Rejection) -> Refusal {
     match rejection {
         Rejection::UnknownOrder => Refusal::no_such_order(),
@@ -48,6 +49,7 @@ pub(super) fn of_amendment(rejection: Rejection) -> Refusal {
     }
 }
 
+/// Returns the answer to a rejected change of the leverage.
 pub(super) fn of_leverage(rejection: Rejection) -> Refusal {
     let (code, msg) = match rejection {
         Rejection::InsufficientMargin => {
@@ -61,6 +63,7 @@ pub(super) fn of_leverage(rejection: Rejection) -> Refusal {
     Refusal::new(400, code, msg)
 }
 
+/// Returns the answer to a rejected change between cross and isolated margin.
 pub(super) fn of_margin_type(rejection: Rejection) -> Refusal {
     let (code, msg) = match rejection {
         Rejection::NoChange => (-4046, "No need to change margin type."),
@@ -71,6 +74,7 @@ pub(super) fn of_margin_type(rejection: Rejection) -> Refusal {
     Refusal::new(400, code, msg)
 }
 
+/// Returns the answer to a rejected change between one-way and hedge mode.
 pub(super) fn of_position_mode(rejection: Rejection) -> Refusal {
     let (code, msg) = match rejection {
         Rejection::NoChange => (-4059, "No need to change position side."),
@@ -81,6 +85,7 @@ pub(super) fn of_position_mode(rejection: Rejection) -> Refusal {
     Refusal::new(400, code, msg)
 }
 
+/// Returns the code and the message for a broken filter. The engine names filters as spot does, but futures have a code for each breach.
 fn of_filter(filter: &str, breach: Breach) -> (i64, String) {
     let plain = |amount: Decimal| amount.normalize();
     match (filter, breach) {

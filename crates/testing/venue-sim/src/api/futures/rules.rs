@@ -11,6 +11,7 @@ use crate::venue::Venue;
 /// The delivery date of a perpetual contract: it is never delivered.
 const NEVER_MS: i64 = 4_133_404_800_000;
 
+/// Returns all listed contracts with their filters, and the rate limits.
 pub(super) fn exchange_info(venue: &Venue) -> Value {
     let symbols = venue.engine(Product::Futures).symbols();
     let symbols: Vec<Value> =
@@ -26,6 +27,7 @@ pub(super) fn exchange_info(venue: &Venue) -> Value {
     })
 }
 
+/// Formats one contract. `begun_ms`, the start of the exchange, serves as its listing date.
 fn rules(symbol: &Symbol, status: SymbolStatus, begun_ms: i64) -> Value {
     json!({
         "symbol": symbol.name,
@@ -55,6 +57,7 @@ fn rules(symbol: &Symbol, status: SymbolStatus, begun_ms: i64) -> Value {
     })
 }
 
+/// Formats the limits on a contract's orders, which Binance calls filters.
 fn filters(symbol: &Symbol) -> Value {
     let lot = |filter: &str, range: &Range| {
         json!({

@@ -5,7 +5,7 @@
 
 use serde_json::{Value, json};
 
-use super::super::symbols::named;
+use super::super::symbols::requested_symbols;
 use super::super::trading::symbol;
 use super::refusal::{of_leverage, of_margin_type, of_position_mode};
 use crate::amount::show;
@@ -16,41 +16,45 @@ use crate::venue::{RequestContext, Venue};
 /// Maximum notional of a position, above that of any possible order.
 pub(super) const NOTIONAL_MAX: &str = "1000000000";
 
-pub(super) fn set_leverage(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let symbol = symbol(venue, visitor)?;
-    let wanted = visitor.params.number("leverage")?.ok_or_else(|| Refusal::missing("leverage"))?;
+/// Sets the account's leverage on a symbol. Refuses a value outside of 1 to [`LEVERAGE_MAX`].
+pub(super) fn set_leverage(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, request)?;
+    let wanted = request.params.number("leverage")?.ok_or_else(|| Refusal::missing("leverage"))?;
     let known = u32::try_from(wanted).ok().filter(|leverage| (1..=LEVERAGE_MAX).contains(leverage));
     let not_valid = || Refusal::new(400, -4028, format!("Leverage {wanted} is not valid"));
     let leverage = known.ok_or_else(not_valid)?;
-    let account = visitor.account().into();
+
+    let account = request.account().into();
     let command = Command::SetLeverage { account, symbol: symbol.clone(), leverage };
-    venue.command(visitor.product, command).map_err(of_leverage)?;
+    venue.command(request.product, command).map_err(of_leverage)?;
     Ok(json!({"symbol": symbol, "leverage": leverage, "maxNotionalValue": NOTIONAL_MAX}))
 }
 
-pub(super) fn set_margin_type(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let symbol = symbol(venue, visitor)?;
-    let word = visitor.params.need("marginType")?;
+pub(super) fn set_margin_type(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, request)?;
+    let word = request.params.need("marginType")?;
     let margin_type = MarginType::parse(word).ok_or_else(|| Refusal::invalid("marginType"))?;
-    let command = FuturesCommand::SetMarginType { account: visitor.account().into(), symbol, margin_type };
+    let command = FuturesCommand::SetMarginType { account: request.account().into(), symbol, margin_type };
     venue.futures_command(command).map_err(of_margin_type)?;
     Ok(success())
 }
 
-pub(super) fn set_position_mode(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+/// Switches the account between hedge mode, with a long and a short position in each contract, and one-way mode.
+pub(super) fn set_position_mode(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let hedge_mode =
-        visitor.params.flag("dualSidePosition")?.ok_or_else(|| Refusal::missing("dualSidePosition"))?;
-    let modes = Modes { hedge_mode, ..modes(venue, visitor) };
-    let command = FuturesCommand::SetModes { account: visitor.account().into(), modes };
+        request.params.flag("dualSidePosition")?.ok_or_else(|| Refusal::missing("dualSidePosition"))?;
+    let modes = Modes { hedge_mode, ..modes(venue, request) };
+    let command = FuturesCommand::SetModes { account: request.account().into(), modes };
     venue.futures_command(command).map_err(of_position_mode)?;
     Ok(success())
 }
 
-pub(super) fn set_assets_mode(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let wanted = visitor.params.flag("multiAssetsMargin")?;
+/// Switches the account's multi-assets mode. The mode is only reported, so the engine rejects nothing but a request that changes nothing.
+pub(super) fn set_assets_mode(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let wanted = request.params.flag("multiAssetsMargin")?;
     let multi_assets = wanted.ok_or_else(|| Refusal::missing("multiAssetsMargin"))?;
-    let modes = Modes { multi_assets, ..modes(venue, visitor) };
-    let command = FuturesCommand::SetModes { account: visitor.account().into(), modes };
+    let modes = Modes { multi_assets, ..modes(venue, request) };
+    let command = FuturesCommand::SetModes { account: request.account().into(), modes };
     let msg = "Adjusted asset mode is currently set and does not need to be adjusted repeatedly.";
     venue.futures_command(command).map_err(|_| Refusal::new(400, -4171, msg))?;
     Ok(success())
@@ -60,12 +64,12 @@ fn success() -> Value {
     json!({"code": 200, "msg": "success"})
 }
 
-pub(super) fn modes(venue: &Venue, visitor: &RequestContext<'_>) -> Modes {
-    venue.engine(visitor.product).modes(visitor.account())
+pub(super) fn modes(venue: &Venue, request: &RequestContext<'_>) -> Modes {
+    venue.engine(request.product).modes(request.account())
 }
 
-pub(super) fn account_config(venue: &Venue, visitor: &RequestContext<'_>) -> Value {
-    let modes = modes(venue, visitor);
+pub(super) fn account_config(venue: &Venue, request: &RequestContext<'_>) -> Value {
+    let modes = modes(venue, request);
     json!({
         "feeTier": 0,
         "canTrade": true,
@@ -78,8 +82,8 @@ pub(super) fn account_config(venue: &Venue, visitor: &RequestContext<'_>) -> Val
     })
 }
 
-pub(super) fn symbol_config(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    each(venue, visitor, |symbol, positions| {
+pub(super) fn symbol_config(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    each(venue, request, |symbol, positions| {
         json!({
             "symbol": symbol.name,
             "marginType": positions.margin_type.as_str(),
@@ -91,8 +95,8 @@ pub(super) fn symbol_config(venue: &mut Venue, visitor: &RequestContext<'_>) -> 
 }
 
 /// Returns a single leverage bracket, which applies to positions of any size.
-pub(super) fn brackets(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    each(venue, visitor, |symbol, _| {
+pub(super) fn brackets(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    each(venue, request, |symbol, _| {
         json!({
             "symbol": symbol.name,
             "brackets": [{
@@ -110,21 +114,21 @@ pub(super) fn brackets(venue: &mut Venue, visitor: &RequestContext<'_>) -> Resul
 /// Returns a row for each symbol, or for the requested one.
 fn each(
     venue: &mut Venue,
-    visitor: &RequestContext<'_>,
+    request: &RequestContext<'_>,
     row: impl Fn(&Symbol, &Positions) -> Value,
 ) -> Result<Value, Refusal> {
-    let wanted = named(venue, visitor)?;
-    let held = venue.memory(visitor.product).holdings(visitor.account()).cloned().unwrap_or_default();
-    let symbols = venue.engine(visitor.product).symbols().map(|(symbol, _)| symbol);
+    let wanted = requested_symbols(venue, request)?;
+    let held = venue.memory(request.product).holdings(request.account()).cloned().unwrap_or_default();
+    let symbols = venue.engine(request.product).symbols().map(|(symbol, _)| symbol);
     let symbols = symbols.filter(|symbol| wanted.as_ref().is_none_or(|names| names.contains(&symbol.name)));
     Ok(symbols
         .map(|symbol| row(symbol, &held.positions.get(&symbol.name).copied().unwrap_or_default()))
         .collect())
 }
 
-pub(super) fn commission(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let symbol = symbol(venue, visitor)?;
-    let rates = venue.engine(visitor.product).commission();
+pub(super) fn commission(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, request)?;
+    let rates = venue.engine(request.product).commission();
     Ok(json!({
         "symbol": symbol,
         "makerCommissionRate": rates.maker.to_string(),
@@ -133,19 +137,21 @@ pub(super) fn commission(venue: &mut Venue, visitor: &RequestContext<'_>) -> Res
     }))
 }
 
-pub(super) fn start_stream(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+/// Returns the account's listen key, which names its user data stream. Creates the key or renews it.
+pub(super) fn start_stream(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let now_ms = venue.now_ms();
-    Ok(json!({"listenKey": venue.listen_keys().start(visitor.account(), now_ms)}))
+    Ok(json!({"listenKey": venue.listen_keys().start(request.account(), now_ms)}))
 }
 
-pub(super) fn keep_stream(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+/// Renews the account's listen key. Refuses the request if there is none.
+pub(super) fn keep_stream(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let now_ms = venue.now_ms();
-    let kept = venue.listen_keys().keep(visitor.account(), now_ms);
-    let key = kept.ok_or_else(|| Refusal::new(400, -1125, "This listenKey does not exist."))?;
+    let renewed = venue.listen_keys().renew(request.account(), now_ms);
+    let key = renewed.ok_or_else(|| Refusal::new(400, -1125, "This listenKey does not exist."))?;
     Ok(json!({"listenKey": key}))
 }
 
-pub(super) fn end_stream(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    venue.listen_keys().end(visitor.account());
+pub(super) fn end_stream(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    venue.listen_keys().end(request.account());
     Ok(json!({}))
 }

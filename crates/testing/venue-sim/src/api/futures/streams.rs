@@ -91,10 +91,12 @@ pub(crate) fn snapshots(venue: &Venue, stream: &str, previous_ms: i64) -> Vec<Va
     let mut parts = stream.split('@');
     let (subject, kind) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
 
+    // A stream such as `!markPrice@arr` has one message, with a row for every symbol.
     if let (Some(kind), "arr") = (subject.strip_prefix('!'), kind) {
         let all: Vec<Value> = engine.symbols().filter_map(|(symbol, _)| state(venue, symbol, kind)).collect();
         return if all.is_empty() { all } else { vec![Value::Array(all)] };
     }
+
     let Some(symbol) = engine.symbol(&subject.to_uppercase()) else { return Vec::new() };
     match kind.strip_prefix("kline_") {
         Some(interval) => candles(venue, symbol, interval, previous_ms),
@@ -102,6 +104,7 @@ pub(crate) fn snapshots(venue: &Venue, stream: &str, previous_ms: i64) -> Vec<Va
     }
 }
 
+/// Returns the current message of a symbol's stream of this kind; `None` for a kind that repeats no state.
 fn state(venue: &Venue, symbol: &Symbol, kind: &str) -> Option<Value> {
     let (engine, now_ms) = (venue.engine(Product::Futures), venue.now_ms());
     match kind {
@@ -119,6 +122,7 @@ fn state(venue: &Venue, symbol: &Symbol, kind: &str) -> Option<Value> {
     }
 }
 
+/// Formats a message of the stream `@markPrice`. The index price and the settlement price are the mark price too.
 fn mark_message(venue: &Venue, symbol: &str) -> Value {
     let price = show(venue.engine(Product::Futures).mark_price(symbol).unwrap_or_default());
     json!({
@@ -155,6 +159,7 @@ const TICKER: [(&str, &str); 15] = [
 ];
 const MINI_FIELDS: usize = 6;
 
+/// Formats the 24-hour ticker as an event of type `kind`. `fields` pairs each name in the event with its name in the REST answer.
 fn ticker_message(engine: &Engine, symbol: &str, now_ms: i64, kind: &str, fields: &[(&str, &str)]) -> Value {
     let ticker = day_ticker(engine, symbol, now_ms);
     let mut message = json!({"e": kind, "E": now_ms, "s": symbol});
@@ -164,7 +169,7 @@ fn ticker_message(engine: &Engine, symbol: &str, now_ms: i64, kind: &str, fields
     message
 }
 
-/// Returns the current candle, after the one that has closed since `previous_ms`.
+/// Returns the messages of the stream `@kline_` with the interval `word`: the current candle, preceded by the one before if that has closed since `previous_ms`.
 fn candles(venue: &Venue, symbol: &Symbol, word: &str, previous_ms: i64) -> Vec<Value> {
     let Some(interval) = Interval::parse(word) else { return Vec::new() };
     let current_ms = interval.begin(venue.now_ms());
@@ -192,6 +197,7 @@ fn candles(venue: &Venue, symbol: &Symbol, word: &str, previous_ms: i64) -> Vec<
             "B": "0",
         }})
     };
+
     let closed_ms = (previous_ms < current_ms).then_some(current_ms - interval.length_ms);
     closed_ms.into_iter().chain([current_ms]).map(message).collect()
 }

@@ -34,6 +34,7 @@ const TYPES: [(OrderType, &str); 6] = [
     (OrderType::TakeProfit, "TAKE_PROFIT_MARKET"),
 ];
 
+/// Returns the name of an order type on futures.
 pub(super) fn word(order_type: OrderType) -> &'static str {
     TYPES.iter().find(|(known, _)| *known == order_type).map_or("LIMIT", |(_, word)| word)
 }
@@ -47,6 +48,7 @@ pub(super) fn present_type(order: &Order) -> &'static str {
     }
 }
 
+/// Formats the average price of an order's fills, rounded to five decimal places.
 pub(super) fn average(order: &Order) -> String {
     if order.executed.is_zero() {
         return "0.00000".into();
