@@ -2,22 +2,24 @@
 
 use serde_json::{Value, json};
 
-use crate::client::{Client, NOON_MS, quiet, signed_call};
+use crate::client::{Client, START_MS, signed_call, without_market_maker};
 use crate::serving::run;
 use crate::sockets::Socket;
 
 const PING: &str = "/api/v3/ping";
 
-/// The clock of these tests: noon is 20 s into its minute, and at the start of an interval of ten seconds.
+/// The seconds until the weight limit resets. The tests start 20 s into a minute, and at the start of an interval of ten seconds.
 const REST_OF_MINUTE: &str = "40";
 
-fn answering(answer: &Value) -> Client {
-    let mut client = Client::new(quiet());
+/// Returns a client whose first ping gets this scripted answer.
+fn client_with_ping_answer(answer: &Value) -> Client {
+    let mut client = Client::new(without_market_maker());
     let fault = json!({"on": "request", "match": {"path": PING}, "do": {"answer": answer}});
     client.venue.arm(&json!({"faults": [fault]}).to_string()).expect("the script is right");
     client
 }
 
+/// Sends a signed GET, and returns the HTTP status and the header `Retry-After`.
 fn retry_after(client: &mut Client, path: &str) -> (u16, Option<String>) {
     let reply = client.reply(&signed_call("GET", path, "", client.now_ms));
     let header = reply.headers.into_iter().find(|(name, _)| *name == "retry-after");
@@ -34,26 +36,31 @@ fn every_limit_names_its_retry_after() {
         (json!({"signal": "banned", "executed": false}), 418, "120"),
         (json!({"signal": "banned", "executed": false, "retry_after_s": 300}), 418, "300"),
     ] {
-        let mut client = answering(&answer);
+        let mut client = client_with_ping_answer(&answer);
         assert_eq!(retry_after(&mut client, PING), (status, Some(wait.into())), "{answer}");
     }
-    let mut client = answering(&json!({"signal": "backend_timeout", "executed": false}));
+
+    // An error that is no rate limit has no such header.
+    let mut client = client_with_ping_answer(&json!({"signal": "backend_timeout", "executed": false}));
     assert_eq!(retry_after(&mut client, PING), (504, None));
 }
 
+/// A scripted 418 bans the address for 120 s. The ledger counts each request and connection during that time.
 #[test]
 fn scripted_ban_lasts_until_its_time() {
-    let mut client = answering(&json!({"signal": "banned", "executed": false}));
+    let mut client = client_with_ping_answer(&json!({"signal": "banned", "executed": false}));
     let drop =
         json!({"on": "request", "count": null, "match": {"path": "/api/v3/time"}, "do": "drop_request"});
     client.venue.arm(&json!({"faults": [drop]}).to_string()).unwrap();
-    let (status, body) = client.ask("GET", PING, "");
+
+    let (status, body) = client.unsigned("GET", PING, "");
     let text = format!(
         "Way too much request weight used; IP banned until {}. Please use WebSocket Streams for live updates to avoid bans.",
-        NOON_MS + 120_000
+        START_MS + 120_000
     );
     assert_eq!((status, &body), (418, &json!({"code": -1003, "msg": text})));
     assert_eq!(client.venue.ledger()["requests_while_banned"], 0);
+
     client.wait(119_000);
     // During the ban neither a query nor a request with a fault gets another answer.
     for path in ["/api/v3/account", "/api/v3/time"] {
@@ -61,18 +68,20 @@ fn scripted_ban_lasts_until_its_time() {
     }
     client.venue.connect(client.now_ms, "local", false);
     assert_eq!(client.venue.ledger()["requests_while_banned"], 3);
+
     client.wait(1_000);
-    assert_eq!(client.ask("GET", PING, "").0, 200);
+    assert_eq!(client.unsigned("GET", PING, "").0, 200);
     assert_eq!(client.venue.ledger()["requests_while_banned"], 3);
 }
 
+/// The client's requests come from `local`, so only one of the two connections closes.
 #[test]
 fn ban_closes_connections_of_its_address() {
-    let mut client = answering(&json!({"signal": "banned", "executed": false}));
-    client.venue.connect(NOON_MS, "local", false);
-    client.venue.connect(NOON_MS, "elsewhere", false);
-    client.ask("GET", PING, "");
-    assert_eq!(client.all_heard(), ["\"closed\""]);
+    let mut client = client_with_ping_answer(&json!({"signal": "banned", "executed": false}));
+    client.venue.connect(START_MS, "local", false);
+    client.venue.connect(START_MS, "elsewhere", false);
+    client.unsigned("GET", PING, "");
+    assert_eq!(client.unread_events(), ["\"closed\""]);
 }
 
 #[tokio::test(start_paused = true)]

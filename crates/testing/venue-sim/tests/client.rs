@@ -10,9 +10,10 @@ use venue_sim::{Arrival, Body, Call, Frame, Options, Reply, Venue};
 
 use crate::sessions::with_signature;
 
-/// The start time of all tests: Tuesday, 2023-11-14, 22:13:20 UTC. The tests call it noon.
-pub(crate) const NOON_MS: i64 = 1_700_000_000_000;
+/// The start time of all tests: Tuesday, 2023-11-14, 22:13:20 UTC.
+pub(crate) const START_MS: i64 = 1_700_000_000_000;
 
+/// An exchange with one client, at the address `local`. The clock moves only when the test moves it.
 pub(crate) struct Client {
     pub(crate) venue: Venue,
     pub(crate) now_ms: i64,
@@ -20,33 +21,33 @@ pub(crate) struct Client {
 }
 
 /// Returns options without a market maker, so that only the test's own orders trade.
-pub(crate) fn quiet() -> Options {
+pub(crate) fn without_market_maker() -> Options {
     Options { quoting: None, ..Options::default() }
 }
 
 impl Client {
     pub(crate) fn new(options: Options) -> Client {
-        Client::of(Venue::new(options, NOON_MS), NOON_MS)
+        Client::from_venue(Venue::new(options, START_MS), START_MS)
     }
 
     /// Returns a client that is subscribed to the events of the first account.
     pub(crate) fn subscribed(options: Options) -> Client {
         let mut client = Client::new(options);
-        let session = client.venue.connect(NOON_MS, "local", false);
+        let session = client.venue.connect(START_MS, "local", false);
         client.ws(session, "userDataStream.subscribe.signature", with_signature(json!({})));
         client
     }
 
-    pub(crate) fn of(venue: Venue, now_ms: i64) -> Client {
+    pub(crate) fn from_venue(venue: Venue, now_ms: i64) -> Client {
         Client { venue, now_ms, frames: VecDeque::new() }
     }
 
-    /// Sends a public or an unsigned request.
-    pub(crate) fn ask(&mut self, method: &str, path: &str, query: &str) -> (u16, Value) {
+    /// Sends a request with the first account's API key and no signature. Returns the HTTP status and the body.
+    pub(crate) fn unsigned(&mut self, method: &str, path: &str, query: &str) -> (u16, Value) {
         self.send(&Call::rest("local", method, path, query, "", Some(API_KEY)))
     }
 
-    /// Sends a signed request with the current timestamp.
+    /// Sends a request that the first account has signed, with the current timestamp. Returns the HTTP status and the body.
     pub(crate) fn signed(&mut self, method: &str, path: &str, query: &str) -> (u16, Value) {
         let call = signed_call(method, path, query, self.now_ms);
         self.send(&call)
@@ -93,10 +94,12 @@ impl Client {
         self.venue.execute_ws(self.now_ms, &arrival, &call, &json!("id"))
     }
 
+    /// Changes settings of the exchange, as `POST /settings` does.
     pub(crate) fn set(&mut self, settings: &Value) {
         self.venue.change_settings(&settings.to_string()).expect("the settings are valid");
     }
 
+    /// Adds one fault, as `POST /faults` does.
     pub(crate) fn arm(&mut self, fault: &Value) {
         self.venue.arm(&json!({"faults": [fault]}).to_string()).expect("the fault is valid");
     }
@@ -113,13 +116,14 @@ impl Client {
         [balance["free"].clone(), balance["locked"].clone()]
     }
 
+    /// Advances the clock of the client and of the exchange.
     pub(crate) fn wait(&mut self, ms: i64) {
         self.now_ms += ms;
         self.venue.advance(self.now_ms);
     }
 
-    /// Returns the next event of a session.
-    pub(crate) fn heard(&mut self) -> Option<Value> {
+    /// Returns the next unread message of any WebSocket connection; the string `closed` if a connection has closed.
+    pub(crate) fn next_message(&mut self) -> Option<Value> {
         self.frames.extend(self.venue.take_frames());
         let (_, frame) = self.frames.pop_front()?;
         match frame {
@@ -129,11 +133,12 @@ impl Client {
     }
 
     /// Returns all events not yet read, in short form: kind, execution type and, for an order, its client id.
-    pub(crate) fn all_heard(&mut self) -> Vec<String> {
-        std::iter::from_fn(|| self.heard()).map(|frame| in_short(&frame)).collect()
+    pub(crate) fn unread_events(&mut self) -> Vec<String> {
+        std::iter::from_fn(|| self.next_message()).map(|frame| in_short(&frame)).collect()
     }
 }
 
+/// Returns the fields `e`, `x` and `c` of an event, such as `executionReport NEW a`; the whole message if it has none of them.
 fn in_short(frame: &Value) -> String {
     let event = if frame["event"].is_object() { &frame["event"] } else { frame };
     let parts = [event["e"].as_str(), event["x"].as_str(), event["c"].as_str()];
@@ -141,6 +146,7 @@ fn in_short(frame: &Value) -> String {
     if parts.is_empty() { frame.to_string() } else { parts.join(" ") }
 }
 
+/// Signs a request with the HMAC key of the first account.
 pub(crate) fn signed_call(method: &str, path: &str, query: &str, timestamp_ms: i64) -> Call {
     signed_call_of(&ACCOUNTS[0], method, path, query, timestamp_ms)
 }

@@ -4,15 +4,17 @@ use serde_json::{Value, json};
 use venue_sim::Call;
 use venue_sim::identity::API_KEY;
 
-use crate::client::{Client, NOON_MS, quiet, signature, signed_call};
+use crate::client::{Client, START_MS, signature, signed_call, without_market_maker};
 
 const ORDER: &str = "/api/v3/order";
 
+/// Returns the HTTP status, the error code and the message of an answer. The code of a success is 0.
 fn error(answer: (u16, Value)) -> (u16, i64, String) {
     let (status, body) = answer;
     (status, body["code"].as_i64().unwrap_or_default(), body["msg"].as_str().unwrap_or_default().into())
 }
 
+/// Returns the query of a buy of 0.01 BTC at 59,000, which rests below the opening price of 60,000.
 fn limit(client_order_id: &str) -> String {
     format!(
         "symbol=BTCUSDT&side=BUY&type=LIMIT&timeInForce=GTC&quantity=0.01&price=59000&newClientOrderId={client_order_id}"
@@ -21,24 +23,28 @@ fn limit(client_order_id: &str) -> String {
 
 #[test]
 fn order_is_placed_queried_and_canceled() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     let (status, placed) = client.signed("POST", ORDER, &limit("a"));
     assert_eq!(status, 200, "{placed}");
     let expected = json!({
-        "symbol": "BTCUSDT", "orderId": 1, "orderListId": -1, "clientOrderId": "a", "transactTime": NOON_MS,
+        "symbol": "BTCUSDT", "orderId": 1, "orderListId": -1, "clientOrderId": "a", "transactTime": START_MS,
         "price": "59000.00000000", "origQty": "0.01000000", "executedQty": "0.00000000",
         "origQuoteOrderQty": "0.00000000", "cummulativeQuoteQty": "0.00000000", "status": "NEW",
-        "timeInForce": "GTC", "type": "LIMIT", "side": "BUY", "workingTime": NOON_MS, "fills": [],
+        "timeInForce": "GTC", "type": "LIMIT", "side": "BUY", "workingTime": START_MS, "fills": [],
         "selfTradePreventionMode": "EXPIRE_MAKER",
     });
     assert_eq!(placed, expected);
+
     let (_, seen) = client.signed("GET", ORDER, "symbol=BTCUSDT&origClientOrderId=a");
     assert_eq!((&seen["orderId"], &seen["isWorking"]), (&json!(1), &json!(true)));
     let (_, open) = client.signed("GET", "/api/v3/openOrders", "");
     assert_eq!(open, json!([seen]));
+
+    // The order locks 0.01 × 59,000 of the initial 10,000,000 USDT.
     let (_, account) = client.signed("GET", "/api/v3/account", "omitZeroBalances=true");
     let usdt = json!({"asset": "USDT", "free": "9999410.00000000", "locked": "590.00000000"});
     assert!(account["balances"].as_array().unwrap().contains(&usdt), "{account}");
+
     let (_, gone) = client.signed("DELETE", ORDER, "symbol=BTCUSDT&orderId=1&newClientOrderId=x");
     assert_eq!(
         (&gone["status"], &gone["origClientOrderId"], &gone["clientOrderId"]),
@@ -50,12 +56,14 @@ fn order_is_placed_queried_and_canceled() {
 
 #[test]
 fn response_type_sets_level_of_detail() {
-    let mut client = Client::new(venue_sim::Options { allow_self_trades: true, ..quiet() });
-    let keys = |answer: (u16, Value)| answer.1.as_object().unwrap().len();
+    let mut client = Client::new(venue_sim::Options { allow_self_trades: true, ..without_market_maker() });
+    let field_count = |answer: (u16, Value)| answer.1.as_object().unwrap().len();
     for (wanted, fields) in [("ACK", 5), ("RESULT", 16), ("FULL", 17)] {
         let order = format!("{}&newOrderRespType={wanted}", limit(wanted));
-        assert_eq!(keys(client.signed("POST", ORDER, &order)), fields, "{wanted}");
+        assert_eq!(field_count(client.signed("POST", ORDER, &order)), fields, "{wanted}");
     }
+
+    // A `FULL` answer lists the fills.
     client.venue.place_manual_order(r#"{"symbol": "BTCUSDT", "side": "SELL", "type": "LIMIT", "timeInForce": "GTC", "quantity": "1", "price": "60000", "newClientOrderId": "hand"}"#).unwrap();
     let (_, filled) = client.signed(
         "POST",
@@ -74,14 +82,16 @@ fn response_type_sets_level_of_detail() {
     assert_eq!(ids, [(&json!(1), &json!(false)), (&json!(1), &json!(true))]);
 }
 
+/// With the default mode, an order that meets one of its own account does not trade: the resting order expires.
 #[test]
 fn self_trade_expires_the_resting_order() {
-    let mut client = Client::new(quiet());
-    let (_, info) = client.ask("GET", "/api/v3/exchangeInfo", "symbol=BTCUSDT");
+    let mut client = Client::new(without_market_maker());
+    let (_, info) = client.unsigned("GET", "/api/v3/exchangeInfo", "symbol=BTCUSDT");
     let symbol = &info["symbols"][0];
     assert_eq!(symbol["defaultSelfTradePreventionMode"], "EXPIRE_MAKER");
     let allowed = json!(["EXPIRE_TAKER", "EXPIRE_MAKER", "EXPIRE_BOTH", "DECREMENT"]);
     assert_eq!(symbol["allowedSelfTradePreventionModes"], allowed);
+
     client.signed("POST", ORDER, &limit("bid"));
     let ask = limit("ask").replace("BUY", "SELL");
     let (_, placed) = client.signed("POST", ORDER, &ask);
@@ -92,7 +102,7 @@ fn self_trade_expires_the_resting_order() {
 
 #[test]
 fn mode_none_needs_the_setting() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     let order = format!("{}&selfTradePreventionMode=NONE", limit("a"));
     let not_allowed = "This symbol does not allow the specified self-trade prevention mode.";
     assert_eq!(error(client.signed("POST", ORDER, &order)), (400, -1013, not_allowed.into()));
@@ -103,7 +113,7 @@ fn mode_none_needs_the_setting() {
 
 #[test]
 fn invalid_order_gets_binance_error() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     client.signed("POST", ORDER, &limit("twice"));
     let base = "symbol=BTCUSDT&side=BUY";
     for (query, code, msg) in [
@@ -176,34 +186,45 @@ fn invalid_order_gets_binance_error() {
         error(client.signed("DELETE", ORDER, "symbol=BTCUSDT&orderId=99")),
         (400, -2011, "Unknown order sent.".into())
     );
-    assert_eq!(client.ask("GET", "/api/v3/nothing", "").0, 404);
-    assert_eq!(client.ask("PUT", ORDER, "").0, 405);
+    assert_eq!(client.unsigned("GET", "/api/v3/nothing", "").0, 404);
+    assert_eq!(client.unsigned("PUT", ORDER, "").0, 405);
 }
 
 #[test]
-fn unknown_or_late_request_is_refused() {
-    let mut client = Client::new(quiet());
+fn unauthenticated_request_is_refused() {
+    let mut client = Client::new(without_market_maker());
     let account =
         |query: &str, key: Option<&str>| Call::rest("local", "GET", "/api/v3/account", query, "", key);
+
+    // The API key is missing, malformed or unknown.
     assert_eq!(error(client.send(&account("", None))).1, -2014);
     assert_eq!(error(client.send(&account("", Some("no-key")))).1, -2014);
     let answer = error(client.send(&account("", Some("nobodysKey"))));
     assert_eq!(answer, (401, -2015, "Invalid API-key, IP, or permissions for action.".into()));
+
+    // The timestamp is missing; then the signature is missing, or belongs to another payload.
     assert_eq!(error(client.send(&account("", Some(API_KEY)))).1, -1102);
-    let now = format!("timestamp={NOON_MS}");
+    let now = format!("timestamp={START_MS}");
     let unsigned = error(client.send(&account(&now, Some(API_KEY))));
     assert_eq!(unsigned.2, "Mandatory parameter 'signature' was not sent, was empty/null, or malformed.");
     let forged = format!("{now}&signature={}", signature("timestamp=1"));
     assert_eq!(error(client.send(&account(&forged, Some(API_KEY)))).1, -1022);
+}
+
+/// A timestamp must be less than 1,000 ms ahead of the exchange, and at most the default window of 5,000 ms behind it.
+#[test]
+fn timestamp_outside_window_is_refused() {
+    let mut client = Client::new(without_market_maker());
     for (timestamp_ms, code) in [
-        (NOON_MS + 999, None),
-        (NOON_MS + 1000, Some(-1021)),
-        (NOON_MS - 5000, None),
-        (NOON_MS - 5001, Some(-1021)),
+        (START_MS + 999, None),
+        (START_MS + 1000, Some(-1021)),
+        (START_MS - 5000, None),
+        (START_MS - 5001, Some(-1021)),
     ] {
         let (_, body) = client.send(&signed_call("GET", "/api/v3/account", "", timestamp_ms));
         assert_eq!(body["code"].as_i64(), code, "{timestamp_ms}");
     }
+
     let wide = client.signed("GET", "/api/v3/account", "recvWindow=60000.001");
     assert_eq!(error(wide).2, "'recvWindow' contains unexpected value. Cannot be greater than 60000.");
 }
@@ -211,17 +232,18 @@ fn unknown_or_late_request_is_refused() {
 /// A signature covers the query directly followed by the form, without a separator.
 #[test]
 fn form_parameters_equal_query_parameters() {
-    let mut client = Client::new(quiet());
-    let body = format!("side=BUY&type=MARKET&quantity=0.01&timestamp={NOON_MS}");
+    let mut client = Client::new(without_market_maker());
+    let body = format!("side=BUY&type=MARKET&quantity=0.01&timestamp={START_MS}");
     let body = format!("{body}&signature={}", signature(&format!("symbol=BTCUSDT{body}")));
     let call = Call::rest("local", "POST", ORDER, "symbol=BTCUSDT", &body, Some(API_KEY));
     assert_eq!(client.send(&call).0, 200);
 }
 
+/// The request arrives in time, but its window of 2,000 ms has closed when it is executed.
 #[test]
 fn timestamp_is_checked_again_before_execution() {
-    let mut client = Client::new(quiet());
-    let call = signed_call("POST", ORDER, &format!("{}&recvWindow=2000", limit("late")), NOON_MS);
+    let mut client = Client::new(without_market_maker());
+    let call = signed_call("POST", ORDER, &format!("{}&recvWindow=2000", limit("late")), START_MS);
     let arrival = client.arrive(&call);
     client.wait(2001);
     let reply = client.venue.execute(client.now_ms, &arrival, &call);
@@ -230,25 +252,28 @@ fn timestamp_is_checked_again_before_execution() {
     assert_eq!(ledger["orders"], json!([]));
     assert_eq!(
         (&ledger["requests"][0]["arrived_ms"], &ledger["requests"][0]["code"]),
-        (&json!(NOON_MS), &json!(-1021))
+        (&json!(START_MS), &json!(-1021))
     );
 }
 
+/// A query of the order and `openOrders` read the memory view, which lags by 1 s. `allOrders` reads the database view, which lags by 3 s. Until then the order does not exist (-2013).
 #[test]
 fn queries_lag_behind_the_engine() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     client.venue.change_settings(r#"{"memory_lag_ms": 1000, "database_lag_ms": 3000}"#).unwrap();
     client.signed("POST", ORDER, &limit("a"));
     let code =
         |client: &mut Client| error(client.signed("GET", ORDER, "symbol=BTCUSDT&origClientOrderId=a")).1;
     let rows =
         |client: &mut Client, path| client.signed("GET", path, "symbol=BTCUSDT").1.as_array().map(Vec::len);
+
     client.wait(999);
     assert_eq!(code(&mut client), -2013);
     client.wait(1);
     assert_eq!(code(&mut client), 0);
     assert_eq!(rows(&mut client, "/api/v3/openOrders"), Some(1));
     assert_eq!(rows(&mut client, "/api/v3/allOrders"), Some(0));
+
     client.wait(2000);
     assert_eq!(rows(&mut client, "/api/v3/allOrders"), Some(1));
     // The engine has removed the order at once, the memory view shows that a second later.
@@ -260,19 +285,21 @@ fn queries_lag_behind_the_engine() {
 
 #[test]
 fn requests_without_weight_are_limited() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     client.venue.change_settings(r#"{"requests_per_5_minutes": 2}"#).unwrap();
     let statuses = ["a", "b", "c"].map(|id| client.signed("POST", ORDER, &limit(id)).0);
     assert_eq!(statuses, [200, 200, 429]);
 }
 
+/// One client exceeds the order limit, then the weight limit, and is banned when it keeps sending.
 #[test]
 fn weight_and_orders_are_limited() {
-    let mut client = Client::new(quiet());
-    let reply = client.reply(&signed_call("POST", ORDER, &limit("a"), NOON_MS));
+    let mut client = Client::new(without_market_maker());
+    let reply = client.reply(&signed_call("POST", ORDER, &limit("a"), START_MS));
     let header = |name: &str| reply.headers.iter().find(|(n, _)| *n == name).map(|(_, value)| value.clone());
     assert_eq!(header("x-mbx-used-weight-1m"), Some("0".into()));
     assert_eq!(header("x-mbx-order-count-10s"), Some("1".into()));
+
     client.venue.change_settings(r#"{"orders_per_10_seconds": 1, "weight_per_minute": 45}"#).unwrap();
     let refused = error(client.signed("POST", ORDER, &limit("b")));
     let msg = "Too many orders placed without trading; current limit is 1 non-trading orders per 10 SECOND. \
@@ -283,33 +310,39 @@ fn weight_and_orders_are_limited() {
         counts[0],
         json!({"rateLimitType": "ORDERS", "interval": "SECOND", "intervalNum": 10, "limit": 1, "count": 1})
     );
-    let reply = client.reply(&signed_call("GET", "/api/v3/account", "", NOON_MS));
+
+    // The refused order weighed 1 and the query of the counts 40. The account's 20 exceed the limit of 45.
+    let reply = client.reply(&signed_call("GET", "/api/v3/account", "", START_MS));
     assert_eq!(reply.status, 429);
-    // By this clock noon is 20 s into its minute.
+    // The tests start 20 s into a minute.
     assert!(reply.headers.contains(&("retry-after", "40".into())), "{:?}", reply.headers);
+
     while client.signed("GET", ORDER, "symbol=BTCUSDT&orderId=1").0 == 429 {}
-    assert_eq!(client.ask("GET", "/api/v3/ping", "").0, 418);
+    assert_eq!(client.unsigned("GET", "/api/v3/ping", "").0, 418);
     client.wait(120_000);
-    assert_eq!(client.ask("GET", "/api/v3/ping", "").0, 200);
+    assert_eq!(client.unsigned("GET", "/api/v3/ping", "").0, 200);
 }
 
 #[test]
 fn only_refused_orders_have_weight() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
+    // Returns the HTTP status, and the total weight that the address has used so far.
     let mut weight = |method: &str, path: &str, query: &str| {
-        let reply = client.reply(&signed_call(method, path, query, NOON_MS));
+        let reply = client.reply(&signed_call(method, path, query, START_MS));
         let used = reply.headers.iter().find(|(name, _)| *name == "x-mbx-used-weight-1m");
         (reply.status, used.map(|(_, used)| used.clone()).unwrap_or_default())
     };
     let old = "symbol=BTCUSDT&origClientOrderId=a";
     let replace = format!("{}&cancelReplaceMode=STOP_ON_FAILURE&cancelOrigClientOrderId=a", limit("b"));
+
     assert_eq!(weight("POST", ORDER, &limit("a")), (200, "0".into()));
     assert_eq!(weight("POST", ORDER, &limit("a")), (400, "1".into()));
     assert_eq!(weight("POST", "/api/v3/order/cancelReplace", &replace), (200, "1".into()));
     assert_eq!(weight("DELETE", ORDER, old), (400, "2".into()));
     assert_eq!(weight("DELETE", "/api/v3/openOrders", "symbol=BTCUSDT"), (200, "2".into()));
     assert_eq!(weight("GET", ORDER, old), (200, "6".into()));
-    let (_, info) = client.ask("GET", "/api/v3/exchangeInfo", "");
+
+    let (_, info) = client.unsigned("GET", "/api/v3/exchangeInfo", "");
     let raw =
         json!({"rateLimitType": "RAW_REQUESTS", "interval": "MINUTE", "intervalNum": 5, "limit": 300_000});
     assert_eq!(info["rateLimits"][1], raw);
@@ -317,7 +350,7 @@ fn only_refused_orders_have_weight() {
 
 #[test]
 fn cancel_replace_swaps_orders_in_one_request() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     client.signed("POST", ORDER, &limit("a"));
     let replace = |mode: &str, old: &str, new: &str| {
         format!("{}&cancelReplaceMode={mode}&cancelOrigClientOrderId={old}", limit(new))
@@ -325,12 +358,16 @@ fn cancel_replace_swaps_orders_in_one_request() {
     let mut send = |query: &str| client.signed("POST", "/api/v3/order/cancelReplace", query);
     let (status, both) = send(&replace("STOP_ON_FAILURE", "a", "b"));
     assert_eq!((status, &both["newOrderResponse"]["clientOrderId"]), (200, &json!("b")));
+
+    // The order `a` is gone now, so each further cancel fails. The mode decides whether the new order is still placed.
     let (status, none) = send(&replace("STOP_ON_FAILURE", "a", "c"));
     assert_eq!((status, &none["code"]), (400, &json!(-2022)));
     assert_eq!(none["data"]["newOrderResult"], json!("NOT_ATTEMPTED"));
     let (status, half) = send(&replace("ALLOW_FAILURE", "a", "c"));
     assert_eq!((status, &half["code"]), (409, &json!(-2021)));
     assert_eq!(half["data"]["cancelResponse"], json!({"code": -2011, "msg": "Unknown order sent."}));
+
+    // The order `c` is open now, so the new order fails too, as a duplicate.
     let (status, neither) = send(&replace("ALLOW_FAILURE", "a", "c"));
     assert_eq!((status, &neither["code"]), (400, &json!(-2022)));
 }
@@ -338,17 +375,19 @@ fn cancel_replace_swaps_orders_in_one_request() {
 #[test]
 fn market_data_is_public() {
     let mut client = Client::new(venue_sim::Options::default());
-    let (_, info) = client.ask("GET", "/api/v3/exchangeInfo", "symbols=%5B%22BTCUSDT%22%5D");
+    let (_, info) = client.unsigned("GET", "/api/v3/exchangeInfo", "symbols=%5B%22BTCUSDT%22%5D");
     assert_eq!(info["symbols"][0]["filters"][0]["tickSize"], json!("0.01000000"));
-    assert_eq!(error(client.ask("GET", "/api/v3/exchangeInfo", "symbol=NONE")).1, -1121);
-    let (_, depth) = client.ask("GET", "/api/v3/depth", "symbol=BTCUSDT&limit=3");
+    assert_eq!(error(client.unsigned("GET", "/api/v3/exchangeInfo", "symbol=NONE")).1, -1121);
+
+    let (_, depth) = client.unsigned("GET", "/api/v3/depth", "symbol=BTCUSDT&limit=3");
     assert_eq!(depth["bids"].as_array().map(Vec::len), Some(3));
-    let (_, ticker) = client.ask("GET", "/api/v3/ticker/bookTicker", "symbol=BTCUSDT");
+    let (_, ticker) = client.unsigned("GET", "/api/v3/ticker/bookTicker", "symbol=BTCUSDT");
     assert_eq!(ticker["bidPrice"], depth["bids"][0][0]);
-    assert_eq!(client.ask("GET", "/api/v3/ticker/price", "").1.as_array().map(Vec::len), Some(2));
+    assert_eq!(client.unsigned("GET", "/api/v3/ticker/price", "").1.as_array().map(Vec::len), Some(2));
+
     let before = depth["bids"][0].clone();
     client.wait(5_000);
-    let (_, later) = client.ask("GET", "/api/v3/depth", "symbol=BTCUSDT&limit=3");
+    let (_, later) = client.unsigned("GET", "/api/v3/depth", "symbol=BTCUSDT&limit=3");
     assert_ne!(later["bids"][0], before, "the market maker has changed its quotes");
 }
 
@@ -358,34 +397,39 @@ fn last_price_and_candles_follow_quotes() {
     for _ in 0..180 {
         client.wait(1000);
     }
-    let (_, candles) = client.ask("GET", "/api/v3/klines", "symbol=BTCUSDT&interval=1m");
-    // The exchange started 20 s into a minute, and three more minutes have started since.
+
+    let (_, candles) = client.unsigned("GET", "/api/v3/klines", "symbol=BTCUSDT&interval=1m");
+    // The exchange started 20 s into a minute, and three more minutes have started since. So the last four of the 500 candles have trades. A row has the open time at 0, the open at 1, the close at 4 and the number of trades at 8.
     let (before, rows) = candles.as_array().unwrap().split_at(496);
     assert!(before.iter().all(|row| row[4] == before[0][1] && row[8] == 0), "flat before the start");
-    assert_eq!(rows[0][0], json!(NOON_MS - 20_000));
+    assert_eq!(rows[0][0], json!(START_MS - 20_000));
     assert_eq!(rows[1][8], json!(60), "one trade a second");
-    let (_, trades) = client.ask("GET", "/api/v3/aggTrades", "symbol=BTCUSDT&limit=1");
+
+    let (_, trades) = client.unsigned("GET", "/api/v3/aggTrades", "symbol=BTCUSDT&limit=1");
     assert_eq!(rows[3][4], trades[0]["p"]);
-    let (_, ticker) = client.ask("GET", "/api/v3/ticker/price", "symbol=BTCUSDT");
+    let (_, ticker) = client.unsigned("GET", "/api/v3/ticker/price", "symbol=BTCUSDT");
     assert_eq!(ticker["price"], trades[0]["p"]);
+
     let from_start = format!("symbol=BTCUSDT&interval=1m&startTime={}&limit=2", rows[0][0]);
-    let (_, first) = client.ask("GET", "/api/v3/klines", &from_start);
+    let (_, first) = client.unsigned("GET", "/api/v3/klines", &from_start);
     assert_eq!(first, json!([rows[0], rows[1]]));
-    let (_, last) = client.ask("GET", "/api/v3/klines", "symbol=BTCUSDT&interval=1m&limit=1");
+    let (_, last) = client.unsigned("GET", "/api/v3/klines", "symbol=BTCUSDT&interval=1m&limit=1");
     assert_eq!(last, json!([rows[3]]));
-    assert_eq!(error(client.ask("GET", "/api/v3/klines", "symbol=BTCUSDT&interval=2m")).1, -1120);
-    let (_, old) = client.ask("GET", "/api/v3/historicalTrades", "symbol=BTCUSDT&fromId=5&limit=2");
+    assert_eq!(error(client.unsigned("GET", "/api/v3/klines", "symbol=BTCUSDT&interval=2m")).1, -1120);
+
+    let (_, old) = client.unsigned("GET", "/api/v3/historicalTrades", "symbol=BTCUSDT&fromId=5&limit=2");
     assert_eq!((&old[0]["id"], &old[1]["id"]), (&json!(5), &json!(6)));
 }
 
+/// The client signs with its own clock. Its timestamp is refused (-1021) if the exchange is more than 5,000 ms ahead, or at least 1,000 ms behind.
 #[test]
 fn clock_skew_shifts_the_exchange_time() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     for (skew_ms, code) in
         [(2_000, None), (5_001, Some(-1021)), (-999, None), (-1_000, Some(-1021)), (0, None)]
     {
         client.venue.change_settings(&format!(r#"{{"clock_skew_ms": {skew_ms}}}"#)).unwrap();
-        assert_eq!(client.ask("GET", "/api/v3/time", "").1, json!({"serverTime": NOON_MS + skew_ms}));
+        assert_eq!(client.unsigned("GET", "/api/v3/time", "").1, json!({"serverTime": START_MS + skew_ms}));
         let (_, body) = client.signed("GET", "/api/v3/account", "");
         assert_eq!(body["code"].as_i64(), code, "{skew_ms}");
     }
@@ -393,24 +437,26 @@ fn clock_skew_shifts_the_exchange_time() {
 
 #[test]
 fn halted_symbol_refuses_orders() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     client.signed("POST", ORDER, &limit("a"));
     client.venue.halt(r#"{"symbol": "BTCUSDT"}"#).unwrap();
     assert_eq!(error(client.signed("POST", ORDER, &limit("b"))), (400, -2010, "Market is closed.".into()));
     let cancel = "symbol=BTCUSDT&origClientOrderId=a";
     assert_eq!(error(client.signed("DELETE", ORDER, cancel)), (400, -2011, "Market is closed.".into()));
-    let (_, info) = client.ask("GET", "/api/v3/exchangeInfo", "symbolStatus=HALT");
+    let (_, info) = client.unsigned("GET", "/api/v3/exchangeInfo", "symbolStatus=HALT");
     assert_eq!(info["symbols"].as_array().map(Vec::len), Some(1));
+
     client.venue.halt(r#"{"status": "CANCEL_ONLY"}"#).unwrap();
     assert_eq!(error(client.signed("POST", ORDER, &limit("b"))).1, -2010);
     assert_eq!(client.signed("DELETE", ORDER, cancel).0, 200);
+
     client.venue.halt(r#"{"status": "TRADING"}"#).unwrap();
     assert_eq!(client.signed("POST", ORDER, &limit("b")).0, 200);
 }
 
 #[test]
 fn wallet_endpoints_answer_trading_clients() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     let (_, fees) = client.signed("GET", "/sapi/v1/asset/tradeFee", "symbol=BTCUSDT");
     let expected =
         json!([{"symbol": "BTCUSDT", "makerCommission": "0.00100000", "takerCommission": "0.00100000"}]);
@@ -428,7 +474,7 @@ fn same_seed_gives_same_market() {
         let mut client = Client::new(venue_sim::Options { seed, ..Default::default() });
         client.wait(10_000);
         client.signed("POST", ORDER, "symbol=BTCUSDT&side=BUY&type=MARKET&quantity=1");
-        (client.ask("GET", "/api/v3/depth", "symbol=BTCUSDT").1, client.venue.ledger())
+        (client.unsigned("GET", "/api/v3/depth", "symbol=BTCUSDT").1, client.venue.ledger())
     };
     assert_eq!(play(1), play(1));
     assert_ne!(play(1).0, play(2).0);
@@ -436,15 +482,16 @@ fn same_seed_gives_same_market() {
 
 #[test]
 fn maintenance_answers_only_status_requests() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     client.signed("POST", ORDER, &limit("a"));
     client.venue.set_maintenance(r#"{"on": true, "expire_orders": true}"#).unwrap();
     assert_eq!(
-        client.ask("GET", "/sapi/v1/system/status", "").1,
+        client.unsigned("GET", "/sapi/v1/system/status", "").1,
         json!({"status": 1, "msg": "system maintenance"})
     );
     let refused = error(client.signed("POST", ORDER, &limit("b")));
     assert_eq!(refused, (503, -1016, "This service is no longer available.".into()));
+
     client.venue.set_maintenance(r#"{"on": false}"#).unwrap();
     let (_, order) = client.signed("GET", ORDER, "symbol=BTCUSDT&origClientOrderId=a");
     assert_eq!((&order["status"], &order["expiryReason"]), (&json!("EXPIRED"), &json!("EXCHANGE_CANCELED")));
@@ -452,7 +499,7 @@ fn maintenance_answers_only_status_requests() {
 
 #[test]
 fn invalid_control_request_names_the_problem() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     client.signed("POST", ORDER, &limit("a"));
     let venue = &mut client.venue;
     for (answer, words) in [

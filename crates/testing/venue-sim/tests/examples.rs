@@ -36,10 +36,12 @@ impl Examples {
         assert_eq!(differences, Differences::default(), "beside {name}");
     }
 
-    /// Compares events with the fields of their type in the SDK.
+    /// Compares events with the fields of their type in the SDK. `absent` lists the fields that none of the events may have.
     fn compare_event(&self, name: &str, events: &[&Value], absent: &[&str]) {
         let fields = self.0["events"][name].as_object().expect("there is a type of this name");
         let mut wrong = Vec::new();
+
+        // Each field of an event must be in the SDK, with the same JSON type.
         for event in events {
             for (field, value) in event.as_object().expect("an event is an object") {
                 let is_nested = value.is_array() || value.is_object();
@@ -51,9 +53,11 @@ impl Examples {
                 }
             }
         }
+
+        // Each field of the SDK must be either in some event or listed as absent, and not both.
         for field in fields.keys() {
-            let is_there = events.iter().any(|event| event.get(field).is_some());
-            if is_there == absent.contains(&field.as_str()) {
+            let is_present = events.iter().any(|event| event.get(field).is_some());
+            if is_present == absent.contains(&field.as_str()) {
                 wrong.push(format!("{field} of {name}: it is there, or named as absent"));
             }
         }
@@ -62,6 +66,7 @@ impl Examples {
 }
 
 impl Differences {
+    /// Records how the answers differ from the example at `path`, in kind of value and in fields, at any depth.
     fn compare(&mut self, path: &str, example: &Value, answers: &[&Value], absent: &[&str]) {
         for answer in answers {
             if kind(answer) != kind(example) {
@@ -69,8 +74,10 @@ impl Differences {
                 return;
             }
         }
+
         match example {
             Value::Object(fields) => {
+                // Each field of the example must be either in some answer or listed as absent, and not both.
                 for (name, of_example) in fields {
                     let path = format!("{path}.{name}");
                     let found: Vec<&Value> = answers.iter().filter_map(|answer| answer.get(name)).collect();
@@ -81,6 +88,8 @@ impl Differences {
                         self.compare(&path, of_example, &found, absent);
                     }
                 }
+
+                // No answer may have a field that the example lacks.
                 for answer in answers {
                     let beyond = answer.as_object().into_iter().flatten();
                     let beyond = beyond.filter(|(name, _)| !fields.contains_key(*name));
@@ -106,6 +115,7 @@ impl Differences {
     }
 }
 
+/// The type of a JSON value. Unlike JSON, it distinguishes amounts from other strings, and integers from fractions.
 #[derive(Debug, PartialEq)]
 enum Kind {
     Amount,
@@ -135,6 +145,7 @@ fn kind(value: &Value) -> Kind {
     }
 }
 
+/// Returns the name that the examples of events use for the type of a value.
 fn kind_of_json(value: &Value) -> &'static str {
     match value {
         Value::String(_) => "string",
@@ -144,6 +155,7 @@ fn kind_of_json(value: &Value) -> &'static str {
     }
 }
 
+/// Tests the comparison itself: it must report a wrong type, an empty list, an extra field and a missing one.
 #[test]
 fn every_difference_is_reported() {
     let example = serde_json::json!({"id": 1, "price": "1.0", "fills": [{"qty": "2"}], "gone": true});
@@ -166,6 +178,8 @@ fn every_difference_is_reported() {
         wrong[field] = value;
         assert!(found(wrong, &[])[0].contains(words), "{words}");
     }
+
+    // A field that is listed as absent must be missing, and only such a field may be.
     assert_eq!(found(right.clone(), &["gone"]).len(), 1);
     let mut without = right;
     without.as_object_mut().map(|fields| fields.remove("gone"));

@@ -1,44 +1,49 @@
-//! Tests what happens behind a client's back: to its orders, its symbols, its keys and its order count.
+//! Tests what happens without a request of the client: to its orders, its symbols, its keys and its order count.
 
 use serde_json::{Value, json};
 use venue_sim::identity::{ACCOUNTS, API_KEY, ED25519_API_KEY};
 use venue_sim::limits::ORDERS_PER_DAY;
 
-use crate::client::{Client, NOON_MS, quiet, signature, signed_call};
+use crate::client::{Client, START_MS, signature, signed_call, without_market_maker};
 
 const ORDER: &str = "symbol=ETHUSDT&side=BUY&type=LIMIT_MAKER&quantity=2&price=2000";
 
 /// Returns a subscribed client whose order `mine` rests with the id 1.
-fn resting() -> Client {
-    let mut client = Client::new(quiet());
+fn client_with_resting_order() -> Client {
+    let mut client = Client::new(without_market_maker());
     assert_eq!(client.signed("POST", "/api/v3/order", &format!("{ORDER}&newClientOrderId=mine")).0, 200);
-    let session = client.venue.connect(NOON_MS, "local", false);
-    let signature = signature(&format!("apiKey={API_KEY}&timestamp={NOON_MS}"));
-    let params = json!({"apiKey": API_KEY, "timestamp": NOON_MS, "signature": signature});
+    let session = client.venue.connect(START_MS, "local", false);
+    let signature = signature(&format!("apiKey={API_KEY}&timestamp={START_MS}"));
+    let params = json!({"apiKey": API_KEY, "timestamp": START_MS, "signature": signature});
     assert_eq!(client.ws(session, "userDataStream.subscribe.signature", params)["status"], 200);
     client
 }
 
+/// Returns the body of a signed query about ETHUSDT. `query` is empty or starts with `&`.
 fn get(client: &mut Client, endpoint: &str, query: &str) -> Value {
     client.signed("GET", &format!("/api/v3/{endpoint}"), &format!("symbol=ETHUSDT{query}")).1
 }
 
+/// Returns the locked USDT, which is the third row after BTC and ETH.
 fn locked(client: &mut Client) -> Value {
     client.signed("GET", "/api/v3/account", "").1["balances"][2]["locked"].take()
 }
 
+/// Returns the values of these fields in the next account event.
 fn next_event(client: &mut Client, fields: &[&str]) -> Value {
-    let frame = client.heard().expect("an event");
+    let frame = client.next_message().expect("an event");
     fields.iter().map(|field| frame["event"][field].clone()).collect()
 }
 
+/// The order for 2 ETH at 2,000 is reduced to 0.5 and renamed. After that its old client id is unknown, but its order id still works.
 #[test]
 fn amended_order_loses_its_client_id() {
-    let mut client = resting();
+    let mut client = client_with_resting_order();
     let amend = |quantity| json!({"symbol": "ETHUSDT", "order_id": 1, "quantity": quantity, "new_client_order_id": "new"});
     for quantity in ["0", "2"] {
         assert!(client.venue.amend(&amend(quantity).to_string()).unwrap_err().contains("must be above"));
     }
+
     client.venue.amend(&amend("0.5").to_string()).unwrap();
     assert_eq!(
         next_event(&mut client, &["x", "c", "C", "q"]),
@@ -53,9 +58,10 @@ fn amended_order_loses_its_client_id() {
     assert_eq!(client.signed("DELETE", "/api/v3/order", "symbol=ETHUSDT&orderId=1").0, 200);
 }
 
+/// A fill by smart order routing has an allocation id `a` instead of a trade id `t`. It is listed in `myAllocations`, and the ordinary fill of the rest in `myTrades`.
 #[test]
 fn routed_fill_is_only_an_allocation() {
-    let mut client = resting();
+    let mut client = client_with_resting_order();
     client.venue.fill(r#"{"symbol": "ETHUSDT", "order_id": 1, "quantity": "0.5", "sor": true}"#).unwrap();
     assert_eq!(next_event(&mut client, &["t", "a", "uS"]), json!([-1, 0, true]));
     client.venue.fill(r#"{"symbol": "ETHUSDT", "order_id": 1}"#).unwrap();
@@ -69,41 +75,43 @@ fn routed_fill_is_only_an_allocation() {
 
 #[test]
 fn expiry_closes_one_order() {
-    let mut client = resting();
+    let mut client = client_with_resting_order();
     assert!(client.venue.expire(r#"{"symbol": "ETHUSDT", "order_id": 1, "sor": true}"#).is_err());
     client.venue.expire(r#"{"symbol": "ETHUSDT", "order_id": 1}"#).unwrap();
     assert_eq!(next_event(&mut client, &["X", "c"]), json!(["EXPIRED", "mine"]));
 }
 
+/// The market maker's side of the fill takes the order id 2. So the next order gets 3, unless the ids restart.
 #[test]
 fn wipe_forgets_orders_without_an_event() {
     for (restart_ids, next_id) in [(false, 3), (true, 1)] {
-        let mut client = resting();
+        let mut client = client_with_resting_order();
         client.venue.fill(r#"{"symbol": "ETHUSDT", "order_id": 1, "quantity": "1"}"#).unwrap();
-        client.all_heard();
+        client.unread_events();
         client.venue.wipe(&json!({"restart_ids": restart_ids}).to_string()).unwrap();
         assert_eq!(get(&mut client, "order", "&orderId=1")["code"], -2013);
         for endpoint in ["openOrders", "allOrders", "myTrades"] {
             assert_eq!(get(&mut client, endpoint, ""), json!([]), "{endpoint}");
         }
-        assert_eq!((locked(&mut client), client.heard()), (json!("0.00000000"), None));
+        assert_eq!((locked(&mut client), client.next_message()), (json!("0.00000000"), None));
         assert_eq!(client.signed("POST", "/api/v3/order", ORDER).1["orderId"], next_id);
     }
 }
 
 #[test]
 fn delisted_symbol_is_unknown_until_relisted() {
-    let mut client = resting();
+    let mut client = client_with_resting_order();
     client.venue.halt(r#"{"symbol": "ETHUSDT", "status": "DELISTED"}"#).unwrap();
     for endpoint in ["openOrders", "allOrders", "myTrades", "myAllocations", "exchangeInfo"] {
         assert_eq!(get(&mut client, endpoint, "")["code"], -1121, "{endpoint}");
     }
-    let symbols = &client.ask("GET", "/api/v3/exchangeInfo", "showPermissionSets=false").1["symbols"];
+    let symbols = &client.unsigned("GET", "/api/v3/exchangeInfo", "showPermissionSets=false").1["symbols"];
     assert_eq!(json!([symbols[0]["permissionSets"], symbols[1]]), json!([[], null]));
     client.venue.halt(r#"{"symbol": "ETHUSDT", "status": "TRADING"}"#).unwrap();
     assert_eq!(get(&mut client, "order", "&orderId=1")["status"], "EXPIRED");
 }
 
+/// The client signs with the HMAC key of `sim`. Each row has a change of keys, and the HTTP status that its queries and its order requests then get.
 #[test]
 fn permission_limits_only_its_key() {
     for (change, reads, trades) in [
@@ -112,7 +120,7 @@ fn permission_limits_only_its_key() {
         (json!({"permission": "revoked", "api_key": ED25519_API_KEY}), 200, 200),
         (json!({"permission": "revoked", "account": "main"}), 200, 200),
     ] {
-        let mut client = resting();
+        let mut client = client_with_resting_order();
         client.venue.change_keys(&change.to_string()).unwrap();
         assert_eq!(client.signed("GET", "/api/v3/account", "").0, reads, "{change}");
         assert_eq!(client.signed("POST", "/api/v3/order/test", ORDER).0, trades, "{change}");
@@ -123,9 +131,9 @@ fn permission_limits_only_its_key() {
 
 #[test]
 fn order_count_stops_only_its_account() {
-    let mut client = resting();
+    let mut client = client_with_resting_order();
     client.venue.set_order_count(&json!({"per_day": ORDERS_PER_DAY}).to_string()).unwrap();
-    let reply = client.reply(&signed_call("POST", "/api/v3/order", ORDER, NOON_MS));
+    let reply = client.reply(&signed_call("POST", "/api/v3/order", ORDER, START_MS));
     assert_eq!(reply.status, 429);
     assert!(reply.headers.contains(&("x-mbx-order-count-1d", ORDERS_PER_DAY.to_string())));
     assert!(reply.headers.contains(&("retry-after", "6400".into())), "until midnight");
@@ -135,7 +143,7 @@ fn order_count_stops_only_its_account() {
 
 #[test]
 fn fault_matches_an_account() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     let busy = json!({"answer": {"signal": "too_many_orders", "executed": false}});
     let script = json!({"faults": [{"on": "request", "match": {"account": "main"}, "do": busy}]});
     client.venue.arm(&script.to_string()).unwrap();

@@ -9,10 +9,11 @@ use tokio::time::Instant;
 use tokio_tungstenite::client_async;
 use venue_sim::memory::Memory;
 
-use crate::client::{NOON_MS, quiet};
+use crate::client::{START_MS, without_market_maker};
 use crate::serving::run;
 use crate::sockets::Socket;
 
+/// With a round trip of 80 ms, a request executes after 40 ms and is answered after 80. An event needs only the way back.
 #[tokio::test(start_paused = true)]
 async fn round_trip_delays_each_direction() {
     let running = run();
@@ -20,7 +21,7 @@ async fn round_trip_delays_each_direction() {
     let mut trades = Socket::open(&running, "/ws/btcusdt@trade").await;
     running.operate("POST", "/settings", r#"{"round_trip_ms": 80}"#).await;
     let (answer, took) = running.request(running.order("a")).await;
-    assert!(answer.contains(&format!("\"transactTime\":{}", NOON_MS + 40)), "{answer}");
+    assert!(answer.contains(&format!("\"transactTime\":{}", START_MS + 40)), "{answer}");
     assert_eq!(took.as_millis(), 80);
 
     let begun = Instant::now();
@@ -36,16 +37,17 @@ async fn round_trip_delays_each_direction() {
     assert_eq!(begun.elapsed().as_millis(), 80);
 }
 
+/// Each block closes an open WebSocket at once. A row has the HTTP status that an order and a new WebSocket then get.
 #[tokio::test(start_paused = true)]
 async fn firewall_answers_instead_of_the_exchange() {
     for (block, of_order, of_upgrade) in [("websockets", "200", "403"), ("location", "451", "451")] {
         let running = run();
         let mut open = Socket::open(&running, "/ws-api/v3").await;
         running.operate("POST", "/firewall", &json!({"block": block}).to_string()).await;
-        assert_eq!((open.next().await, running.now_ms()), (None, NOON_MS));
+        assert_eq!((open.next().await, running.now_ms()), (None, START_MS));
         let (answer, _) = running.request(running.order("a")).await;
         assert!(answer.starts_with(&format!("HTTP/1.1 {of_order}")), "{answer}");
-        assert_eq!(running.is_there("a").await, of_order == "200");
+        assert_eq!(running.has_order("a").await, of_order == "200");
         let refused = client_async("ws://sim/ws-api/v3", running.connect()).await.unwrap_err();
         assert!(refused.to_string().contains(of_upgrade), "{refused}");
     }
@@ -53,7 +55,7 @@ async fn firewall_answers_instead_of_the_exchange() {
 
 #[tokio::test(start_paused = true)]
 async fn blocked_address_loses_its_connections() {
-    let (exchange, run) = Memory::new(quiet(), Arc::new(|| NOON_MS));
+    let (exchange, run) = Memory::new(without_market_maker(), Arc::new(|| START_MS));
     tokio::spawn(run);
     let (mut open, begun) = (exchange.try_connect("a").unwrap(), Instant::now());
     exchange.operate("POST", "/firewall", &json!({"address": "a", "block": "connections"})).await.unwrap();

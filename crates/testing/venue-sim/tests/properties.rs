@@ -28,6 +28,7 @@ const PREVENTIONS: [SelfTradePrevention; 5] = [
     SelfTradePrevention::Decrement,
 ];
 
+/// Generates new orders of every type and account. Few client ids make some of them duplicates.
 fn orders() -> impl Strategy<Value = Command> {
     let shape =
         (0..ACCOUNTS.len(), any::<bool>(), 0..ORDER_TYPES.len(), 0..TIMES.len(), 0..PREVENTIONS.len());
@@ -58,6 +59,7 @@ fn orders() -> impl Strategy<Value = Command> {
     )
 }
 
+/// Generates the commands that both products have: mostly new orders, and some cancels, expiries and changes of the symbol's status.
 fn commands() -> impl Strategy<Value = Command> {
     let account = || (0..ACCOUNTS.len()).prop_map(|account| ACCOUNTS[account].to_owned());
     prop_oneof![
@@ -92,7 +94,7 @@ fn spot_commands() -> impl Strategy<Value = Command> {
     ]
 }
 
-/// Returns a list with the account, side and quantity of an order, around the opening price.
+/// Returns a list with the account, side and quantity of an order, around the opening price. `shape`, from 0 to 4, selects the types of the legs and their distance from that price.
 fn list_around(order: Command, shape: i64) -> Command {
     let Command::Place(new) = order else { return order };
     let losing = if new.side == Side::Buy { 1 + shape } else { -1 - shape };
@@ -142,18 +144,25 @@ fn engine() -> Engine {
     engine
 }
 
-fn judge(engine: &Engine) {
+/// Asserts the invariants of a spot engine from `engine()`.
+fn assert_invariants(engine: &Engine) {
     let open: Vec<_> = engine.open_orders(SYMBOL).collect();
     assert!(engine.crossed().is_empty(), "the best bid is not below the best ask");
+
+    // Each of the two accounts has deposited 1 BTC and 60,000 USDT.
     for (asset, total) in engine.supply() {
         let paid_in = if asset == "BTC" { 2 } else { 120_000 };
         assert_eq!(total, Decimal::from(paid_in), "the total of {asset} has changed");
     }
+
+    // Once a leg has traded or triggered, the other one is closed.
     for leg in open.iter().filter(|order| order.list_id.is_some()) {
         let has_begun = !leg.executed.is_zero() || (leg.is_working && leg.order_type.has_stop());
         let open_legs = open.iter().filter(|order| order.list_id == leg.list_id).count();
         assert!(!has_begun || open_legs == 1, "both legs of a list can trade");
     }
+
+    // A locked balance is the sum of what the account's open orders have locked.
     for account in ["sim", "other"] {
         for (asset, balance) in engine.balances(account) {
             let own = open.iter().filter(|order| {
@@ -181,6 +190,7 @@ fn futures() -> Engine {
     engine
 }
 
+/// Adapts a generated command to futures; `None` for an order that only spot has. `only_reduces` makes an order reduce-only.
 fn on_futures(command: Command, only_reduces: bool) -> Option<Command> {
     let Command::Place(new) = command else { return Some(command) };
     let has_price = new.order_type.has_price();
@@ -206,6 +216,7 @@ proptest! {
             let _refused = engine.apply(second as i64 * 1000, command);
             engine.take_events();
             prop_assert!(engine.crossed().is_empty(), "the best bid is not below the best ask");
+            // Each of the two accounts has deposited 300 USDT.
             let supply = engine.supply();
             prop_assert_eq!(supply["USDT"].normalize(), Decimal::from(600), "the total balance has changed");
             let held = |account: &str| engine.positions(account).next().map(|(_, positions)| positions.net().quantity);
@@ -246,7 +257,7 @@ proptest! {
                     prop_assert!(better, "a fill at a worse price than the limit");
                 }
             }
-            judge(&engine);
+            assert_invariants(&engine);
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A script whose name starts with `futures` uses futures, any other spot. It contains commands, `---`, and the resulting events.
 //! `UPDATE_GOLDENFILES=1 cargo test -p venue-sim` writes the results again. The accounts are `sim`, `other`, and the market maker
-//! `market_maker`, whose balance may be negative. The symbol is BTCUSDT unless `symbol=` sets another. Each command runs one second
+//! `house`, whose balance may be negative. The symbol is BTCUSDT unless `symbol=` sets another. Each command runs one second
 //! after the previous one.
 //!
 //! | command | effect |
@@ -65,9 +65,11 @@ scripts! {
     time_in_force
 }
 
+/// The engine and the clock of one running script.
 struct Script {
     engine: Engine,
     at_ms: i64,
+    /// The number of order commands so far, from which default client order ids are made.
     orders: u32,
 }
 
@@ -84,6 +86,7 @@ impl Script {
         Script { engine, at_ms: 0, orders: 0 }
     }
 
+    /// Fires the countdowns that are due, then executes a command. Returns the script's output: a line for each event, and the rejection if there is one.
     fn apply(&mut self, command: Command) -> Result<String> {
         self.engine.apply(self.at_ms, Command::Elapse)?;
         let refused = self.engine.apply(self.at_ms, command).err();
@@ -97,6 +100,7 @@ impl Script {
         Ok(out)
     }
 
+    /// Parses the arguments of `buy` or `sell`.
     fn order(&mut self, side: Side, mut args: ArgumentConsumer<'_>) -> Result<Command> {
         self.orders += 1;
         let account = text(args.next_pos())?;
@@ -129,6 +133,7 @@ impl Script {
         Ok(Command::Place(new))
     }
 
+    /// Parses the arguments of `cancel`.
     fn cancel(mut args: ArgumentConsumer<'_>) -> Result<Command> {
         let account = text(args.next_pos())?;
         let order_id = args.next_pos().map(|id| id.parse::<u64>()).transpose()?;
@@ -147,6 +152,7 @@ impl Script {
         Ok(Command::Countdown { account, symbol: "BTCUSDT".into(), until_ms })
     }
 
+    /// Prints an account's position in each contract, with the margin of the position and that of its orders, and then the available balance.
     fn show_positions(&self, account: &str) -> Result<String> {
         let mut out = String::new();
         for (symbol, positions) in self.engine.positions(account) {
@@ -167,6 +173,7 @@ impl Script {
         Ok(out)
     }
 
+    /// Prints the book of BTCUSDT, from the highest price to the lowest.
     fn show_book(&self) -> Result<String> {
         let depth = self.engine.depth("BTCUSDT", 100).ok_or("the symbol is there")?;
         let mut out = String::new();
@@ -196,10 +203,11 @@ impl Script {
 impl Runner for Script {
     type Command = goldenscript::Command;
 
+    /// Runs one line of a script, and returns its output.
     fn run(&mut self, command: &goldenscript::Command, _: &goldenscript::Context) -> Result<String> {
         self.at_ms += 1000;
         let mut args = command.consume_args();
-        let done = match command.name.as_str() {
+        let engine_command = match command.name.as_str() {
             name @ ("deposit" | "withdraw") => {
                 let (account, asset) = (text(args.next_pos())?, text(args.next_pos())?);
                 let amount = decimal(args.next_pos())?;
@@ -244,10 +252,11 @@ impl Runner for Script {
             }
             name => return Err(format!("no such command: {name}").into()),
         };
-        self.apply(done)
+        self.apply(engine_command)
     }
 }
 
+/// Prints an event for the script's output. Events of the market maker's account `house` are left out.
 fn write_event(out: &mut String, event: &Event) -> Result<()> {
     match event {
         Event::Report(report) if report.order.account == "house" => Ok(()),
@@ -287,6 +296,7 @@ fn write_event(out: &mut String, event: &Event) -> Result<()> {
     }
 }
 
+/// Prints an order report as one line: the execution type, the state of the order, and the details that apply.
 fn write_report(out: &mut String, report: &Report) -> Result<()> {
     let order = &report.order;
     let (executed, quantity) = (order.executed.normalize(), order.quantity.normalize());
@@ -324,10 +334,12 @@ fn decimal(argument: Option<&str>) -> Result<Decimal> {
     Ok(amount::parse(&text(argument)?).ok_or("not an amount")?)
 }
 
+/// Parses an amount; zero if the argument is missing.
 fn optional(argument: Option<&str>) -> Result<Decimal> {
     argument.map(|text| decimal(Some(text))).transpose().map(Option::unwrap_or_default)
 }
 
+/// Takes the optional argument `key=WORD` and parses it. An unknown word is an error.
 fn word<T>(args: &mut ArgumentConsumer<'_>, key: &str, parse: fn(&str) -> Option<T>) -> Result<Option<T>> {
     let Some(text) = args.take_key(key) else { return Ok(None) };
     Ok(Some(parse(text).ok_or(format!("{key}: no such word: {text}"))?))

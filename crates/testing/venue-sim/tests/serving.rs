@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use venue_sim::{Connection, Journal, Options, Venue, serve_venue};
 
-use crate::client::{NOON_MS, quiet, signature};
+use crate::client::{START_MS, signature, without_market_maker};
 
 /// A running exchange that tests can connect to.
 pub(crate) struct Running {
@@ -21,15 +21,16 @@ pub(crate) struct Running {
     _stop: oneshot::Sender<()>,
 }
 
+/// Starts an exchange without a market maker.
 pub(crate) fn run() -> Running {
-    run_with(quiet())
+    run_with(without_market_maker())
 }
 
 fn run_with(options: Options) -> Running {
-    run_venue(Venue::new(options, NOON_MS), None).0
+    run_venue(Venue::new(options, START_MS), None).0
 }
 
-/// Runs an exchange with its journal, and returns its result.
+/// Starts an exchange whose clock follows tokio's paused time. Also returns its task, which ends with the server's result.
 pub(crate) fn run_venue(
     venue: Venue,
     journal: Option<Journal>,
@@ -37,23 +38,24 @@ pub(crate) fn run_venue(
     let (exchange, exchange_connections) = mpsc::unbounded_channel();
     let (control, control_connections) = mpsc::unbounded_channel();
     let begun = Instant::now();
-    let clock = Arc::new(move || NOON_MS + i64::try_from(begun.elapsed().as_millis()).expect("not so long"));
+    let clock = Arc::new(move || START_MS + i64::try_from(begun.elapsed().as_millis()).expect("not so long"));
     let listen = |receiver: mpsc::UnboundedReceiver<Connection>| {
         Box::pin(stream::unfold(receiver, |mut receiver| async {
             receiver.recv().await.map(|connection| (Ok(connection), receiver))
         }))
     };
-    let doors = (listen(exchange_connections), listen(control_connections));
+    let clients = listen(exchange_connections);
+    let operators = listen(control_connections);
     let (_stop, stopped) = oneshot::channel::<()>();
     let stop = async { drop(stopped.await) };
-    let ended = tokio::spawn(serve_venue(venue, journal, clock, doors.0, doors.1, stop));
+    let ended = tokio::spawn(serve_venue(venue, journal, clock, clients, operators, stop));
     (Running { exchange, control, begun, _stop }, ended)
 }
 
 fn connect(to: &mpsc::UnboundedSender<Connection>) -> DuplexStream {
-    let (here, there) = duplex(64 * 1024);
-    to.send(Connection { address: "local".into(), socket: Box::new(there) }).expect("the exchange runs");
-    here
+    let (client_end, server_end) = duplex(64 * 1024);
+    to.send(Connection { address: "local".into(), socket: Box::new(server_end) }).expect("the exchange runs");
+    client_end
 }
 
 impl Running {
@@ -62,7 +64,7 @@ impl Running {
     }
 
     pub(crate) fn now_ms(&self) -> i64 {
-        NOON_MS + i64::try_from(self.begun.elapsed().as_millis()).expect("not so long")
+        START_MS + i64::try_from(self.begun.elapsed().as_millis()).expect("not so long")
     }
 
     /// Sends one request on a new connection. Returns everything received until the connection closes, and the time that took.
@@ -70,6 +72,7 @@ impl Running {
         exchange_with(connect(&self.exchange), request).await
     }
 
+    /// Sends a request to the control API, and returns the whole HTTP response.
     pub(crate) async fn operate(&self, method: &str, path: &str, body: &str) -> String {
         let length = body.len();
         let request = format!(
@@ -78,6 +81,7 @@ impl Running {
         exchange_with(connect(&self.control), request).await.0
     }
 
+    /// Returns the text of a signed HTTP request for a resting buy. It does not send it.
     pub(crate) fn order(&self, client_order_id: &str) -> String {
         let now_ms = self.now_ms();
         let query = format!(
@@ -91,12 +95,13 @@ impl Running {
     }
 
     /// Returns whether the ledger has an order with this client id.
-    pub(crate) async fn is_there(&self, client_order_id: &str) -> bool {
+    pub(crate) async fn has_order(&self, client_order_id: &str) -> bool {
         let ledger = self.operate("GET", "/ledger", "").await;
         ledger.contains(&format!("\"clientOrderId\":\"{client_order_id}\""))
     }
 }
 
+/// Sends a request, and reads until the connection closes. Returns the received text and the time that took.
 async fn exchange_with(mut socket: DuplexStream, request: String) -> (String, Duration) {
     let begun = Instant::now();
     socket.write_all(request.as_bytes()).await.expect("the exchange reads");
@@ -111,7 +116,7 @@ async fn order_works_over_a_connection() {
     let (answer, _) = running.request(running.order("a")).await;
     assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
     assert!(answer.contains("x-mbx-order-count-10s: 1\r\n"), "{answer}");
-    assert!(running.is_there("a").await);
+    assert!(running.has_order("a").await);
     let wrong = running.operate("POST", "/halt", "{").await;
     assert!(wrong.starts_with("HTTP/1.1 400") && wrong.contains("EOF while parsing"), "{wrong}");
     assert!(running.operate("GET", "/nothing", "").await.starts_with("HTTP/1.1 404"));
@@ -119,7 +124,8 @@ async fn order_works_over_a_connection() {
 
 #[tokio::test(start_paused = true)]
 async fn fault_affects_connection_and_order() {
-    for (act, is_there, answer_has, least_ms) in [
+    // Each row: the fault's effect, whether the order exists afterwards, a part of the answer (empty for no answer), and the time until the connection closes.
+    for (act, is_placed, answer_has, least_ms) in [
         (r#""drop_request""#, false, "", 0),
         (r#""drop_response""#, true, "", 0),
         (r#"{"hang": {"ms": 11000, "executed": true}}"#, true, "", 11_000),
@@ -168,29 +174,32 @@ async fn fault_affects_connection_and_order() {
         );
         let armed = running.operate("POST", "/faults", &fault).await;
         assert!(armed.contains("{\"ids\":[1]}"), "{armed}");
+
         let (answer, took) = running.request(running.order("a")).await;
         assert!(answer.contains(answer_has), "{act}: {answer}");
         assert_eq!(answer.is_empty(), answer_has.is_empty(), "{act}: {answer}");
         assert!(took >= Duration::from_millis(least_ms), "{act}: {took:?}");
         assert!(took < Duration::from_millis(least_ms + 50), "{act}: {took:?}");
-        assert_eq!(running.is_there("a").await, is_there, "{act}");
+        assert_eq!(running.has_order("a").await, is_placed, "{act}");
+
         // The fault affects only one request.
         let (answer, _) = running.request(running.order("b")).await;
         assert!(answer.starts_with("HTTP/1.1 200 OK"), "{act}: {answer}");
     }
 }
 
+/// Both the market maker and a fault with a probability draw from the seed. The transcript of all responses must depend on nothing else.
 #[tokio::test(start_paused = true)]
 async fn same_seed_gives_same_bytes() {
     let play = async |seed| {
         let running = run_with(Options { seed, ..Options::default() });
         let fault = r#"{"faults": [{"on": "request", "match": {"method": "POST"}, "count": null, "chance": "0.5", "do": "drop_response"}]}"#;
-        let mut said = running.operate("POST", "/faults", fault).await;
+        let mut transcript = running.operate("POST", "/faults", fault).await;
         for id in ["a", "b", "c", "d"] {
-            said += &running.request(running.order(id)).await.0;
+            transcript += &running.request(running.order(id)).await.0;
             tokio::time::advance(Duration::from_millis(1500)).await;
         }
-        said + &running.operate("GET", "/ledger", "").await
+        transcript + &running.operate("GET", "/ledger", "").await
     };
     assert_eq!(play(1).await, play(1).await);
     assert_ne!(play(1).await, play(2).await);
@@ -216,12 +225,15 @@ async fn order_survives_disconnect_of_its_client() {
     running.operate("POST", "/faults", fault).await;
     let mut socket = connect(&running.exchange);
     socket.write_all(running.order("a").as_bytes()).await.unwrap();
+
+    // The client disconnects after the request has arrived, while the fault still delays its execution.
     let arrived = || async { running.operate("GET", "/ledger", "").await.contains("\"number\":1") };
     while !arrived().await {}
     drop(socket);
-    assert!(!running.is_there("a").await);
+    assert!(!running.has_order("a").await);
+
     let deadline = Instant::now() + Duration::from_secs(3);
-    while !running.is_there("a").await {
+    while !running.has_order("a").await {
         assert!(Instant::now() < deadline, "the order was never placed");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

@@ -4,11 +4,12 @@ use serde_json::{Value, json};
 use venue_sim::engine::Product;
 use venue_sim::identity::{API_KEY, ED25519_API_KEY};
 
-use crate::client::{Client, NOON_MS, quiet, signature};
+use crate::client::{Client, START_MS, signature, without_market_maker};
 
+/// Adds the first account's API key, the start time as the timestamp, and the signature to the parameters of a WebSocket request.
 pub(crate) fn with_signature(mut params: Value) -> Value {
     params["apiKey"] = json!(API_KEY);
-    params["timestamp"] = json!(NOON_MS);
+    params["timestamp"] = json!(START_MS);
     let object = params.as_object().expect("an object");
     let payload: Vec<String> = object
         .iter()
@@ -18,6 +19,7 @@ pub(crate) fn with_signature(mut params: Value) -> Value {
     params
 }
 
+/// Returns the parameters of a buy of 0.01 BTC that rests in the book.
 fn order(client_order_id: &str) -> Value {
     json!({
         "symbol": "BTCUSDT", "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.01",
@@ -27,22 +29,27 @@ fn order(client_order_id: &str) -> Value {
 
 #[test]
 fn answer_envelope_has_rate_limits() {
-    let mut client = Client::new(quiet());
-    let session = client.venue.connect(NOON_MS, "local", true);
+    let mut client = Client::new(without_market_maker());
+    let session = client.venue.connect(START_MS, "local", true);
+
+    // The connection weighs 2, and the request `time` 1.
     let weight = |count| json!({"rateLimitType": "REQUEST_WEIGHT", "interval": "MINUTE", "intervalNum": 1, "limit": 6000, "count": count});
     assert_eq!(
         client.ws(session, "time", json!({})),
-        json!({"id": "id", "status": 200, "result": {"serverTime": NOON_MS}, "rateLimits": [weight(3)]})
+        json!({"id": "id", "status": 200, "result": {"serverTime": START_MS}, "rateLimits": [weight(3)]})
     );
     assert_eq!(
         client.ws(session, "v3/ping", json!({"returnRateLimits": false})),
         json!({"id": "id", "status": 200, "result": {}})
     );
+
     let placed = client.ws(session, "order.place", with_signature(order("a")));
     assert_eq!((&placed["status"], &placed["result"]["status"]), (&json!(200), &json!("NEW")));
     assert_eq!(placed["rateLimits"].as_array().map(Vec::len), Some(3));
     let refused = client.ws(session, "order.place", with_signature(order("a")));
     assert_eq!(refused["error"], json!({"code": -2010, "msg": "Duplicate order sent."}));
+
+    // A request without a key (-1102), and an unknown method (-1020).
     assert_eq!(client.ws(session, "order.place", order("b"))["error"]["code"], json!(-1102));
     assert_eq!(client.ws(session, "order.vanish", json!({}))["error"]["code"], json!(-1020));
     let status = client.ws(session, "session.status", json!({}));
@@ -52,30 +59,33 @@ fn answer_envelope_has_rate_limits() {
     );
 }
 
+/// One subscriber sees a new order, a partial fill, a cancel, a withdrawal and the shutdown, each with the fields of Binance's event.
 #[test]
 fn subscriber_receives_all_events_in_order() {
-    let mut client = Client::new(quiet());
-    let session = client.venue.connect(NOON_MS, "local", false);
+    let mut client = Client::new(without_market_maker());
+    let session = client.venue.connect(START_MS, "local", false);
     let subscribe = "userDataStream.subscribe.signature";
     assert_eq!(
         client.ws(session, subscribe, with_signature(json!({})))["result"],
         json!({"subscriptionId": 0})
     );
     assert_eq!(client.ws(session, subscribe, with_signature(json!({})))["error"]["code"], json!(-2035));
+
     client.ws(session, "order.place", with_signature(order("a")));
-    let told = client.heard().unwrap();
-    assert_eq!(told["subscriptionId"], json!(0));
+    let received = client.next_message().unwrap();
+    assert_eq!(received["subscriptionId"], json!(0));
     let expected = json!({
-        "e": "executionReport", "E": NOON_MS, "s": "BTCUSDT", "c": "a", "S": "BUY", "o": "LIMIT", "f": "GTC",
+        "e": "executionReport", "E": START_MS, "s": "BTCUSDT", "c": "a", "S": "BUY", "o": "LIMIT", "f": "GTC",
         "q": "0.01000000", "p": "59000.00000000", "P": "0.00000000", "F": "0.00000000", "g": -1, "C": "",
         "x": "NEW", "X": "NEW", "r": "NONE", "i": 1, "l": "0.00000000", "z": "0.00000000", "L": "0.00000000",
-        "n": "0", "N": null, "T": NOON_MS, "t": -1, "I": 1, "w": true, "m": false, "M": false, "O": NOON_MS,
-        "Z": "0.00000000", "Y": "0.00000000", "Q": "0.00000000", "V": "EXPIRE_MAKER", "W": NOON_MS,
+        "n": "0", "N": null, "T": START_MS, "t": -1, "I": 1, "w": true, "m": false, "M": false, "O": START_MS,
+        "Z": "0.00000000", "Y": "0.00000000", "Q": "0.00000000", "V": "EXPIRE_MAKER", "W": START_MS,
     });
-    assert_eq!(told["event"], expected);
-    assert_eq!(client.all_heard(), ["outboundAccountPosition"]);
+    assert_eq!(received["event"], expected);
+    assert_eq!(client.unread_events(), ["outboundAccountPosition"]);
+
     client.venue.fill(r#"{"symbol": "BTCUSDT", "client_order_id": "a", "quantity": "0.004"}"#).unwrap();
-    let fill = client.heard().unwrap()["event"].clone();
+    let fill = client.next_message().unwrap()["event"].clone();
     assert_eq!(
         [
             &fill["x"], &fill["X"], &fill["l"], &fill["z"], &fill["L"], &fill["n"], &fill["N"], &fill["t"],
@@ -93,24 +103,26 @@ fn subscriber_receives_all_events_in_order() {
             &json!(true)
         ]
     );
-    client.all_heard();
+    client.unread_events();
     client.ws(
         session,
         "order.cancel",
         with_signature(json!({"symbol": "BTCUSDT", "orderId": 1, "newClientOrderId": "x"})),
     );
-    let cancel = client.heard().unwrap()["event"].clone();
+    let cancel = client.next_message().unwrap()["event"].clone();
     assert_eq!([&cancel["x"], &cancel["c"], &cancel["C"]], [&json!("CANCELED"), &json!("x"), &json!("a")]);
-    client.all_heard();
+    client.unread_events();
+
     client.venue.deposit(r#"{"asset": "BTC", "amount": "-1.5"}"#).unwrap();
-    let update = client.heard().unwrap()["event"].clone();
+    let update = client.next_message().unwrap()["event"].clone();
     assert_eq!(
         update,
-        json!({"e": "balanceUpdate", "E": NOON_MS, "a": "BTC", "d": "-1.50000000", "T": NOON_MS})
+        json!({"e": "balanceUpdate", "E": START_MS, "a": "BTC", "d": "-1.50000000", "T": START_MS})
     );
-    client.all_heard();
+    client.unread_events();
+
     client.venue.set_maintenance(r#"{"on": true, "close_connections": true}"#).unwrap();
-    assert_eq!(client.all_heard(), ["serverShutdown", "\"closed\""]);
+    assert_eq!(client.unread_events(), ["serverShutdown", "\"closed\""]);
 }
 
 /// Returns an order for more than the account can pay.
@@ -121,10 +133,11 @@ fn unpaid(client_order_id: &str) -> Value {
     order
 }
 
+/// A rejection appears only in the answer. That holds for a new order, and for a cancel-replace whose cancel has failed.
 #[test]
 fn rejected_order_is_not_streamed() {
-    let mut client = Client::new(quiet());
-    let session = client.venue.connect(NOON_MS, "local", false);
+    let mut client = Client::new(without_market_maker());
+    let session = client.venue.connect(START_MS, "local", false);
     client.ws(session, "userDataStream.subscribe.signature", with_signature(json!({})));
     let mut unpaid = unpaid("a");
     let refused = client.ws(session, "order.place", with_signature(unpaid.clone()));
@@ -133,13 +146,13 @@ fn rejected_order_is_not_streamed() {
     unpaid["cancelOrigClientOrderId"] = json!("none");
     let refused = client.ws(session, "order.cancelReplace", with_signature(unpaid));
     assert_eq!(refused["error"]["code"], -2022, "{refused}");
-    assert_eq!(client.all_heard(), [""; 0]);
+    assert_eq!(client.unread_events(), [""; 0]);
 }
 
 #[test]
 fn rejected_replacement_is_streamed_after_its_cancel() {
-    let mut client = Client::new(quiet());
-    let session = client.venue.connect(NOON_MS, "local", false);
+    let mut client = Client::new(without_market_maker());
+    let session = client.venue.connect(START_MS, "local", false);
     client.ws(session, "order.place", with_signature(order("old")));
     client.ws(session, "userDataStream.subscribe.signature", with_signature(json!({})));
     let mut unpaid = unpaid("new");
@@ -148,28 +161,29 @@ fn rejected_replacement_is_streamed_after_its_cancel() {
     unpaid["cancelNewClientOrderId"] = json!("cancel");
     let half = client.ws(session, "order.cancelReplace", with_signature(unpaid));
     assert_eq!(half["error"]["code"], -2021, "{half}");
-    let told = ["executionReport CANCELED cancel", "outboundAccountPosition", "executionReport REJECTED new"];
-    assert_eq!(client.all_heard(), told);
+    let received =
+        ["executionReport CANCELED cancel", "outboundAccountPosition", "executionReport REJECTED new"];
+    assert_eq!(client.unread_events(), received);
 }
 
 #[test]
 fn only_ed25519_keys_can_log_on() {
-    let mut client = Client::new(quiet());
-    let session = client.venue.connect(NOON_MS, "local", false);
+    let mut client = Client::new(without_market_maker());
+    let session = client.venue.connect(START_MS, "local", false);
     let logon = client.ws(session, "session.logon", with_signature(json!({})));
     assert_eq!(logon["error"]["msg"], json!("HMAC_SHA256 API key is not supported."));
     assert_eq!(client.ws(session, "userDataStream.subscribe", json!({}))["status"], json!(401));
 }
 
-/// The signature was made by `openssl pkeyutl -sign -rawin` with the private key of the test identity.
+/// Returns the parameters of a valid `session.logon`. The signature was made by `openssl pkeyutl -sign -rawin` with the private key of the test identity.
 pub(crate) fn logon() -> Value {
-    json!({"apiKey": ED25519_API_KEY, "timestamp": NOON_MS, "signature": "t/Wy7r1wd0ZhR5CxQzSMTtxw403/sZYb+GzKLZB+Kh7COpqJSEhsAeZCnE1CtrpCutWJuWel6Z1V9WEslER0DA=="})
+    json!({"apiKey": ED25519_API_KEY, "timestamp": START_MS, "signature": "t/Wy7r1wd0ZhR5CxQzSMTtxw403/sZYb+GzKLZB+Kh7COpqJSEhsAeZCnE1CtrpCutWJuWel6Z1V9WEslER0DA=="})
 }
 
 #[test]
 fn logged_on_session_needs_no_signature() {
-    let mut client = Client::new(quiet());
-    let session = client.venue.connect(NOON_MS, "local", false);
+    let mut client = Client::new(without_market_maker());
+    let session = client.venue.connect(START_MS, "local", false);
     let status = client.ws(session, "session.logon", logon());
     assert_eq!(status["result"]["apiKey"], json!(ED25519_API_KEY), "{status}");
     assert_eq!(
@@ -177,37 +191,40 @@ fn logged_on_session_needs_no_signature() {
         json!({"subscriptionId": 0})
     );
     let mut timed = order("a");
-    timed["timestamp"] = json!(NOON_MS);
+    timed["timestamp"] = json!(START_MS);
     assert_eq!(client.ws(session, "order.place", timed)["status"], json!(200));
-    assert_eq!(client.all_heard().first().map(String::as_str), Some("executionReport NEW a"));
+    assert_eq!(client.unread_events().first().map(String::as_str), Some("executionReport NEW a"));
+
+    // The logout ends the subscription, and requests need a key again.
     client.ws(session, "session.logout", json!({}));
-    assert_eq!(client.all_heard(), ["eventStreamTerminated"]);
+    assert_eq!(client.unread_events(), ["eventStreamTerminated"]);
     assert_eq!(
-        client.ws(session, "account.status", json!({"timestamp": NOON_MS}))["error"]["code"],
+        client.ws(session, "account.status", json!({"timestamp": START_MS}))["error"]["code"],
         json!(-1102)
     );
 }
 
+/// The address `local` has two sessions, which weigh 2 each, so its second ping exceeds the limit of 5. The ban closes its other session, and not the one from `elsewhere`.
 #[test]
 fn banned_address_loses_its_sessions() {
-    let mut client = Client::new(quiet());
-    let session = client.venue.connect(NOON_MS, "local", false);
-    client.venue.connect(NOON_MS, "elsewhere", false);
-    client.venue.connect(NOON_MS, "local", false);
+    let mut client = Client::new(without_market_maker());
+    let session = client.venue.connect(START_MS, "local", false);
+    client.venue.connect(START_MS, "elsewhere", false);
+    client.venue.connect(START_MS, "local", false);
     client.venue.change_settings(r#"{"weight_per_minute": 5}"#).unwrap();
     assert_eq!(client.ws(session, "ping", json!({}))["status"], json!(200));
     let refused = client.ws(session, "ping", json!({}));
     assert_eq!(refused["status"], json!(429));
-    assert_eq!(refused["error"]["data"], json!({"serverTime": NOON_MS, "retryAfter": NOON_MS + 40_000}));
+    assert_eq!(refused["error"]["data"], json!({"serverTime": START_MS, "retryAfter": START_MS + 40_000}));
     while client.ws(session, "ping", json!({}))["status"] == json!(429) {}
     // The server closes the connection of the request itself after the answer.
-    assert_eq!(client.all_heard(), ["\"closed\""]);
+    assert_eq!(client.unread_events(), ["\"closed\""]);
 }
 
 #[test]
 fn market_streams_send_trades_and_quotes() {
-    let mut client = Client::new(quiet());
-    let id = client.venue.listen(NOON_MS, Product::Spot, true, &["btcusdt@trade", "btcusdt@bookTicker"]);
+    let mut client = Client::new(without_market_maker());
+    let id = client.venue.listen(START_MS, Product::Spot, true, &["btcusdt@trade", "btcusdt@bookTicker"]);
     assert_eq!(
         client.venue.instruct(id, r#"{"method": "SUBSCRIBE", "params": ["btcusdt@depth"], "id": 1}"#),
         json!({"result": null, "id": 1})
@@ -215,8 +232,9 @@ fn market_streams_send_trades_and_quotes() {
     client.venue.place_manual_order(&order("a").to_string()).unwrap();
     client.venue.fill(r#"{"symbol": "BTCUSDT", "order_id": 1, "quantity": "0.004"}"#).unwrap();
     client.wait(1000);
+
     let mut streams = Vec::new();
-    while let Some(message) = client.heard() {
+    while let Some(message) = client.next_message() {
         streams.push((message["stream"].as_str().unwrap_or_default().to_owned(), message["data"].clone()));
     }
     let names: Vec<&str> = streams.iter().map(|(name, _)| name.as_str()).collect();

@@ -13,6 +13,7 @@ use venue_sim::identity::API_KEY;
 use crate::client::signature;
 use crate::serving::{Running, run};
 
+/// A WebSocket client. It answers pings only while a test reads from it.
 pub(crate) struct Socket(WebSocketStream<DuplexStream>);
 
 impl Socket {
@@ -38,12 +39,14 @@ impl Socket {
         }
     }
 
+    /// Sends a signed request, and returns the next message; `None` if the connection closes instead.
     async fn ask(&mut self, running: &Running, method: &str, params: Value) -> Option<Value> {
         self.send(request(running, method, params)).await;
         self.next().await
     }
 }
 
+/// Returns a signed request of the WebSocket API. Its id is the name of the method.
 fn request(running: &Running, method: &str, mut params: Value) -> Value {
     params["apiKey"] = json!(API_KEY);
     params["timestamp"] = json!(running.now_ms());
@@ -57,6 +60,7 @@ fn request(running: &Running, method: &str, mut params: Value) -> Value {
     json!({"id": method, "method": method, "params": params})
 }
 
+/// Returns the parameters of a buy of 0.01 BTC that rests in the book.
 fn order(client_order_id: &str) -> Value {
     json!({
         "symbol": "BTCUSDT", "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.01",
@@ -70,6 +74,8 @@ async fn requests_and_events_share_a_connection() {
     let mut socket = Socket::open(&running, "/ws-api/v3?returnRateLimits=false").await;
     let subscribed = socket.ask(&running, "userDataStream.subscribe.signature", json!({})).await.unwrap();
     assert_eq!(subscribed["result"], json!({"subscriptionId": 0}));
+
+    // The answer and the two events can arrive in any order.
     socket.send(request(&running, "order.place", order("a"))).await;
     let mut seen = Vec::new();
     for _ in 0..3 {
@@ -78,8 +84,10 @@ async fn requests_and_events_share_a_connection() {
     }
     seen.sort();
     assert_eq!(seen, ["executionReport", "order.place", "outboundAccountPosition"]);
+
     socket.send(json!("no request")).await;
     assert_eq!(socket.next().await.unwrap()["error"]["code"], json!(-1102));
+
     running.operate("POST", "/maintenance", r#"{"on": true, "close_connections": true}"#).await;
     assert_eq!(socket.next().await.unwrap()["event"]["e"], json!("serverShutdown"));
     assert_eq!(socket.next().await, None);
@@ -87,7 +95,8 @@ async fn requests_and_events_share_a_connection() {
 
 #[tokio::test(start_paused = true)]
 async fn fault_affects_a_socket_request() {
-    for (act, is_there, answered, goes_on) in [
+    // Each row: the fault's effect, whether the order exists afterwards, the status of the answer if there is one, and whether the connection stays open.
+    for (act, is_placed, answered, stays_open) in [
         (r#""drop_request""#, false, None, false),
         (r#""drop_response""#, true, None, false),
         (r#"{"hang": {"ms": 11000, "executed": true}}"#, true, None, false),
@@ -114,8 +123,8 @@ async fn fault_affects_a_socket_request() {
             answered.map(|status| json!(status)),
             "{act}"
         );
-        assert_eq!(running.is_there("a").await, is_there, "{act}");
-        if goes_on {
+        assert_eq!(running.has_order("a").await, is_placed, "{act}");
+        if stays_open {
             assert_eq!(socket.ask(&running, "order.place", order("b")).await.unwrap()["status"], json!(200));
         } else {
             assert_eq!(socket.next().await, None, "{act}");
@@ -168,6 +177,7 @@ async fn client_without_pong_is_closed() {
     }
 }
 
+/// For 81 s the client sends only pongs without the payload of a ping. The first ping, after 20 s, times out a minute later all the same.
 #[tokio::test(start_paused = true)]
 async fn unsolicited_pong_does_not_count() {
     let running = run();
@@ -183,8 +193,8 @@ async fn unsolicited_pong_does_not_count() {
 async fn client_that_answers_stays_connected() {
     let running = run();
     let mut socket = Socket::open(&running, "/ws/btcusdt@trade").await;
-    let told = timeout(Duration::from_secs(600), socket.next()).await;
-    assert!(told.is_err(), "the connection must stay open without messages: {told:?}");
+    let received = timeout(Duration::from_secs(600), socket.next()).await;
+    assert!(received.is_err(), "the connection must stay open without messages: {received:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -192,8 +202,10 @@ async fn shorter_pong_timeout_holds_for_open_connections() {
     let running = run();
     let mut socket = Socket::open(&running, "/ws-api/v3").await;
     running.operate("POST", "/settings", r#"{"pong_timeout_ms": 300}"#).await;
-    let told = timeout(Duration::from_secs(2), socket.next()).await;
-    assert!(told.is_err(), "a client that answers stays connected: {told:?}");
+    let received = timeout(Duration::from_secs(2), socket.next()).await;
+    assert!(received.is_err(), "a client that answers stays connected: {received:?}");
+
+    // The next ping comes within 100 ms, and times out 300 ms later.
     frozen(Duration::from_millis(401)).await;
     assert_eq!(socket.next().await, None);
 }

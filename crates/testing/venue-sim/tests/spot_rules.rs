@@ -5,7 +5,7 @@ use venue_sim::Options;
 use venue_sim::engine::Symbol;
 use venue_sim::limits::{TRAILING_DELTA_MAX, TRAILING_DELTA_MIN};
 
-use crate::client::{Client, NOON_MS, quiet};
+use crate::client::{Client, START_MS, without_market_maker};
 use crate::sessions::with_signature;
 
 const ORDER: &str = "/api/v3/order";
@@ -22,6 +22,7 @@ fn with_ethbtc(mut options: Options) -> Options {
     options
 }
 
+/// In each direction of rounding, the order, its event and its trade must show the amount that has left the balance of 100 BTC.
 #[test]
 fn rounded_amount_agrees_with_balance() {
     for (rounding, amount, left) in [
@@ -29,13 +30,13 @@ fn rounded_amount_agrees_with_balance() {
         ("up", "0.00061488", "99.99938512"),
         ("nearest", "0.00061488", "99.99938512"),
     ] {
-        let mut client = Client::subscribed(with_ethbtc(quiet()));
+        let mut client = Client::subscribed(with_ethbtc(without_market_maker()));
         client.set(&json!({"quote_rounding": rounding}));
         client.ok("POST", ORDER, ETHBTC_BUY);
-        client.all_heard();
+        client.unread_events();
 
         let order = client.venue.fill(r#"{"symbol": "ETHBTC", "client_order_id": "a"}"#).unwrap();
-        let event = &client.heard().unwrap()["event"];
+        let event = &client.next_message().unwrap()["event"];
         let trade = &client.ok("GET", "/api/v3/myTrades", "symbol=ETHBTC")[0];
         assert_eq!(
             [&order["cummulativeQuoteQty"], &event["Y"], &event["Z"], &trade["quoteQty"]],
@@ -45,9 +46,10 @@ fn rounded_amount_agrees_with_balance() {
     }
 }
 
+/// The account keeps only the 0.00061488 BTC that its order has locked, and the order fills in 123 parts.
 #[test]
 fn rounding_up_never_overdraws_buyer() {
-    let mut client = Client::new(with_ethbtc(quiet()));
+    let mut client = Client::new(with_ethbtc(without_market_maker()));
     client.set(&json!({"quote_rounding": "up"}));
     client.ok("POST", ORDER, ETHBTC_BUY);
     client.venue.deposit(r#"{"asset": "BTC", "amount": "-99.99938512"}"#).unwrap();
@@ -70,6 +72,7 @@ fn market_buy_spends_at_most_its_amount() {
     assert!(spent <= rust_decimal::Decimal::new(1, 4), "{order}");
 }
 
+/// Each row has a stop that trails by 1 %, and four trade prices. Only the last one triggers it.
 #[test]
 fn trailing_stop_follows_best_price() {
     for (order, prices) in [
@@ -92,23 +95,24 @@ fn trailing_stop_follows_best_price() {
     }
 }
 
+/// A trailing stop with a stop price has its delta `d` at once, but no trailing time `D` until a trade reaches that price.
 #[test]
 fn trailing_time_begins_at_stop_price() {
-    let mut client = Client::subscribed(quiet());
+    let mut client = Client::subscribed(without_market_maker());
     client.ok("POST", ORDER, &format!("{TRAILING_SELL}&stopPrice=59000"));
-    let event = &client.heard().unwrap()["event"];
+    let event = &client.next_message().unwrap()["event"];
     assert_eq!((&event["d"], &event["D"]), (&json!(100), &Value::Null));
     assert_eq!(client.ok("GET", ORDER, "symbol=BTCUSDT&orderId=1")["trailingTime"], -1);
 
     client.wait(1000);
     client.move_price("59000");
     let order = client.ok("GET", ORDER, "symbol=BTCUSDT&orderId=1");
-    assert_eq!((&order["trailingDelta"], &order["trailingTime"]), (&json!(100), &json!(NOON_MS + 1000)));
+    assert_eq!((&order["trailingDelta"], &order["trailingTime"]), (&json!(100), &json!(START_MS + 1000)));
 }
 
 #[test]
 fn trailing_delta_is_checked() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     let mut code = |order: String| client.signed("POST", "/api/v3/order/test", &order).1["code"].as_i64();
     let with_delta = |delta: i64| TRAILING_SELL.replace("=100", &format!("={delta}"));
     assert_eq!([TRAILING_DELTA_MIN, TRAILING_DELTA_MAX].map(with_delta).map(&mut code), [None; 2]);
@@ -120,9 +124,10 @@ fn trailing_delta_is_checked() {
     assert_eq!(code(TRAILING_SELL.replace("&trailingDelta=100", "")), Some(-1102));
 }
 
+/// A sell of 1 meets the account's own buy of 3. Both lose 1 without a trade, so the buy keeps 2 × 60,000 locked.
 #[test]
 fn decrement_reduces_both_orders() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     let limit = "symbol=BTCUSDT&type=LIMIT&timeInForce=GTC&price=60000";
     client.ok("POST", ORDER, &format!("{limit}&side=BUY&quantity=3"));
     let taker =
@@ -151,7 +156,7 @@ fn waived_fee_has_no_asset() {
 fn filter_selects_events() {
     let subscribe = |filter: &Value| {
         let mut client = Client::new(Options::default());
-        let session = client.venue.connect(NOON_MS, "local", false);
+        let session = client.venue.connect(START_MS, "local", false);
         let params = with_signature(json!({"filter": filter}));
         let code = client.ws(session, "userDataStream.subscribe.signature", params)["error"]["code"].as_i64();
         (client, code)
@@ -159,7 +164,9 @@ fn filter_selects_events() {
 
     let (new, trade, balances) =
         ("executionReport NEW a", "executionReport TRADE a", "outboundAccountPosition");
-    for (filter, heard) in [
+
+    // The filter's lists are event types `e`, execution types `x`, symbols `s` and assets `a`. A list holds back only events that have its property.
+    for (filter, messages) in [
         (json!({"e": ["executionReport"], "x": ["TRADE"]}), vec![trade]),
         (json!({"s": ["ETHUSDT"]}), vec![balances]),
         (json!({"a": ["ETH"]}), vec![new, trade]),
@@ -167,9 +174,10 @@ fn filter_selects_events() {
     ] {
         let (mut client, _) = subscribe(&filter);
         client.ok("POST", ORDER, "symbol=BTCUSDT&side=BUY&type=MARKET&quantity=0.01&newClientOrderId=a");
-        assert_eq!(client.all_heard(), heard, "{filter}");
+        assert_eq!(client.unread_events(), messages, "{filter}");
     }
 
+    // An unknown value and an empty filter are refused.
     for (filter, code) in [
         (json!({"s": ["NONE"]}), -1121),
         (json!({"a": ["NONE"]}), -1108),

@@ -5,41 +5,44 @@ use venue_sim::identity::ACCOUNTS;
 use venue_sim::limits::{DUST_ROWS_MAX, WALLET_HISTORY_MS_MAX};
 use venue_sim::{Body, Options};
 
-use crate::client::{Client, NOON_MS, quiet, signed_call};
+use crate::client::{Client, START_MS, signed_call, without_market_maker};
 
 const DEPOSITS: &str = "/sapi/v1/capital/deposit/hisrec";
 const WITHDRAWALS: &str = "/sapi/v1/capital/withdraw/history";
 const DUST: &str = "/sapi/v1/asset/dribblet";
 
+/// Sends a `POST /wallet` of the control API that must succeed.
 fn change(client: &mut Client, body: &Value) -> Value {
     client.venue.change_wallet(&body.to_string()).unwrap_or_else(|error| panic!("{body}: {error}"))
 }
 
+/// The status of a deposit is 0 while it is pending, and 1 once it is credited. It cannot be settled twice.
 #[test]
 fn pending_deposit_is_credited_when_settled() {
-    let mut client = Client::subscribed(quiet());
+    let mut client = Client::subscribed(without_market_maker());
     change(&mut client, &json!({"kind": "deposit", "asset": "BTC", "amount": "2", "pending": true}));
     assert_eq!(client.ok("GET", DEPOSITS, "")[0]["status"], 0);
     assert_eq!(client.balance("BTC")[0], "100.00000000");
 
     client.wait(5000);
     change(&mut client, &json!({"kind": "settle", "id": 1}));
-    assert_eq!(client.all_heard(), ["balanceUpdate", "outboundAccountPosition"]);
+    assert_eq!(client.unread_events(), ["balanceUpdate", "outboundAccountPosition"]);
     assert_eq!(client.balance("BTC")[0], "102.00000000");
     let row = &client.ok("GET", DEPOSITS, "coin=BTC&status=1")[0];
     let shown = json!([row["amount"], row["insertTime"], row["completeTime"]]);
-    assert_eq!(shown, json!(["2", NOON_MS, NOON_MS + 5000]));
+    assert_eq!(shown, json!(["2", START_MS, START_MS + 5000]));
     assert!(client.venue.change_wallet(r#"{"kind": "settle", "id": 1}"#).is_err());
 }
 
+/// A withdrawal debits amount and fee at once. Its status is 4 while it is pending, and 5 once it has failed.
 #[test]
 fn failed_withdrawal_is_refunded_with_fee() {
-    let mut client = Client::subscribed(quiet());
+    let mut client = Client::subscribed(without_market_maker());
     let withdrawal = json!({
         "kind": "withdrawal", "asset": "BTC", "amount": "1", "fee": "0.5", "pending": true, "events": false,
     });
     change(&mut client, &withdrawal);
-    assert_eq!(client.heard(), None);
+    assert_eq!(client.next_message(), None);
     assert_eq!(client.balance("BTC")[0], "98.50000000");
     let row = &client.ok("GET", WITHDRAWALS, "")[0];
     let shown = json!([row["amount"], row["transactionFee"], row["status"], row["applyTime"]]);
@@ -52,10 +55,10 @@ fn failed_withdrawal_is_refunded_with_fee() {
 
 #[test]
 fn earn_and_dust_send_no_event() {
-    let mut client = Client::subscribed(quiet());
+    let mut client = Client::subscribed(without_market_maker());
     change(&mut client, &json!({"kind": "earn", "asset": "USDT", "amount": "100"}));
     change(&mut client, &json!({"kind": "dust", "asset": "ETH", "amount": "0.001", "bnb": "0.005"}));
-    assert_eq!(client.heard(), None);
+    assert_eq!(client.next_message(), None);
 
     let assets = client.ok("POST", "/sapi/v3/asset/getUserAsset", "");
     let free: Value =
@@ -72,7 +75,7 @@ fn earn_and_dust_send_no_event() {
 
 #[test]
 fn refused_change_leaves_no_trace() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     let before = client.venue.ledger();
     for body in [
         json!({"kind": "dust", "asset": "ETH", "amount": "1001", "bnb": "1"}),
@@ -87,12 +90,15 @@ fn refused_change_leaves_no_trace() {
 
 #[test]
 fn histories_are_paged_newest_first() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     for amount in ["1", "2", "3"] {
         change(&mut client, &json!({"kind": "deposit", "asset": "BTC", "amount": amount}));
         client.wait(1000);
     }
+
+    // A transfer between wallets is in no history.
     client.venue.deposit(r#"{"asset": "BTC", "amount": "4"}"#).unwrap();
+
     let mut amounts = |query: &str| -> Value {
         client
             .ok("GET", DEPOSITS, query)
@@ -104,13 +110,17 @@ fn histories_are_paged_newest_first() {
     };
     assert_eq!(amounts(""), json!(["3", "2", "1"]));
     assert_eq!(amounts("offset=1&limit=1"), json!(["2"]));
-    assert_eq!(amounts(&format!("startTime={}", NOON_MS + 1000)), json!(["3", "2"]));
+    assert_eq!(amounts(&format!("startTime={}", START_MS + 1000)), json!(["3", "2"]));
 
-    let span = |ms: i64| format!("startTime={}&endTime={NOON_MS}", NOON_MS - ms);
+    let span = |ms: i64| format!("startTime={}&endTime={START_MS}", START_MS - ms);
     assert_eq!(amounts(&span(WALLET_HISTORY_MS_MAX)), json!(["1"]));
     assert_eq!(client.signed("GET", DEPOSITS, &span(WALLET_HISTORY_MS_MAX + 1)).1["code"], -4047);
     assert_eq!(client.signed_by(&ACCOUNTS[1], "GET", DEPOSITS, "").1, json!([]));
+}
 
+#[test]
+fn dust_log_is_limited() {
+    let mut client = Client::new(without_market_maker());
     for _ in 0..=DUST_ROWS_MAX {
         change(&mut client, &json!({"kind": "dust", "asset": "ETH", "amount": "0.001", "bnb": "0.005"}));
     }
@@ -119,7 +129,8 @@ fn histories_are_paged_newest_first() {
 
 #[test]
 fn key_shows_and_obeys_its_permissions() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
+    // Returns whether the key may trade, and whether it may withdraw.
     let permissions = |client: &mut Client| {
         let answer = client.ok("GET", "/sapi/v1/account/apiRestrictions", "");
         json!([answer["enableSpotAndMarginTrading"], answer["enableWithdrawals"]])
@@ -136,20 +147,20 @@ fn key_shows_and_obeys_its_permissions() {
 
 #[test]
 fn delistings_are_grouped_by_time() {
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     client.set(&json!({"delist_schedule": {"BTCUSDT": 7, "ETHUSDT": 7}}));
     let schedule = json!([{"delistTime": 7, "symbols": ["BTCUSDT", "ETHUSDT"]}]);
-    assert_eq!(client.ask("GET", "/sapi/v1/spot/delist-schedule", ""), (200, schedule));
+    assert_eq!(client.unsigned("GET", "/sapi/v1/spot/delist-schedule", ""), (200, schedule));
 }
 
 #[test]
 fn test_network_serves_only_api() {
-    let mut client = Client::new(Options { test_network: true, ..quiet() });
+    let mut client = Client::new(Options { test_network: true, ..without_market_maker() });
     for path in [DEPOSITS, "/sapi/v1/capital/config/getall", "/fapi/v1/exchangeInfo"] {
-        let reply = client.reply(&signed_call("GET", path, "", NOON_MS));
+        let reply = client.reply(&signed_call("GET", path, "", START_MS));
         assert!(reply.status == 404 && matches!(reply.body, Body::Html(_)), "{reply:?}");
     }
-    assert_eq!(client.ask("GET", "/api/v3/simulator", ""), (200, json!({"simulator": true})));
+    assert_eq!(client.unsigned("GET", "/api/v3/simulator", ""), (200, json!({"simulator": true})));
 
     client.set(&json!({"test_network": false}));
     client.ok("GET", DEPOSITS, "");

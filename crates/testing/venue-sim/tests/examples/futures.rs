@@ -5,7 +5,7 @@ use venue_sim::Quoting;
 use venue_sim::engine::Product;
 
 use super::Examples;
-use crate::client::{Client, quiet};
+use crate::client::{Client, without_market_maker};
 
 /// Fields of trailing stops, which the exchange does not support.
 const NO_SUCH_ORDERS: [&str; 2] = ["activatePrice", "priceRate"];
@@ -14,14 +14,16 @@ fn examples() -> Examples {
     Examples::read(include_str!("futures.json"))
 }
 
-fn quoted() -> Client {
-    let mut options = quiet();
+/// Returns a client at an exchange whose market maker has quoted and traded.
+fn client_with_quotes() -> Client {
+    let mut options = without_market_maker();
     options.quoting = Some(Quoting::default());
     let mut client = Client::new(options);
     client.wait(1000);
     client
 }
 
+/// Sends a signed request that must succeed, and returns the answer.
 fn signed(client: &mut Client, method: &str, path: &str, query: &str) -> Value {
     let (status, answer) = client.signed(method, path, query);
     assert_eq!(status, 200, "{method} {path} {query}: {answer}");
@@ -32,9 +34,9 @@ const RESTS: &str = "symbol=BTCUSDT&side=BUY&type=LIMIT&timeInForce=GTC&quantity
 const SELLS: &str = "symbol=BTCUSDT&side=SELL&type=MARKET&quantity=0.1&newOrderRespType=RESULT";
 
 #[test]
-fn public_answers() {
+fn public_answers_match_sdk() {
     let examples = examples();
-    let mut client = quoted();
+    let mut client = client_with_quotes();
     client.wait(1000);
     for (name, path) in [
         ("check_server_time", "/fapi/v1/time"),
@@ -48,15 +50,15 @@ fn public_answers() {
         ("mark_price", "/fapi/v1/premiumIndex?symbol=BTCUSDT"),
     ] {
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
-        let (_, answer) = client.ask("GET", path, query);
+        let (_, answer) = client.unsigned("GET", path, query);
         examples.compare(name, &[&answer], &[]);
     }
 }
 
 /// The example has the fields of all filters in one object, and fewer fields of a contract than the exchange returns.
 #[test]
-fn rules_of_contracts() {
-    let (_, mut info) = quoted().ask("GET", "/fapi/v1/exchangeInfo", "");
+fn exchange_info_matches_sdk() {
+    let (_, mut info) = client_with_quotes().unsigned("GET", "/fapi/v1/exchangeInfo", "");
     info.as_object_mut().map(|info| info.remove("futuresType"));
     examples().compare("exchange_information", &[&info], &["exchange_information.exchangeFilters"]);
 }
@@ -76,13 +78,14 @@ fn without_costs(mut answer: Value) -> Value {
 }
 
 #[test]
-fn answers_about_orders() {
+fn order_answers_match_sdk() {
     let examples = examples();
-    let mut client = quoted();
+    let mut client = client_with_quotes();
     let placed = signed(&mut client, "POST", "/fapi/v1/order", &format!("{RESTS}&newClientOrderId=mine"));
     examples.compare("new_order", &[&without_costs(placed)], &[]);
     let tested = signed(&mut client, "POST", "/fapi/v1/order/test", RESTS);
     examples.compare("test_order", &[&tested], &NO_SUCH_ORDERS);
+
     let which = "symbol=BTCUSDT&origClientOrderId=mine";
     for (name, path) in
         [("query_order", "/fapi/v1/order"), ("query_current_open_order", "/fapi/v1/openOrder")]
@@ -93,6 +96,7 @@ fn answers_about_orders() {
     examples.compare("current_all_open_orders", &[&open], &NO_SUCH_ORDERS);
     let all = signed(&mut client, "GET", "/fapi/v1/allOrders", "symbol=BTCUSDT");
     examples.compare("all_orders", &[&all], &NO_SUCH_ORDERS);
+
     let canceled = signed(&mut client, "DELETE", "/fapi/v1/order", which);
     examples.compare("cancel_order", &[&without_costs(canceled)], &NO_SUCH_ORDERS);
     let armed =
@@ -104,14 +108,16 @@ fn answers_about_orders() {
 
 /// The example of a batch has the fields of an answer and of a refusal in one object.
 #[test]
-fn batches() {
+fn batch_answers_match_sdk() {
     let examples = examples();
-    let mut client = quoted();
+    let mut client = client_with_quotes();
     let orders = r#"[{"symbol":"BTCUSDT","side":"BUY","type":"LIMIT","timeInForce":"GTC","quantity":"0.1","price":"58000","newClientOrderId":"a"},{"symbol":"BTCUSDT","side":"SELL","type":"MARKET","quantity":"0.1","reduceOnly":"true"}]"#;
     let encoded: String = orders.bytes().map(|byte| format!("%{byte:02X}")).collect();
     let placed = signed(&mut client, "POST", "/fapi/v1/batchOrders", &format!("batchOrders={encoded}"));
     assert_eq!(placed[1]["code"], -2022);
     examples.compare("place_multiple_orders", &[&without_costs(placed)], &NO_SUCH_ORDERS);
+
+    // The list is `["a","nobody"]`, so one cancel succeeds and one is refused.
     let ids = "symbol=BTCUSDT&origClientOrderIdList=%5B%22a%22%2C%22nobody%22%5D";
     let canceled = signed(&mut client, "DELETE", "/fapi/v1/batchOrders", ids);
     assert_eq!(canceled[1]["code"], -2011);
@@ -119,9 +125,9 @@ fn batches() {
 }
 
 #[test]
-fn answers_about_accounts() {
+fn account_answers_match_sdk() {
     let examples = examples();
-    let mut client = quoted();
+    let mut client = client_with_quotes();
     signed(&mut client, "POST", "/fapi/v1/order", SELLS);
     signed(&mut client, "POST", "/fapi/v1/order", RESTS);
     for (name, path) in [
@@ -146,12 +152,18 @@ fn answers_about_accounts() {
 }
 
 #[test]
-fn streams_and_events() {
+fn streams_and_events_match_sdk() {
     let examples = examples();
-    let mut client = quoted();
-    let (_, started) = client.ask("POST", "/fapi/v1/listenKey", "");
+    let mut client = client_with_quotes();
+    let (_, started) = client.unsigned("POST", "/fapi/v1/listenKey", "");
     examples.compare("start_user_data_stream", &[&started], &[]);
-    examples.compare("keepalive_user_data_stream", &[&client.ask("PUT", "/fapi/v1/listenKey", "").1], &[]);
+    examples.compare(
+        "keepalive_user_data_stream",
+        &[&client.unsigned("PUT", "/fapi/v1/listenKey", "").1],
+        &[],
+    );
+
+    // Causes each kind of event: a fill, a change of leverage, and after an hour the expiry of the listen key.
     let key = started["listenKey"].as_str().expect("a key").to_owned();
     let streams = ["btcusdt@aggTrade", "btcusdt@bookTicker", "btcusdt@depth", key.as_str()];
     client.venue.listen(client.now_ms, Product::Futures, true, &streams);
@@ -159,19 +171,26 @@ fn streams_and_events() {
     signed(&mut client, "POST", "/fapi/v1/order", SELLS);
     signed(&mut client, "POST", "/fapi/v1/leverage", "symbol=BTCUSDT&leverage=10");
     client.wait(61 * 60 * 1000);
-    let heard: Vec<Value> = std::iter::from_fn(|| client.heard()).collect();
-    let of = |stream: &str| -> Vec<&Value> {
-        heard.iter().filter(|message| message["stream"] == stream).map(|message| &message["data"]).collect()
+
+    let messages: Vec<Value> = std::iter::from_fn(|| client.next_message()).collect();
+    let messages_of = |stream: &str| -> Vec<&Value> {
+        messages
+            .iter()
+            .filter(|message| message["stream"] == stream)
+            .map(|message| &message["data"])
+            .collect()
     };
     for (stream, name) in streams.iter().zip(["stream_aggregate", "stream_quotes", "stream_depth"]) {
-        examples.compare(name, &of(stream), &[]);
+        examples.compare(name, &messages_of(stream), &[]);
     }
-    let told = of(&key);
-    let kind = |kind: &str| told.iter().copied().filter(|event| event["e"] == kind).collect::<Vec<_>>();
+
+    let account_events = messages_of(&key);
+    let kind =
+        |kind: &str| account_events.iter().copied().filter(|event| event["e"] == kind).collect::<Vec<_>>();
     let orders = kind("ORDER_TRADE_UPDATE");
     examples.compare_event("ORDER_TRADE_UPDATE", &orders, &[]);
     let of_orders: Vec<&Value> = orders.iter().map(|event| &event["o"]).collect();
-    // Fields of trailing stops, and the margin asset, which the documentation does not mention.
+    // Fields of trailing stops, and the label of an amendment, which this test does not send.
     examples.compare_event("ORDER_TRADE_UPDATE.o", &of_orders, &["AP", "cr", "M"]);
     let accounts = kind("ACCOUNT_UPDATE");
     examples.compare_event("ACCOUNT_UPDATE", &accounts, &[]);

@@ -5,7 +5,7 @@ use venue_sim::Quoting;
 use venue_sim::engine::Product;
 
 use super::Examples;
-use crate::client::{Client, quiet};
+use crate::client::{Client, without_market_maker};
 use crate::sessions::{logon, with_signature};
 
 /// Fields of trailing stops, smart order routing and pegged orders, which these cases do not place.
@@ -25,18 +25,20 @@ fn examples() -> Examples {
 }
 
 /// Returns the fields that a case names, together with those of unsupported orders.
-fn also(absent: &[&'static str]) -> Vec<&'static str> {
+fn absent_with(absent: &[&'static str]) -> Vec<&'static str> {
     NO_SUCH_ORDERS.iter().chain(absent).copied().collect()
 }
 
-fn quoted() -> Client {
-    let mut options = quiet();
+/// Returns a client at an exchange whose market maker has quoted and traded.
+fn client_with_quotes() -> Client {
+    let mut options = without_market_maker();
     options.quoting = Some(Quoting::default());
     let mut client = Client::new(options);
     client.wait(1000);
     client
 }
 
+/// Places an order that must be accepted, and returns the answer.
 fn placed(client: &mut Client, query: &str) -> Value {
     let (status, order) = client.signed("POST", "/api/v3/order", query);
     assert_eq!(status, 200, "{query}: {order}");
@@ -45,8 +47,8 @@ fn placed(client: &mut Client, query: &str) -> Value {
 
 const LABELS: &str = "strategyId=7&strategyType=1000000&newOrderRespType=FULL";
 
-/// Places a pending stop with labels, an order that self-trade prevention has expired, and resting orders.
-fn orders(client: &mut Client) {
+/// Places orders that together have the optional fields: the pending `stop` with labels, the resting `own`, `taker`, which self-trade prevention expires, and `ioc`, which expires unfilled.
+fn place_varied_orders(client: &mut Client) {
     placed(
         client,
         &format!(
@@ -68,9 +70,9 @@ fn orders(client: &mut Client) {
 }
 
 #[test]
-fn public_answers() {
+fn public_answers_match_sdk() {
     let examples = examples();
-    let mut client = quoted();
+    let mut client = client_with_quotes();
     client.wait(1000);
     for (name, path, query, absent) in [
         ("time", "/api/v3/time", "", &[] as &[&str]),
@@ -83,7 +85,7 @@ fn public_answers() {
         ("ticker_book_ticker", "/api/v3/ticker/bookTicker", "symbol=BTCUSDT", &[]),
         ("ticker_price", "/api/v3/ticker/price", "symbol=BTCUSDT", &[]),
     ] {
-        let (_, answer) = client.ask("GET", path, query);
+        let (_, answer) = client.unsigned("GET", path, query);
         examples.compare(name, &[&answer], absent);
     }
 }
@@ -91,8 +93,8 @@ fn public_answers() {
 /// The example has one object for all filters and one for all limits; each of ours is compared separately. Its exponents belong
 /// to SBE.
 #[test]
-fn rules_of_symbols() {
-    let (_, mut info) = quoted().ask("GET", "/api/v3/exchangeInfo", "symbol=BTCUSDT");
+fn exchange_info_matches_sdk() {
+    let (_, mut info) = client_with_quotes().unsigned("GET", "/api/v3/exchangeInfo", "symbol=BTCUSDT");
     let filters = info["symbols"][0]["filters"].as_array_mut().expect("a symbol has filters");
     filters.retain(|filter| filter["filterType"] == "PRICE_FILTER");
     info["symbols"][0]["permissions"] = json!(["SPOT"]);
@@ -102,25 +104,28 @@ fn rules_of_symbols() {
 }
 
 #[test]
-fn answers_about_orders() {
+fn order_answers_match_sdk() {
     let examples = examples();
-    let mut client = Client::new(quiet());
-    orders(&mut client);
+    let mut client = Client::new(without_market_maker());
+    place_varied_orders(&mut client);
     let mut rows = Vec::new();
     for id in ["stop", "own", "taker", "ioc"] {
         rows.push(client.signed("GET", "/api/v3/order", &format!("symbol=BTCUSDT&origClientOrderId={id}")).1);
     }
-    examples.compare("get_order", &rows.iter().collect::<Vec<_>>(), &also(&[]));
+    examples.compare("get_order", &rows.iter().collect::<Vec<_>>(), &absent_with(&[]));
     let (_, all) = client.signed("GET", "/api/v3/allOrders", "symbol=BTCUSDT");
-    examples.compare("all_orders", &[&all], &also(&[]));
+    examples.compare("all_orders", &[&all], &absent_with(&[]));
+
     let (_, open) = client.signed("GET", "/api/v3/openOrders", "");
-    let never_open = also(&["preventedMatchId", "preventedQuantity", "expiryReason"]);
+    let never_open = absent_with(&["preventedMatchId", "preventedQuantity", "expiryReason"]);
     examples.compare("get_open_orders", &[&open], &never_open);
+
     let (_, canceled) = client.signed("DELETE", "/api/v3/order", "symbol=BTCUSDT&origClientOrderId=stop");
     let canceled_never = [&never_open[..], &["icebergQty"]].concat();
     examples.compare("delete_order", &[&canceled], &canceled_never);
     let (_, canceled) = client.signed("DELETE", "/api/v3/openOrders", "symbol=BTCUSDT");
     examples.compare("delete_open_orders", &[&canceled], &[]);
+
     let (_, tested) = client.signed(
         "POST",
         "/api/v3/order/test",
@@ -130,23 +135,23 @@ fn answers_about_orders() {
 }
 
 #[test]
-fn a_replacement() {
-    let mut client = Client::new(quiet());
-    orders(&mut client);
+fn cancel_replace_answer_matches_sdk() {
+    let mut client = Client::new(without_market_maker());
+    place_varied_orders(&mut client);
     let (status, replaced) = client.signed(
         "POST",
         "/api/v3/order/cancelReplace",
         &format!("symbol=BTCUSDT&side=SELL&type=STOP_LOSS_LIMIT&timeInForce=GTC&quantity=0.1&price=50000&stopPrice=51000&cancelReplaceMode=STOP_ON_FAILURE&cancelOrigClientOrderId=stop&{LABELS}"),
     );
     assert_eq!(status, 200, "{replaced}");
-    let absent = also(&["icebergQty", "preventedMatchId", "preventedQuantity", "expiryReason"]);
+    let absent = absent_with(&["icebergQty", "preventedMatchId", "preventedQuantity", "expiryReason"]);
     examples().compare("order_cancel_replace", &[&replaced], &absent);
 }
 
 #[test]
-fn fills_and_accounts() {
+fn fill_and_account_answers_match_sdk() {
     let examples = examples();
-    let mut client = quoted();
+    let mut client = client_with_quotes();
     let order = placed(&mut client, "symbol=BTCUSDT&side=SELL&type=MARKET&quantity=0.1");
     examples.compare("new_order", &[&order], &[]);
     for (name, path, query) in [
@@ -161,15 +166,17 @@ fn fills_and_accounts() {
 }
 
 #[test]
-fn answers_by_websocket() {
+fn websocket_answers_match_sdk() {
     let examples = examples();
-    let mut client = Client::new(venue_sim::Options { allow_self_trades: true, ..quiet() });
+    let mut client = Client::new(venue_sim::Options { allow_self_trades: true, ..without_market_maker() });
     let session = client.venue.connect(client.now_ms, "local", true);
     let mut ask = |method: &str, params: Value| client.ws(session, method, params);
-    let with_limits = |mut answer: Value| {
+    let without_limits = |mut answer: Value| {
         answer.as_object_mut().map(|envelope| envelope.remove("rateLimits"));
         answer
     };
+
+    // Together these orders have the optional fields: labels, a stop price, a prevented self-trade, an expiry and fills.
     let order = json!({
         "symbol": "BTCUSDT", "side": "SELL", "type": "STOP_LOSS_LIMIT", "timeInForce": "GTC", "quantity": "0.1", "price": "50000",
         "stopPrice": "51000", "newClientOrderId": "a", "strategyId": 7, "strategyType": 1_000_000, "newOrderRespType": "RESULT",
@@ -189,9 +196,10 @@ fn answers_by_websocket() {
         order.as_object_mut().expect("an object").extend(more.as_object().cloned().unwrap_or_default());
         placed.push(ask("order.place", with_signature(order)));
     }
-    examples.compare("order_place_ws", &placed.iter().collect::<Vec<_>>(), &also(&["icebergQty"]));
+    examples.compare("order_place_ws", &placed.iter().collect::<Vec<_>>(), &absent_with(&["icebergQty"]));
+
     let named = || with_signature(json!({"symbol": "BTCUSDT", "origClientOrderId": "a"}));
-    let never = also(&["preventedMatchId", "preventedQuantity", "expiryReason"]);
+    let never = absent_with(&["preventedMatchId", "preventedQuantity", "expiryReason"]);
     examples.compare("order_status_ws", &[&ask("order.status", named())], &never);
     let of_lists = [
         "contingencyType",
@@ -204,29 +212,31 @@ fn answers_by_websocket() {
     ];
     let never = [&never[..], &["icebergQty"], &of_lists].concat();
     examples.compare("order_cancel_ws", &[&ask("order.cancel", named())], &never);
+
     examples.compare("account_status_ws", &[&ask("account.status", with_signature(json!({})))], &[]);
     let counts = ask("account.rateLimits.orders", with_signature(json!({})));
     examples.compare("account_rate_limits_orders", &[&counts], &[]);
-    examples.compare("session_logon", &[&with_limits(ask("session.logon", logon()))], &[]);
+
+    examples.compare("session_logon", &[&without_limits(ask("session.logon", logon()))], &[]);
     let subscribed = ask("userDataStream.subscribe.signature", with_signature(json!({})));
-    examples.compare("user_data_stream_subscribe_signature", &[&with_limits(subscribed)], &[]);
+    examples.compare("user_data_stream_subscribe_signature", &[&without_limits(subscribed)], &[]);
     for (name, method) in
         [("session_status", "session.status"), ("session_subscriptions", "session.subscriptions")]
     {
-        examples.compare(name, &[&with_limits(ask(method, json!({})))], &[]);
+        examples.compare(name, &[&without_limits(ask(method, json!({})))], &[]);
     }
 }
 
 #[test]
-fn messages_of_streams() {
+fn stream_messages_match_sdk() {
     let examples = examples();
-    let mut client = quoted();
+    let mut client = client_with_quotes();
     let streams = ["btcusdt@trade", "btcusdt@bookTicker", "btcusdt@depth"];
     client.venue.listen(client.now_ms, Product::Spot, true, &streams);
     client.wait(2000);
-    let heard: Vec<Value> = std::iter::from_fn(|| client.heard()).collect();
+    let received: Vec<Value> = std::iter::from_fn(|| client.next_message()).collect();
     for (stream, name) in streams.iter().zip(["stream_trade", "stream_book_ticker", "stream_depth"]) {
-        let messages: Vec<&Value> = heard
+        let messages: Vec<&Value> = received
             .iter()
             .filter(|message| message["stream"] == *stream)
             .map(|message| &message["data"])
@@ -237,26 +247,28 @@ fn messages_of_streams() {
 }
 
 #[test]
-fn events_of_an_account() {
+fn account_events_match_sdk() {
     let examples = examples();
-    let mut client = Client::new(quiet());
+    let mut client = Client::new(without_market_maker());
     let session = client.venue.connect(client.now_ms, "local", false);
     client.ws(session, "userDataStream.subscribe.signature", with_signature(json!({})));
-    orders(&mut client);
+    place_varied_orders(&mut client);
     client.venue.fill(r#"{"symbol": "BTCUSDT", "client_order_id": "own"}"#).expect("it rests");
     client.signed("DELETE", "/api/v3/order", "symbol=BTCUSDT&origClientOrderId=stop");
     client.venue.deposit(r#"{"asset": "BTC", "amount": "1"}"#).expect("a right amount");
-    let heard: Vec<Value> =
-        std::iter::from_fn(|| client.heard()).map(|frame| frame["event"].clone()).collect();
-    let of = |kind: &str| heard.iter().filter(|event| event["e"] == kind).collect::<Vec<_>>();
+
+    let received: Vec<Value> =
+        std::iter::from_fn(|| client.next_message()).map(|frame| frame["event"].clone()).collect();
+    let events_of_kind = |kind: &str| received.iter().filter(|event| event["e"] == kind).collect::<Vec<_>>();
     // Fields of trailing stops (d, D), allocations of smart order routing (a, b, k, uS) and pegged orders (g…) do not occur, nor
     // the quantity that a prevented order would have bought on another market (pl, pY).
     let absent = ["d", "D", "a", "b", "k", "uS", "gP", "gOT", "gOV", "gp", "pl", "pY"];
-    examples.compare_event("executionReport", &of("executionReport"), &absent);
-    let positions = of("outboundAccountPosition");
+    examples.compare_event("executionReport", &events_of_kind("executionReport"), &absent);
+
+    let positions = events_of_kind("outboundAccountPosition");
     examples.compare_event("outboundAccountPosition", &positions, &[]);
     let balances: Vec<&Value> =
         positions.iter().flat_map(|position| position["B"].as_array()).flatten().collect();
     examples.compare_event("outboundAccountPosition.B", &balances, &[]);
-    examples.compare_event("balanceUpdate", &of("balanceUpdate"), &[]);
+    examples.compare_event("balanceUpdate", &events_of_kind("balanceUpdate"), &[]);
 }

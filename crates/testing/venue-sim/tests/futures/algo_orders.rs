@@ -1,4 +1,6 @@
 //! Tests algo orders: their routes, triggers, failures and limits.
+//!
+//! An algo order is a futures stop. In each test BTCUSDT starts at 60,000, and the stop has the client id `stop`.
 
 use serde_json::json;
 use venue_sim::Venue;
@@ -13,20 +15,20 @@ const OPEN: &str = "/fapi/v1/openAlgoOrders";
 fn order_route_refuses_stops_by_default() {
     let mut trader = Trader::new();
     let stop = "symbol=BTCUSDT&side=SELL&type=STOP_MARKET&stopPrice=59000&quantity=1";
-    assert_eq!(trader.code("POST", ORDER, stop), -4120);
-    trader.rule("stops_at_order_route", true);
+    assert_eq!(trader.error_code("POST", ORDER, stop), -4120);
+    trader.set_rule("stops_at_order_route", true);
     assert_eq!(trader.ok("POST", ORDER, stop)["status"], "NEW");
 }
 
 #[test]
 fn trigger_places_order_with_same_client_id() {
     let mut trader = Trader::new();
-    let placed = trader.stop(STOP);
+    let placed = trader.place_stop(STOP);
     assert_eq!(trader.column(OPEN, "", "algoId"), json!([placed["algoId"]]));
     assert_eq!(trader.ok("GET", "/fapi/v1/openOrders", ""), json!([]));
     assert_eq!(trader.queried_stop()["actualOrderId"], "");
 
-    trader.price("59000");
+    trader.move_contract_price("59000");
     let expected =
         ["algo NEW", "algo TRIGGERING", "algo TRIGGERED", "NEW", "TRADE", "algo FINISHED", "ORDER"];
     assert_eq!(trader.events(), expected);
@@ -40,56 +42,60 @@ fn trigger_places_order_with_same_client_id() {
 #[test]
 fn fill_can_precede_its_trigger_event() {
     let mut trader = Trader::new();
-    trader.rule("fill_before_trigger_event", true);
-    trader.stop(STOP);
-    trader.price("59000");
+    trader.set_rule("fill_before_trigger_event", true);
+    trader.place_stop(STOP);
+    trader.move_contract_price("59000");
     let expected =
         ["algo NEW", "NEW", "TRADE", "algo TRIGGERING", "algo TRIGGERED", "algo FINISHED", "ORDER"];
     assert_eq!(trader.events(), expected);
 }
 
+/// The stop triggers a sell whose limit is above the market, so it rests. From then on only that order can be cancelled, not the stop (-2011).
 #[test]
 fn cancelled_triggered_order_finishes_its_stop() {
     let mut trader = Trader::new();
-    trader.stop("side=SELL&type=STOP&triggerPrice=59000&price=62000&quantity=1");
-    trader.price("59000");
+    trader.place_stop("side=SELL&type=STOP&triggerPrice=59000&price=62000&quantity=1");
+    trader.move_contract_price("59000");
     assert_eq!(trader.queried_stop()["algoStatus"], "TRIGGERED");
-    assert_eq!(trader.code("DELETE", ALGO, "clientAlgoId=stop"), -2011);
+    assert_eq!(trader.error_code("DELETE", ALGO, "clientAlgoId=stop"), -2011);
     trader.ok("DELETE", ORDER, "symbol=BTCUSDT&origClientOrderId=stop");
     assert_eq!(trader.queried_stop()["algoStatus"], "FINISHED");
 }
 
+/// A stop on the mark price ignores a last price beyond its trigger.
 #[test]
 fn working_type_selects_the_price() {
     let mut trader = Trader::new();
-    trader.mark("60000");
-    trader.stop(&format!("{STOP}&workingType=MARK_PRICE"));
-    trader.price("58000");
+    trader.pin_mark_price("60000");
+    trader.place_stop(&format!("{STOP}&workingType=MARK_PRICE"));
+    trader.move_contract_price("58000");
     assert_eq!(trader.queried_stop()["algoStatus"], "NEW");
-    trader.mark("59000");
+    trader.pin_mark_price("59000");
     assert_eq!(trader.queried_stop()["algoStatus"], "FINISHED");
 }
 
+/// Both last prices are beyond the trigger. But 56,000 is more than 5 % from the mark price, and 57,000 is not.
 #[test]
 fn price_protect_waits_while_prices_diverge() {
     let mut trader = Trader::new();
-    trader.mark("60000");
-    trader.stop(&format!("{STOP}&priceProtect=true"));
-    trader.price("56000");
+    trader.pin_mark_price("60000");
+    trader.place_stop(&format!("{STOP}&priceProtect=true"));
+    trader.move_contract_price("56000");
     assert_eq!(trader.queried_stop()["algoStatus"], "NEW");
-    trader.price("57000");
+    trader.move_contract_price("57000");
     assert_eq!(trader.queried_stop()["algoStatus"], "FINISHED");
 }
 
+/// A wallet of 100 USDT cannot cover 1 BTC. The stop is accepted all the same, and rejected when it triggers.
 #[test]
 fn margin_is_checked_at_the_trigger() {
     let mut trader = Trader::new();
-    trader.keep_only(100);
-    trader.stop(STOP);
+    trader.withdraw_all_but(100);
+    trader.place_stop(STOP);
     trader.events();
-    trader.price("59000");
-    assert_eq!(trader.heard().unwrap()["o"]["X"], "TRIGGERING");
-    let rejected = trader.heard().unwrap();
+    trader.move_contract_price("59000");
+    assert_eq!(trader.next_message().unwrap()["o"]["X"], "TRIGGERING");
+    let rejected = trader.next_message().unwrap();
     assert_eq!(
         (&rejected["o"]["X"], &rejected["o"]["rm"]),
         (&json!("REJECTED"), &json!("Margin is insufficient."))
@@ -101,24 +107,27 @@ fn margin_is_checked_at_the_trigger() {
 fn trigger_fails_on_demand() {
     let mut trader = Trader::new();
     for (fail, status) in [(true, "REJECTED"), (false, "FINISHED")] {
-        trader.stop(STOP);
+        trader.place_stop(STOP);
         let triggered = trader.control(Venue::trigger, json!({"client_algo_id": "stop", "fail": fail}));
         assert_eq!(triggered["algoStatus"], status);
     }
-    trader.price("60000");
-    trader.stop(STOP);
-    trader.rule("reject_triggers", true);
-    trader.price("59000");
+
+    // With the setting `reject_triggers`, a trigger by the price fails too.
+    trader.move_contract_price("60000");
+    trader.place_stop(STOP);
+    trader.set_rule("reject_triggers", true);
+    trader.move_contract_price("59000");
     assert_eq!(trader.queried_stop()["algoStatus"], "REJECTED");
 }
 
+/// A resting reduce-only order claims the whole position. The stop still closes all of it, and the resting order expires.
 #[test]
 fn closing_stop_has_priority_over_resting_exit() {
     let mut trader = Trader::new();
-    trader.trade("side=BUY&quantity=2");
-    let exit = trader.rest("side=SELL&quantity=2&price=65000&reduceOnly=true");
-    trader.stop("side=SELL&type=STOP_MARKET&triggerPrice=59000&closePosition=true");
-    trader.price("59000");
+    trader.trade_at_60000("side=BUY&quantity=2");
+    let exit = trader.place_limit("side=SELL&quantity=2&price=65000&reduceOnly=true");
+    trader.place_stop("side=SELL&type=STOP_MARKET&triggerPrice=59000&closePosition=true");
+    trader.move_contract_price("59000");
     assert_eq!(trader.position("BOTH")["quantity"], "0.00000000");
     assert_eq!(trader.ok("GET", ORDER, &format!("symbol=BTCUSDT&orderId={exit}"))["status"], "EXPIRED");
 }
@@ -126,7 +135,7 @@ fn closing_stop_has_priority_over_resting_exit() {
 #[test]
 fn invalid_stop_gets_its_code() {
     let mut trader = Trader::new();
-    trader.stop(STOP);
+    trader.place_stop(STOP);
     for (terms, code) in [
         (format!("{STOP}&clientAlgoId=stop"), -4116),
         (format!("{STOP}&clientAlgoId={}", "a".repeat(37)), -4015),
@@ -136,12 +145,12 @@ fn invalid_stop_gets_its_code() {
         ("side=SELL&type=MARKET&quantity=1".into(), -1116),
     ] {
         assert_eq!(
-            trader.code("POST", ALGO, &format!("algoType=CONDITIONAL&symbol=BTCUSDT&{terms}")),
+            trader.error_code("POST", ALGO, &format!("algoType=CONDITIONAL&symbol=BTCUSDT&{terms}")),
             code,
             "{terms}"
         );
     }
-    assert_eq!(trader.code("GET", ALGO, "algoId=7"), -2013);
+    assert_eq!(trader.error_code("GET", ALGO, "algoId=7"), -2013);
 }
 
 #[test]
@@ -151,8 +160,9 @@ fn open_stops_are_limited_by_account() {
     for _ in 0..OPEN_ALGO_ORDERS_MAX {
         trader.ok("POST", ALGO, &stop);
     }
-    assert_eq!(trader.code("POST", ALGO, &stop.replace("BTC", "ETH").replace("59000", "2000")), -4045);
+    assert_eq!(trader.error_code("POST", ALGO, &stop.replace("BTC", "ETH").replace("59000", "2000")), -4045);
 
+    // The cancel of all open orders leaves the stops, which have an endpoint of their own.
     trader.ok("DELETE", "/fapi/v1/allOpenOrders", "symbol=BTCUSDT");
     assert_eq!(trader.ok("GET", OPEN, "").as_array().map(Vec::len), Some(OPEN_ALGO_ORDERS_MAX));
     trader.ok("DELETE", "/fapi/v1/algoOpenOrders", "symbol=BTCUSDT");
@@ -163,8 +173,8 @@ fn open_stops_are_limited_by_account() {
 fn countdown_cancels_stops_by_setting() {
     for (cancels, status) in [(false, "NEW"), (true, "CANCELED")] {
         let mut trader = Trader::new();
-        trader.rule("countdown_cancels_stops", cancels);
-        trader.stop(STOP);
+        trader.set_rule("countdown_cancels_stops", cancels);
+        trader.place_stop(STOP);
         trader.ok("POST", "/fapi/v1/countdownCancelAll", "symbol=BTCUSDT&countdownTime=1000");
         trader.wait(1000);
         assert_eq!(trader.queried_stop()["algoStatus"], status);

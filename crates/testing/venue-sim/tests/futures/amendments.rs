@@ -1,4 +1,6 @@
 //! Tests amendments, and the checks that they share with orders and stops: window, throttling and rate limits.
+//!
+//! In each test BTCUSDT starts at 60,000, with the market maker's best bid at 59,400 and its best ask just above 60,600.
 
 use serde_json::json;
 use venue_sim::{Body, Venue};
@@ -10,6 +12,7 @@ use crate::client::signed_call;
 const STOP: &str =
     "algoType=CONDITIONAL&symbol=BTCUSDT&side=SELL&type=STOP_MARKET&triggerPrice=59000&quantity=1";
 
+/// Returns the query that amends the buy with the client id `a`.
 fn amendment(terms: &str) -> String {
     format!("symbol=BTCUSDT&origClientOrderId=a&side=BUY&{terms}")
 }
@@ -17,23 +20,28 @@ fn amendment(terms: &str) -> String {
 #[test]
 fn amendment_keeps_ids_and_echoes_label() {
     let mut trader = Trader::new();
-    let id = trader.rest("side=BUY&quantity=1&price=59500&newClientOrderId=a");
+    let id = trader.place_limit("side=BUY&quantity=1&price=59500&newClientOrderId=a");
     trader.events();
     let amended = trader.ok("PUT", ORDER, &amendment("quantity=2&price=59600&modifyId=7"));
     assert_eq!(
         [&amended["orderId"], &amended["origQty"], &amended["modifyId"]],
         [&json!(id), &json!("2"), &json!(7)]
     );
-    let event = trader.heard().unwrap();
+    let event = trader.next_message().unwrap();
     assert_eq!((&event["o"]["x"], &event["o"]["M"]), (&json!("AMENDMENT"), &json!("7")));
-    let (_, book) = trader.ask("GET", "/fapi/v1/depth", "symbol=BTCUSDT");
+
+    // The book has the order only at its new price, above the market maker's best bid.
+    let (_, book) = trader.unsigned("GET", "/fapi/v1/depth", "symbol=BTCUSDT");
     assert_eq!(
         (&book["bids"][0][0], &book["bids"][1][0]),
         (&json!("59600.00000000"), &json!("59400.00000000"))
     );
+
+    // An amendment that crosses the book trades at once.
     assert_eq!(trader.ok("PUT", ORDER, &amendment("quantity=2&price=61000"))["status"], "FILLED");
 }
 
+/// A post-only order for 2 is half filled. An amendment cancels it if the new quantity is already filled, or if the new price would take liquidity.
 #[test]
 fn amendment_cancels_filled_or_crossing_order() {
     for terms in ["quantity=1&price=59500", "quantity=2&price=61000"] {
@@ -53,8 +61,8 @@ fn amendment_cancels_filled_or_crossing_order() {
 #[test]
 fn refused_amendment_leaves_the_order() {
     let mut trader = Trader::new();
-    assert_eq!(trader.code("PUT", ORDER, &amendment("quantity=1&price=59500")), -2013);
-    trader.rest("side=BUY&quantity=1&price=59500&newClientOrderId=a");
+    assert_eq!(trader.error_code("PUT", ORDER, &amendment("quantity=1&price=59500")), -2013);
+    trader.place_limit("side=BUY&quantity=1&price=59500&newClientOrderId=a");
     for (terms, code) in [
         ("quantity=1&price=59500", -5027),
         ("quantity=1&price=59500.01", -4014),
@@ -62,11 +70,12 @@ fn refused_amendment_leaves_the_order() {
         ("quantity=2&price=59500&reduceOnly=true", -5047),
         ("quantity=2", -1102),
     ] {
-        assert_eq!(trader.code("PUT", ORDER, &amendment(terms)), code, "{terms}");
+        assert_eq!(trader.error_code("PUT", ORDER, &amendment(terms)), code, "{terms}");
     }
     assert_eq!(trader.column("/fapi/v1/openOrders", "", "origQty"), json!(["1"]));
 }
 
+/// Each request arrives in time, and is executed after its default window of 5,000 ms. It is refused with -5028, except for a stop with `window_checked_for_stops` off.
 #[test]
 fn engine_checks_the_window_again() {
     let amend = amendment("quantity=2&price=59500");
@@ -77,7 +86,7 @@ fn engine_checks_the_window_again() {
         ("POST", ALGO, STOP, false, json!(null)),
     ] {
         let mut trader = Trader::new();
-        trader.rule("window_checked_for_stops", checks_stops);
+        trader.set_rule("window_checked_for_stops", checks_stops);
         let call = signed_call(method, path, query, trader.now_ms);
         let (arrival, late_ms) = (trader.arrive(&call), trader.now_ms + 5001);
         let Body::Json(answer) = trader.venue.execute(late_ms, &arrival, &call).body else {
@@ -90,11 +99,11 @@ fn engine_checks_the_window_again() {
 #[test]
 fn throttling_spares_cancels_and_reductions() {
     let mut trader = Trader::new();
-    trader.trade("side=BUY&quantity=1");
-    trader.rule("throttled", true);
+    trader.trade_at_60000("side=BUY&quantity=1");
+    trader.set_rule("throttled", true);
     let (status, refused) = trader.signed("POST", ORDER, RESTS);
     assert_eq!((status, &refused["code"]), (503, &json!(-1008)));
-    let id = trader.rest("side=SELL&quantity=1&price=61000&reduceOnly=true");
+    let id = trader.place_limit("side=SELL&quantity=1&price=61000&reduceOnly=true");
     trader.ok("DELETE", ORDER, &format!("symbol=BTCUSDT&orderId={id}"));
 }
 

@@ -5,13 +5,13 @@ use venue_sim::Venue;
 use venue_sim::engine::{Product, Symbol};
 
 use super::trader::Trader;
-use crate::client::{Client, quiet};
+use crate::client::{Client, without_market_maker};
 
 #[test]
 fn contracts_can_be_many_and_dated() {
-    let mut options = quiet();
+    let mut options = without_market_maker();
     options.futures.symbols = [Symbol::many_futures(50), vec![Symbol::dated()]].concat();
-    let (_, info) = Client::new(options).ask("GET", "/fapi/v1/exchangeInfo", "");
+    let (_, info) = Client::new(options).unsigned("GET", "/fapi/v1/exchangeInfo", "");
     let symbols = info["symbols"].as_array().unwrap();
     let dated: Vec<&Value> = symbols.iter().filter(|symbol| symbol["contractType"] != "PERPETUAL").collect();
     assert_eq!((symbols.len(), dated.len(), &dated[0]["pair"]), (51, 1, &json!("BTCUSDT")));
@@ -21,17 +21,19 @@ fn contracts_can_be_many_and_dated() {
 fn mark_follows_last_price_unless_pinned() {
     let mut trader = Trader::new();
     let mark = |trader: &mut Trader| {
-        trader.ask("GET", "/fapi/v1/premiumIndex", "symbol=BTCUSDT").1["markPrice"].clone()
+        trader.unsigned("GET", "/fapi/v1/premiumIndex", "symbol=BTCUSDT").1["markPrice"].clone()
     };
-    trader.mark("61000");
-    trader.price("59000");
+    trader.pin_mark_price("61000");
+    trader.move_contract_price("59000");
     assert_eq!(mark(&mut trader), "61000.00000000");
-    let (_, candles) = trader.ask("GET", "/fapi/v1/markPriceKlines", "symbol=BTCUSDT&interval=1m&limit=1");
+    let (_, candles) =
+        trader.unsigned("GET", "/fapi/v1/markPriceKlines", "symbol=BTCUSDT&interval=1m&limit=1");
     assert_eq!(candles[0][4], "61000.00000000");
     trader.control(Venue::set_mark_price, json!({"symbol": "BTCUSDT", "price": null}));
     assert_eq!(mark(&mut trader), "59000.00000000");
 }
 
+/// Each row has a stream, the JSON pointer of a field in its first message, and the value of that field.
 #[test]
 fn streams_repeat_the_state_each_second() {
     for (stream, pointer, expected) in [
@@ -46,10 +48,11 @@ fn streams_repeat_the_state_each_second() {
         let now_ms = trader.now_ms;
         trader.venue.listen(now_ms, Product::Futures, false, &[stream]);
         trader.wait(1000);
-        assert_eq!(trader.heard().unwrap().pointer(pointer), Some(&expected), "{stream}");
+        assert_eq!(trader.next_message().unwrap().pointer(pointer), Some(&expected), "{stream}");
     }
 }
 
+/// After a minute the stream sends the finished candle, whose `x` is true, and then the current one.
 #[test]
 fn candle_stream_closes_each_candle() {
     let mut trader = Trader::new();
@@ -57,6 +60,6 @@ fn candle_stream_closes_each_candle() {
     trader.venue.listen(now_ms, Product::Futures, false, &["btcusdt@kline_1m"]);
     trader.wait(60_000);
     let closed: Vec<Value> =
-        std::iter::from_fn(|| trader.heard()).map(|message| message["k"]["x"].clone()).collect();
+        std::iter::from_fn(|| trader.next_message()).map(|message| message["k"]["x"].clone()).collect();
     assert_eq!(closed, [true, false]);
 }

@@ -13,6 +13,7 @@ use super::trader::{ALGO, ORDER, Trader};
 /// The values from which one step takes its request.
 #[derive(Clone, Debug)]
 struct Step {
+    /// Selects the request: below 8 one of the client, otherwise one of the control API.
     kind: u8,
     side: &'static str,
     /// Selects LONG in hedge mode, and `reduceOnly` otherwise.
@@ -23,6 +24,7 @@ struct Step {
     time_in_force: &'static str,
 }
 
+/// Generates steps from few prices and client ids, so that orders meet and requests find their order.
 fn steps() -> impl Strategy<Value = Step> {
     let prices = select(vec!["56000", "59000", "59900", "60000", "60100", "61000", "64000"]);
     let amounts = (prices, select(vec!["0.001", "0.333", "1", "2"]));
@@ -72,6 +74,7 @@ fn play(trader: &mut Trader, step: &Step, hedge_mode: bool) {
     assert!(matches!(status, 200 | 400), "{query}: {answer}");
 }
 
+/// Plays a step of the control API, which the exchange may refuse.
 fn intervene(venue: &mut Venue, step: &Step, position_side: &str) {
     let body = |mut fields: Value| {
         fields["symbol"] = json!("BTCUSDT");
@@ -93,12 +96,16 @@ fn number(text: &Value) -> Decimal {
     text.as_str().expect("a text").parse().expect("a number")
 }
 
-fn judge(ledger: &Value) {
+/// Asserts that the futures part of the ledger is consistent in itself.
+fn assert_invariants(ledger: &Value) {
     let rows = |name: &str| ledger[name].as_array().expect("a list").iter();
     let account = &ledger["accounts"]["sim"];
+
+    // The wallet is the initial deposit plus all income.
     let income: Decimal = rows("income").map(|row| number(&row["income"])).sum();
     assert_eq!(number(&account["wallet"]), income + Decimal::from(1_000_000));
 
+    // A position is the sum of its trades. A side of hedge mode never changes its sign, and a flat position has no margin set aside.
     for (side, position) in account["positions"]["BTCUSDT"]["sides"].as_object().expect("an object") {
         let signed = |trade: &Value| {
             if trade["buyer"] == true { number(&trade["qty"]) } else { -number(&trade["qty"]) }
@@ -109,6 +116,7 @@ fn judge(ledger: &Value) {
         assert!(!traded.is_zero() || number(&position["isolated_wallet"]).is_zero());
     }
 
+    // A stop is `TRIGGERED` while its order is open, and `FINISHED` once that has closed. In any other status it has no order.
     for stop in rows("algo_orders") {
         let id = stop["actualOrderId"].as_str().expect("a text").parse::<u64>().ok();
         let order = rows("orders").find(|order| order["orderId"].as_u64() == id);
@@ -132,11 +140,11 @@ proptest! {
         script in prop::collection::vec(steps(), 1..100),
     ) {
         let mut trader = Trader::with(FuturesAccount { hedge_mode, margin_type, ..FuturesAccount::default() });
-        trader.keep_only(20_000);
+        trader.withdraw_all_but(20_000);
         for step in &script {
             play(&mut trader, step, hedge_mode);
         }
         trader.ok("GET", "/fapi/v2/positionRisk", "");
-        judge(&trader.venue.ledger()["futures"]);
+        assert_invariants(&trader.venue.ledger()["futures"]);
     }
 }

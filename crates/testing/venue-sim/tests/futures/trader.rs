@@ -12,6 +12,7 @@ pub(super) const ORDER: &str = "/fapi/v1/order";
 pub(super) const ALGO: &str = "/fapi/v1/algoOrder";
 pub(super) const DAY_MS: i64 = 24 * 3600 * 1000;
 
+/// A client of the account `sim`, which starts with 1,000,000 USDT. BTCUSDT starts at 60,000.
 pub(super) struct Trader(Client);
 
 impl Deref for Trader {
@@ -45,7 +46,7 @@ impl Trader {
         let futures_accounts = [("sim".to_owned(), settings)].into();
         let mut client =
             Client::new(Options { quoting: Some(quoting), futures_accounts, ..Options::default() });
-        let (_, started) = client.ask("POST", "/fapi/v1/listenKey", "");
+        let (_, started) = client.unsigned("POST", "/fapi/v1/listenKey", "");
         client.venue.listen(
             client.now_ms,
             Product::Futures,
@@ -54,7 +55,7 @@ impl Trader {
         );
 
         let mut trader = Trader(client);
-        trader.price("60000");
+        trader.move_contract_price("60000");
         trader
     }
 
@@ -67,47 +68,52 @@ impl Trader {
         act(&mut self.venue, &body.to_string()).expect("the control request is valid")
     }
 
-    pub(super) fn rule(&mut self, name: &str, value: impl Into<Value>) {
+    /// Changes one of the futures settings, a field of `FuturesRules`.
+    pub(super) fn set_rule(&mut self, name: &str, value: impl Into<Value>) {
         self.set(&json!({"futures": {name: value.into()}}));
     }
 
-    pub(super) fn price(&mut self, price: &str) {
+    /// Lets the contract BTCUSDT trade at a price, and moves the market maker's quotes there.
+    pub(super) fn move_contract_price(&mut self, price: &str) {
         self.control(Venue::move_price, json!({"product": "futures", "symbol": "BTCUSDT", "price": price}));
     }
 
-    pub(super) fn mark(&mut self, price: &str) {
+    /// Pins the mark price of BTCUSDT, so that it no longer follows the last price.
+    pub(super) fn pin_mark_price(&mut self, price: &str) {
         self.control(Venue::set_mark_price, json!({"symbol": "BTCUSDT", "price": price}));
     }
 
     /// Withdraws everything but `amount` from a wallet that has not traded.
-    pub(super) fn keep_only(&mut self, amount: i64) {
+    pub(super) fn withdraw_all_but(&mut self, amount: i64) {
         let change = (amount - 1_000_000).to_string();
         self.control(Venue::deposit, json!({"product": "futures", "asset": "USDT", "amount": change}));
     }
 
     /// Places a limit order on BTCUSDT, and returns its id.
-    pub(super) fn rest(&mut self, terms: &str) -> u64 {
+    pub(super) fn place_limit(&mut self, terms: &str) -> u64 {
         let placed = self.ok("POST", ORDER, &format!("symbol=BTCUSDT&type=LIMIT&timeInForce=GTC&{terms}"));
         placed["orderId"].as_u64().expect("an id")
     }
 
     /// Trades at 60,000 as the maker, and returns the order's id.
-    pub(super) fn trade(&mut self, terms: &str) -> u64 {
-        let id = self.rest(&format!("price=60000&{terms}"));
+    pub(super) fn trade_at_60000(&mut self, terms: &str) -> u64 {
+        let id = self.place_limit(&format!("price=60000&{terms}"));
         self.control(Venue::fill, json!({"product": "futures", "symbol": "BTCUSDT", "order_id": id}));
         id
     }
 
     /// Places an algo order on BTCUSDT with the client id `stop`.
-    pub(super) fn stop(&mut self, terms: &str) -> Value {
+    pub(super) fn place_stop(&mut self, terms: &str) -> Value {
         self.ok("POST", ALGO, &format!("algoType=CONDITIONAL&symbol=BTCUSDT&clientAlgoId=stop&{terms}"))
     }
 
+    /// Queries the newest algo order with the client id `stop`.
     pub(super) fn queried_stop(&mut self) -> Value {
         self.ok("GET", ALGO, "clientAlgoId=stop")
     }
 
-    pub(super) fn code(&mut self, method: &str, path: &str, query: &str) -> i64 {
+    /// Sends a signed request that must be refused, and returns Binance's error code.
+    pub(super) fn error_code(&mut self, method: &str, path: &str, query: &str) -> i64 {
         super::code(self, method, path, query)
     }
 
@@ -121,6 +127,7 @@ impl Trader {
         self.venue.ledger()["futures"]["accounts"]["sim"].clone()
     }
 
+    /// Returns one side of the position in BTCUSDT, as the ledger has it.
     pub(super) fn position(&self, side: &str) -> Value {
         self.account()["positions"]["BTCUSDT"]["sides"][side].clone()
     }
@@ -133,6 +140,6 @@ impl Trader {
             "ACCOUNT_UPDATE" => event["a"]["m"].as_str().expect("a text").to_owned(),
             kind => kind.to_owned(),
         };
-        std::iter::from_fn(|| self.heard()).map(in_short).collect()
+        std::iter::from_fn(|| self.next_message()).map(in_short).collect()
     }
 }
