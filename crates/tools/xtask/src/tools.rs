@@ -42,6 +42,14 @@ pub(crate) const SHELLCHECK_PACKAGES: [&str; 1] = ["shellcheck"];
 /// Package of redis-cli, and those of its libraries that a minimal system lacks.
 pub(crate) const REDIS_PACKAGES: [&str; 4] = ["redis-tools", "libatomic1", "libjemalloc2", "liblzf1"];
 
+/// Programs of which the tests also run a companion from the same directory. `redis-check-rdb` serves as redis-server.
+const COMPANIONS: [(&str, &str); 4] = [
+    ("redis-cli", "redis-check-rdb"),
+    ("prometheus", "promtool"),
+    ("alertmanager", "amtool"),
+    ("prometheus-alertmanager", "amtool"),
+];
+
 /// Directory from which Debian's Alertmanager reads its templates. No flag changes it.
 const DEBIAN_TEMPLATES: &str = "/usr/share/prometheus/alertmanager";
 
@@ -132,7 +140,7 @@ pub(crate) fn prometheus(tools: &Path) -> Result<PathBuf> {
 
 /// Returns the path of Alertmanager, which Debian calls `prometheus-alertmanager`.
 pub(crate) fn alertmanager(tools: &Path) -> Result<PathBuf> {
-    if let Some(program) = on_path("alertmanager").into_iter().next() {
+    if let Some(program) = on_path("alertmanager").into_iter().find(|path| has_companion(path)) {
         return Ok(program);
     }
 
@@ -302,7 +310,15 @@ fn find(tools: &Path, name: &str) -> Option<PathBuf> {
     }
 
     let elsewhere = places.into_iter().map(|place| place.join(name));
-    on_path(name).into_iter().chain(elsewhere).find(|path| path.is_file())
+    on_path(name).into_iter().chain(elsewhere).find(|path| path.is_file() && has_companion(path))
+}
+
+/// Returns false for a program that lacks its companion of [`COMPANIONS`], such as a redis-cli that was copied alone.
+fn has_companion(program: &Path) -> bool {
+    match COMPANIONS.iter().find(|(name, _)| program.ends_with(name)) {
+        Some((_, companion)) => program.with_file_name(companion).is_file(),
+        None => true,
+    }
 }
 
 /// Returns each program with this name on `PATH`, in its order.
@@ -316,6 +332,16 @@ pub(crate) fn on_path(name: &str) -> Vec<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn redis_cli_without_server_is_passed_over() {
+        let directory = tempfile::tempdir().unwrap();
+        let redis_cli = directory.path().join("redis-cli");
+        assert!(!has_companion(&redis_cli));
+
+        std::fs::write(directory.path().join("redis-check-rdb"), "").unwrap();
+        assert!(has_companion(&redis_cli));
+    }
 
     #[test]
     fn copy_of_alertmanager_differs_only_in_the_path() {
