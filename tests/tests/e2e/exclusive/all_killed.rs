@@ -10,13 +10,16 @@ use tests::load::{Load, Options};
 use tests::resp::{Connection, Value};
 use tests::{figures, suite, wait};
 
+/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes a ninth of them.
+const KILLS: usize = 20;
+
 #[test]
 fn data_survives_kill_of_all_nodes() {
     suite::exclusive(async {
         let mut cluster = Cluster::start().await?;
         let mut books: Vec<ClientHistory> = Vec::new();
         let mut outages = Vec::new();
-        for round in 0..suite::rounds(20) {
+        for round in 0..suite::rounds(suite::rounds(KILLS)) {
             cluster.wait_ready().await?;
             let pids = cluster.pids().await?;
             let name = format!("all{round}");

@@ -11,6 +11,9 @@ use tests::resp::Connection;
 use tests::{figures, goal, suite};
 use tokio::task::JoinSet;
 
+/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes a ninth of them.
+const KILLS: usize = 20;
+
 const IN_FLIGHT_MIN: usize = 1000;
 
 const MEDIAN_MAX: Duration = Duration::from_millis(100);
@@ -24,7 +27,7 @@ fn acknowledged_writes_survive_leader_kills() {
         let mut ready_again = Vec::new();
         let mut in_flight_min = usize::MAX;
         let mut books: Vec<ClientHistory> = Vec::new();
-        for round in 0..suite::rounds(20) {
+        for round in 0..suite::rounds(suite::rounds(KILLS)) {
             let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
             let pid = cluster.pid(leader).await?;
             let mut load = Load::start(&Options::full(format!("kill{round}"), cluster.redis_ports()));

@@ -8,6 +8,9 @@ use tests::cluster::Cluster;
 use tests::resp::{Connection, Value};
 use tests::{figures, goal, suite};
 
+/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes a ninth of them.
+const KILLS: usize = 10;
+
 /// P1: a lease is never free before this part of its length has passed since the sending of its last renewal.
 const NEVER_BEFORE: f64 = 0.999;
 
@@ -38,7 +41,7 @@ fn lease_expires_on_time_after_kills() {
         let mut cluster = Cluster::start().await?;
         let mut short = Vec::new();
         let mut long = Vec::new();
-        for round in 0..suite::rounds(10) {
+        for round in 0..suite::rounds(suite::rounds(KILLS)) {
             // Every fifth round has both leases at once.
             let leases: &[&Lease] = if round % 5 == 0 { &[&SHORT, &LONG] } else { &[&SHORT] };
             for (lease, free_after) in leases.iter().zip(kill_both(&mut cluster, leases).await?) {

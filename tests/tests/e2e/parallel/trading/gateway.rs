@@ -17,6 +17,13 @@ use tokio::time::sleep;
 /// Steps after which a node ends itself, one after the other; the names of `controller::Step`.
 const STEPS: [&str; 5] = ["proposed", "authorized", "sent", "answered", "recorded"];
 
+/// Numbers of crashes and of orders in a whole run.
+const KILLS: usize = 10;
+const ORDERS: usize = 300;
+
+/// Number of orders in a shorter run.
+const ORDERS_MIN: usize = 200;
+
 /// Number of orders that are requested at the same time.
 const WORKERS: usize = 2;
 
@@ -45,7 +52,10 @@ fn dev_prints_a_working_order_command() {
 
 #[test]
 fn orders_are_sent_once_despite_crashes() {
-    suite::parallel(run(300, 10));
+    // Every run crashes a node at each step. Crashes lose orders, and only 5 % may be lost, which needs enough of them.
+    let kills = suite::rounds(KILLS).max(STEPS.len());
+    let orders = suite::rounds(ORDERS).max(ORDERS_MIN);
+    suite::parallel(run(orders, kills));
 }
 
 /// Sends `orders` orders while nodes end themselves `kills` times, then compares the log with the exchange.

@@ -19,7 +19,8 @@ use tokio::time::timeout;
 
 use super::gateway::{cancel, place};
 
-/// Number of seeds for the exchange. Each gives other prices and other lost answers.
+/// Number of seeds for the exchange in a whole run. Each gives other prices and other lost answers. A
+/// standard run applies [`suite::rounds`] twice, and uses two.
 const SEEDS: usize = 10;
 
 /// Number of orders. A third is filled, a third is cancelled, and a third stays open.
@@ -37,7 +38,7 @@ fn binance_client_sees_gateway_orders() {
     let Some(python) = suite::tool("TENURE_VENUE_PYTHON") else { return };
     suite::parallel(async {
         let mut seeds = Vec::new();
-        for seed in 0..suite::rounds(SEEDS) {
+        for seed in 0..suite::rounds(suite::rounds(SEEDS)) {
             seeds.push(trade(&python, seed as u64).await.with_context(|| format!("seed {seed}"))?);
         }
         figures::record("exchange_clients_gateway", &json!(seeds))

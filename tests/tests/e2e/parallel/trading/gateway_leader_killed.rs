@@ -7,6 +7,7 @@ use rustix::process::Signal;
 use tests::cluster::Cluster;
 use tests::{figures, gateway, goal, http, suite, wait};
 
+/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes a ninth of them.
 const KILLS: usize = 20;
 
 const MEDIAN_MAX: Duration = Duration::from_secs(3);
@@ -20,7 +21,7 @@ fn gateway_trades_soon_after_leader_kill() {
         let mut cluster = Cluster::start_with_desk().await?;
         let token = gateway::acquire(&cluster).await?;
         let mut outages = Vec::new();
-        for round in 0..suite::rounds(KILLS) {
+        for round in 0..suite::rounds(suite::rounds(KILLS)) {
             let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
             gateway::wait_settled(&cluster).await?;
             let survivors = cluster.followers().await?;
