@@ -15,7 +15,8 @@ use tokio::task::JoinSet;
 /// Number of parallel streams. Each has its own database, and every other one uses RESP3.
 const STREAMS: u64 = 12;
 
-/// Number of steps of all streams together, in a whole run.
+/// Number of steps of all streams together, in a whole run. A standard run applies [`suite::rounds`] twice.
+/// That still draws the rarest line of the table of requests about 25 times.
 const STEPS: usize = 100_000;
 
 /// Largest percentage of errors among the replies: more of them would prove nothing.
@@ -31,7 +32,8 @@ pub(crate) const SEED: &str = "TENURE_DIFFERENTIAL_SEED";
 #[test]
 fn replies_equal_redis() {
     let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
-    suite::parallel(async move { run(Path::new(&cli), suite::rounds(STEPS), SEED_OF_EVERY_RUN).await });
+    let steps = suite::rounds(suite::rounds(STEPS));
+    suite::parallel(async move { run(Path::new(&cli), steps, SEED_OF_EVERY_RUN).await });
 }
 
 #[test]

@@ -13,6 +13,8 @@ use tokio::process::Command;
 /// Time limit: 200 changes of the leader and the start of the clients take about a minute.
 const LIMIT: Duration = Duration::from_secs(240);
 
+/// Changes of the leader by release, and as many by a freeze, in a whole run. A standard run applies
+/// [`suite::rounds`] twice.
 const TURNS: usize = 100;
 
 #[test]
@@ -33,8 +35,9 @@ fn election(kind: &str) {
         let ports = cluster.redis_ports().map(|port| port.to_string()).join(",");
         let seed =
             u32::from_le_bytes(*uuid::Uuid::now_v7().as_bytes().last_chunk().context("sixteen bytes")?);
+        let turns = suite::rounds(suite::rounds(TURNS));
         let mut command = Command::new(python);
-        command.arg(program).args([kind, &ports, &suite::rounds(TURNS).to_string(), &seed.to_string()]);
+        command.arg(program).args([kind, &ports, &turns.to_string(), &seed.to_string()]);
         command.stdin(Stdio::null()).stderr(Stdio::inherit()).kill_on_drop(true);
         let output = tokio::time::timeout(LIMIT, command.output()).await;
         let output = output.with_context(|| format!("seed {seed}: no end within {LIMIT:?}"))??;

@@ -26,13 +26,14 @@ const ENDLESS: [&str; 4] = [
     "redis.call('set', 'never', 1) while true do redis.call('get', 'never') end",
 ];
 
+/// Number of clients that increment one key, and the increments of each in a whole run.
 const COUNTERS: usize = 6;
 const COUNTS: usize = 50;
 
 /// Number of clients that send only endless scripts.
 const FLOODERS: usize = 20;
 
-/// Number of locks that another client takes meanwhile.
+/// Number of locks that another client takes during the flood, in a whole run.
 const LOCKS: usize = 200;
 
 /// Longest median time of a lock and its release, both durable at a majority, while the endless scripts use a processor.
@@ -42,12 +43,13 @@ const LOCK_MEDIAN_MAX: Duration = Duration::from_millis(200);
 fn scripts_run_atomically() {
     suite::parallel(async {
         let cluster = Cluster::start().await?;
+        let counts = suite::rounds(COUNTS);
         let mut counters = JoinSet::new();
         for counter in 0..COUNTERS {
             let mut connection = Connection::open(cluster.redis(counter as u64 % 3 + 1)).await?;
             counters.spawn(async move {
                 let mut seen = Vec::new();
-                while seen.len() < COUNTS {
+                while seen.len() < counts {
                     let said = connection.call(&["EVAL", COUNT, "1", "n"]).await?;
                     match said.error() {
                         // Certainly not executed: other scripts have changed the key each time.
@@ -63,7 +65,7 @@ fn scripts_run_atomically() {
             seen.extend(of_one??);
         }
         seen.sort_unstable();
-        let expected: Vec<i64> = (1..=(COUNTERS * COUNTS) as i64).collect();
+        let expected: Vec<i64> = (1..=(COUNTERS * counts) as i64).collect();
         ensure!(seen == expected, "a count is missing or was given twice: {seen:?}");
         figures::record("scripts_count", &serde_json::json!({ "counts": seen.len() }))
     });
@@ -144,7 +146,7 @@ fn endless_scripts_disturb_no_client() {
         }
         let mut connection = Connection::open(cluster.redis(1)).await?;
         let mut times = Vec::new();
-        for lock in 0..LOCKS {
+        for lock in 0..suite::rounds(LOCKS) {
             let (begun, mine) = (Instant::now(), lock.to_string());
             let said = connection.call(&["SET", "lock", &mine, "NX", "PX", "60000"]).await?;
             ensure!(said.is_ok(), "{said:?}");
