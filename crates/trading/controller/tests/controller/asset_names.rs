@@ -1,4 +1,6 @@
 //! Tests of a desk whose assets, tick or step differ from the exchange's.
+//!
+//! The *desk* is the trading configuration. A *note* is an observation of the leader for `tenure status`, and a *finding* a logged difference between a balance and the log.
 
 use std::time::Duration;
 
@@ -8,15 +10,17 @@ use domain::trading::venue::Instrument;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::harness::{Harness, name};
+use crate::harness::{Harness, parse};
 use crate::symbols::{symbol, within};
 
 impl Harness {
+    /// Applies the initial desk with a change to one symbol. Earlier changes are undone.
     async fn change_symbol(&self, symbol: &str, change: impl FnOnce(&mut Instrument)) {
-        self.configure(|draft| change(draft.venues[0].symbols.get_mut(&name(symbol)).expect("a symbol")))
+        self.configure(|draft| change(draft.venues[0].symbols.get_mut(&parse(symbol)).expect("a symbol")))
             .await;
     }
 
+    /// Returns the leader's note of this kind whose text contains `part`.
     async fn note(&self, kind: NoteKind, part: &str) -> Option<Note> {
         let notes = self.gateways[&self.cluster.leader().await].controller.notes();
         notes.into_iter().find(|note| note.kind == kind && note.what.contains(part))
@@ -26,28 +30,31 @@ impl Harness {
 #[tokio::test(start_paused = true)]
 async fn coarser_tick_and_step_are_noted() {
     let harness = Harness::open().await;
-    harness.change_symbol("BTCUSDT", |it| (it.tick, it.step) = (name("0.010"), name("0.00001"))).await;
+    harness
+        .change_symbol("BTCUSDT", |rules| (rules.tick, rules.step) = (parse("0.010"), parse("0.00001")))
+        .await;
     sleep(Duration::from_secs(5)).await;
     assert_eq!(harness.note(NoteKind::RulesDiffer, "tick").await, None, "trailing zeros are no difference");
 
     harness
-        .change_symbol("BTCUSDT", |it| {
-            (it.tick, it.step, it.quantity_min) = (name("0.1"), name("0.001"), name("0.001"));
+        .change_symbol("BTCUSDT", |rules| {
+            (rules.tick, rules.step, rules.quantity_min) = (parse("0.1"), parse("0.001"), parse("0.001"));
         })
         .await;
     let both = "tick is 0.1 and 0.01 there, step is 0.001 and 0.00001 there";
     assert!(harness.note(NoteKind::RulesDiffer, both).await.is_some());
 }
 
+/// The desk has the wrong base asset for BTCUSDT, and an order is filled. The balances then differ, but an accepted finding would book the coins twice. So the leader must name the mistake in the desk instead.
 #[tokio::test(start_paused = true)]
 async fn misnamed_asset_is_problem_without_finding() {
     // The exchange has no XBT, but it has ETH.
     for wrong in ["XBT", "ETH"] {
         let mut harness = Harness::with_slow_heartbeat(json!({}), 1).await;
-        harness.change_symbol("BTCUSDT", |it| it.base = name(wrong)).await;
-        let order = harness.rest().await;
+        harness.change_symbol("BTCUSDT", |rules| rules.base = parse(wrong)).await;
+        let order = harness.place_resting().await;
         harness.fill(order).await;
-        harness.until(order, &[Status::Filled]).await;
+        harness.until_status(order, &[Status::Filled]).await;
         harness.kill_leader().await;
         sleep(Duration::from_secs(90)).await;
 
@@ -61,11 +68,12 @@ async fn misnamed_asset_is_problem_without_finding() {
     }
 }
 
+/// One symbol calls USDT "USD". It was never traded, so an unexplained withdrawal of USDT must still become a finding.
 #[tokio::test(start_paused = true)]
 async fn untraded_misnamed_symbol_hides_no_finding() {
     let harness = Harness::with_slow_heartbeat(json!({}), 5).await;
-    harness.change_symbol(&symbol(3), |it| it.quote = name("USD")).await;
+    harness.change_symbol(&symbol(3), |rules| rules.quote = parse("USD")).await;
     harness.lose_events().await;
     harness.deposit("USDT", "-9").await;
-    within(90, "a finding", async || harness.findings().await.contains_key(&name("USDT"))).await;
+    within(90, "a finding", async || harness.findings().await.contains_key(&parse("USDT"))).await;
 }

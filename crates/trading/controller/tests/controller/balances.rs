@@ -1,4 +1,6 @@
 //! Tests of balances: findings, transfers, and watched direct accounts.
+//!
+//! A *finding* is a logged difference between a balance at the exchange and the one that the log expects. The simulator reports a deposit only by an event, so one that is made while events are lost has no explanation. The *read lag* is the time by which the exchange's queries can lag.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,12 +15,12 @@ use serde_json::json;
 use testing::cluster::audit;
 use tokio::time::sleep;
 
-use crate::harness::{Harness, name};
+use crate::harness::{Harness, parse};
 use crate::symbols::{symbol, within};
 
 impl Harness {
     pub(crate) async fn balances(&self) -> Balances {
-        self.leading().await.local().trading().balances.get(&name("main")).cloned().unwrap_or_default()
+        self.leading().await.local().trading().balances.get(&parse("main")).cloned().unwrap_or_default()
     }
 
     /// Returns the amount of each finding.
@@ -27,7 +29,7 @@ impl Harness {
             .await
             .findings
             .into_iter()
-            .map(|(asset, it)| (asset, it.difference.amount()))
+            .map(|(asset, finding)| (asset, finding.difference.amount()))
             .collect()
     }
 
@@ -38,46 +40,50 @@ impl Harness {
         }
     }
 
+    /// Changes a balance at the exchange; a negative amount is a withdrawal. It sends an event, and leaves no entry in the wallet's histories.
     pub(crate) async fn deposit(&self, asset: &str, amount: &str) {
-        self.operate("POST", "/deposit", json!({"asset": asset, "amount": amount})).await;
+        self.call_simulator("POST", "/deposit", json!({"asset": asset, "amount": amount})).await;
     }
 }
 
+/// The event of a withdrawal arrives, so the log books it as a transfer, and later comparisons agree.
 #[tokio::test(start_paused = true)]
 async fn reported_transfer_is_no_finding() {
     let harness = Harness::with_slow_heartbeat(json!({}), 1).await;
     harness.deposit("USDT", "-250.5").await;
     sleep(Duration::from_secs(90)).await;
     let balances = harness.balances().await;
-    let usdt = balances.of(&name("USDT"));
-    assert_eq!((usdt.transfers, usdt.expected()), (name("-250.5"), usdt.actual));
+    let usdt = balances.of(&parse("USDT"));
+    assert_eq!((usdt.transfers, usdt.expected()), (parse("-250.5"), usdt.actual));
     assert_eq!((balances.transfers.len(), balances.findings.len()), (1, 0));
 }
 
+/// A new leader sees an unexplained balance at its first comparison. It must log the finding once the read lag of 10 s has passed, and not wait for its next regular comparison.
 #[tokio::test(start_paused = true)]
 async fn finding_follows_soon_after_read_lag() {
     let mut harness = Harness::with_slow_heartbeat(json!({}), 5).await;
     harness.lose_events().await;
     harness.deposit("USDT", "-9").await;
     harness.kill_leader().await;
-    harness.reconciled().await;
+    harness.until_reconciled().await;
     within(15, "it is found", async || !harness.findings().await.is_empty()).await;
 }
 
+/// With `on_difference = cancel-only` a finding refuses new orders, also after a failover. Once it is accepted, orders pass and it does not return.
 #[tokio::test(start_paused = true)]
 async fn finding_stops_account_until_accepted() {
     let mut harness = Harness::with_slow_heartbeat(json!({}), 5).await;
     harness.configure(|draft| draft.accounts[0].on_difference = OnDifference::CancelOnly).await;
     harness.lose_events().await;
     harness.deposit("USDT", "-900").await;
-    within(90, "the finding", async || harness.findings().await == [(name("USDT"), name("-900"))].into())
+    within(90, "the finding", async || harness.findings().await == [(parse("USDT"), parse("-900"))].into())
         .await;
     harness.kill_leader().await;
-    harness.reconciled().await;
-    assert_eq!(harness.refusal(&symbol(3), Side::Buy, "1").await, BlockCause::Difference);
+    harness.until_reconciled().await;
+    assert_eq!(harness.submit_blocked(&symbol(3), Side::Buy, "1").await, BlockCause::Difference);
 
     harness.accept_findings().await;
-    harness.rest_in(&symbol(3)).await;
+    harness.place_resting_in(&symbol(3)).await;
     sleep(Duration::from_secs(90)).await;
     assert_eq!(harness.findings().await, [].into());
 }
@@ -92,6 +98,7 @@ async fn finding_ends_when_balance_returns() {
     within(90, "its end", async || harness.findings().await.is_empty()).await;
 }
 
+/// The account trades every second while queries lag by 10 s, so no balance ever equals the log's latest. One withdrawal loses its event. The finding must have exactly its amount, and not that plus some fills.
 #[tokio::test(start_paused = true)]
 async fn finding_is_exact_amid_equal_fills() {
     let harness =
@@ -99,15 +106,16 @@ async fn finding_is_exact_amid_equal_fills() {
     let lose = json!({"on": "event", "do": "lose"});
     for second in 0..90 {
         if second == 15 {
-            harness.operate("POST", "/faults", json!({ "faults": [lose] })).await;
+            harness.call_simulator("POST", "/faults", json!({ "faults": [lose] })).await;
             harness.deposit("USDT", "-123.45").await;
         }
-        harness.trade_by_hand(&symbol(3), false).await;
+        harness.buy_by_hand(&symbol(3)).await;
         sleep(Duration::from_secs(1)).await;
     }
-    assert_eq!(harness.findings().await, [(name("USDT"), name("-123.45"))].into());
+    assert_eq!(harness.findings().await, [(parse("USDT"), parse("-123.45"))].into());
 }
 
+/// The bots of a direct account send their own orders. A purchase by hand of 1 must reach the log only with `watch`.
 #[tokio::test(start_paused = true)]
 async fn only_watched_direct_account_is_followed() {
     let harness = Harness::with_slow_heartbeat(json!({}), 5).await;
@@ -118,9 +126,9 @@ async fn only_watched_direct_account_is_followed() {
             })
             .await;
         sleep(Duration::from_secs(5)).await;
-        harness.trade_by_hand(&symbol(3), false).await;
+        harness.buy_by_hand(&symbol(3)).await;
         sleep(Duration::from_secs(90)).await;
-        assert_eq!(harness.position(&symbol(3)).await, name(position));
+        assert_eq!(harness.position(&symbol(3)).await, parse(position));
     }
     assert_eq!(harness.findings().await, [].into());
 }

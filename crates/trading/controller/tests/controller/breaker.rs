@@ -1,4 +1,6 @@
 //! The circuit breaker of an exchange, through failures, bans and changes of leadership.
+//!
+//! An *open* breaker refuses new orders and lets cancels pass. After its pause it is *half-open*, and closes when three trial orders have been answered.
 
 use std::time::Duration;
 
@@ -9,7 +11,7 @@ use domain::trading::Phase;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::harness::{Harness, refused};
+use crate::harness::{Harness, refusal_reasons};
 use crate::symbols::within;
 
 /// Makes new orders fail, and nothing else, until the faults are removed.
@@ -20,103 +22,113 @@ async fn fail_orders(harness: &Harness) {
         "count": null,
         "do": {"answer": {"status": 503, "executed": false}},
     });
-    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn breaker_stops_orders_until_recovery() {
     let mut harness = Harness::open().await;
-    let resting = harness.buy().await;
-    harness.until(resting, &[Status::Open]).await;
+    let resting = harness.place_resting().await;
     fail_orders(&harness).await;
+
+    // Five failures in a row open the breaker. It refuses new orders, but not the cancel.
     for _ in 0..5 {
         let order = harness.buy().await;
-        harness.until(order, &[Status::SubmitUnknown]).await;
+        harness.until_status(order, &[Status::SubmitUnknown]).await;
     }
     harness.until_phase(Phase::Open).await;
     let submission = harness.submission();
-    assert_eq!(refused(&harness.propose(submission).await), [Reason::BreakerOpen]);
+    assert_eq!(refusal_reasons(&harness.propose(submission).await), [Reason::BreakerOpen]);
     harness.cancel(resting).await;
-    harness.until(resting, &[Status::Canceled]).await;
+    harness.until_status(resting, &[Status::Canceled]).await;
 
+    // The breaker is in the log, so the next leader obeys it.
     harness.kill_leader().await;
     within(30, "the failed orders are resolved", async || harness.is_all_open().await).await;
     let submission = harness.submission();
-    assert_eq!(refused(&harness.propose(submission).await), [Reason::BreakerOpen], "after a failover");
+    assert_eq!(
+        refusal_reasons(&harness.propose(submission).await),
+        [Reason::BreakerOpen],
+        "after a failover"
+    );
 
-    harness.operate("DELETE", "/faults", json!(null)).await;
+    // The exchange recovers, and the trial orders close the breaker.
+    harness.call_simulator("DELETE", "/faults", json!(null)).await;
     harness.until_phase(Phase::HalfOpen).await;
     for _ in 0..3 {
-        let order = harness.buy().await;
-        harness.until(order, &[Status::Open]).await;
+        let order = harness.place_resting().await;
     }
     harness.until_phase(Phase::Closed).await;
 }
 
+/// The old leader has seen the answer to one trial order, and the new one sees the others. Neither has counted enough to close the breaker, and no trial is left. After a timeout it must allow new trials.
 #[tokio::test(start_paused = true)]
 async fn failover_between_trial_orders_stops_trading_briefly() {
     let mut harness = Harness::with_slow_heartbeat(json!({}), 1).await;
     harness
-        .fault("POST", &json!({"answer": {"signal": "banned", "retry_after_s": 1, "executed": false}}))
+        .fault_next("POST", &json!({"answer": {"signal": "banned", "retry_after_s": 1, "executed": false}}))
         .await;
     harness.buy().await;
     harness.until_phase(Phase::HalfOpen).await;
-    harness.reconciled().await;
-    harness.rest().await;
+    harness.until_reconciled().await;
+    harness.place_resting().await;
 
     harness.kill_leader().await;
-    harness.reconciled().await;
+    harness.until_reconciled().await;
     for _ in 1..TRIAL_ORDERS {
-        harness.rest().await;
+        harness.place_resting().await;
     }
     let submission = harness.submission();
-    assert_eq!(refused(&harness.propose(submission).await), [Reason::BreakerOpen]);
+    assert_eq!(refusal_reasons(&harness.propose(submission).await), [Reason::BreakerOpen]);
 
     sleep(Duration::from_millis(TRIAL_ANSWER_MS_MAX + 1_000)).await;
     for _ in 0..TRIAL_ORDERS {
-        harness.rest().await;
+        harness.place_resting().await;
     }
     harness.until_phase(Phase::Closed).await;
 }
 
+/// The exchange bans the address for 120 s, and the leader dies after 40 s. Any request would lengthen the ban, so neither a follower nor the next leader may send one.
 #[tokio::test(start_paused = true)]
 async fn no_node_sends_anything_during_a_ban() {
     let mut harness = Harness::open().await;
     harness
-        .fault("POST", &json!({"answer": {"signal": "banned", "retry_after_s": 120, "executed": false}}))
+        .fault_next("POST", &json!({"answer": {"signal": "banned", "retry_after_s": 120, "executed": false}}))
         .await;
     let order = harness.buy().await;
-    harness.until(order, &[Status::Rejected]).await;
+    harness.until_status(order, &[Status::Rejected]).await;
     harness.until_phase(Phase::Banned).await;
     assert_eq!(harness.requests_while_banned().await, 0);
+
     sleep(Duration::from_secs(40)).await;
     harness.kill_leader().await;
     sleep(Duration::from_secs(70)).await;
     harness.until_phase(Phase::HalfOpen).await;
     assert_eq!(harness.requests_while_banned().await, 0);
-    harness.reconciled().await;
-    let order = harness.buy().await;
-    harness.until(order, &[Status::Open]).await;
+
+    harness.until_reconciled().await;
+    let order = harness.place_resting().await;
 }
 
+/// The exchange allows a tenth of its usual request weight. Through 200 orders and a failover, the leader's own queries must leave room: every cancel is prompt, and no request is refused.
 #[tokio::test(start_paused = true)]
 async fn cancels_pass_under_tight_rate_limit() {
     let settings = json!({"weight_per_minute": 600, "orders_per_10_seconds": 1_000});
     let mut harness = Harness::open_at(settings).await;
     for number in 0..200 {
-        let order = harness.buy().await;
-        harness.until(order, &[Status::Open]).await;
+        let order = harness.place_resting().await;
         harness.cancel(order).await;
-        let took = harness.until(order, &[Status::Canceled]).await;
+        let took = harness.until_status(order, &[Status::Canceled]).await;
         assert!(took < Duration::from_secs(1), "order {number}: {took:?}");
         if number == 100 {
             harness.kill_leader().await;
-            harness.reconciled().await;
+            harness.until_reconciled().await;
         }
     }
-    let ledger = harness.operate("GET", "/ledger", Value::Null).await;
+
+    let ledger = harness.call_simulator("GET", "/ledger", Value::Null).await;
     let requests = ledger["requests"].as_array().expect("a list").iter();
     assert!(requests.clone().count() >= 400);
-    assert_eq!(requests.filter(|it| it["status"] != 200).count(), 0, "refused for its weight");
+    assert_eq!(requests.filter(|request| request["status"] != 200).count(), 0, "refused for its weight");
     assert_eq!(harness.requests_while_banned().await, 0);
 }

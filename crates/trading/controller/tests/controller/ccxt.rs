@@ -12,7 +12,7 @@ use tokio::io::copy_bidirectional;
 use tokio::net::TcpListener;
 use tokio::process::Command;
 
-use crate::harness::{Harness, name};
+use crate::harness::{Harness, parse};
 
 /// Variable with the path of a Python that has ccxt. `cargo xtask test` sets it.
 const PYTHON: &str = "TENURE_VENUE_PYTHON";
@@ -45,16 +45,18 @@ impl Harness {
         let text = |value: &Value| value.as_str().expect("a text").to_owned();
 
         let held = read["balances"].as_object().expect("a map");
-        let held = held.iter().map(|(asset, it)| (name(asset), name(&text(it))));
+        let held = held.iter().map(|(asset, amount)| (parse(asset), parse(&text(amount))));
         let balances = self.balances().await;
-        let expected = balances.assets.iter().map(|(asset, it)| (asset.clone(), it.expected()));
+        let expected = balances.assets.iter().map(|(asset, balance)| (asset.clone(), balance.expected()));
         assert_eq!(nonzero(expected), nonzero(held));
 
-        let trades = read["trades"].as_array().expect("a list").iter().map(|it| trade(&text(it)));
+        let trades = read["trades"].as_array().expect("a list").iter().map(|line| parse_trade(&text(line)));
         assert_eq!(self.logged_trades().await, trades.collect());
     }
 
+    /// Runs the Python program that reads the account with ccxt, and returns the JSON that it prints.
     async fn read_with_ccxt(&self, python: &OsStr) -> Value {
+        // The simulator runs in memory, so a local port forwards each connection of Python to it.
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("it is bound").to_string();
         let exchange = self.exchange.clone();
@@ -64,17 +66,20 @@ impl Harness {
                 tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
             }
         });
+
         let arguments = [PROGRAM, &address, self.identity.api_key, self.identity.secret];
-        let ran = Command::new(python).args(arguments).output().await.expect("Python starts");
-        assert!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
-        serde_json::from_slice(&ran.stdout).expect("it prints JSON")
+        let output = Command::new(python).args(arguments).output().await.expect("Python starts");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        serde_json::from_slice(&output.stdout).expect("it prints JSON")
     }
 
     async fn logged_trades(&self) -> BTreeSet<Trade> {
         let state = self.leading().await.local();
         let trades = state.orders().iter().flat_map(|order| {
             let fills = order.venue.fills.iter();
-            fills.map(|(key, it)| (order.symbol().to_string(), key.trade.to_string(), it.quantity, it.price))
+            fills.map(|(key, fill)| {
+                (order.symbol().to_string(), key.trade.to_string(), fill.quantity, fill.price)
+            })
         });
         trades.collect()
     }
@@ -84,7 +89,8 @@ fn nonzero(balances: impl Iterator<Item = (Asset, Total)>) -> BTreeMap<Asset, To
     balances.filter(|(_, amount)| !amount.is_zero()).collect()
 }
 
-fn trade(line: &str) -> Trade {
+/// Parses a trade as the Python program prints it: symbol, id, quantity and price, with spaces between them.
+fn parse_trade(line: &str) -> Trade {
     let [symbol, id, quantity, price] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
-    (symbol.into(), id.into(), name(quantity), name(price))
+    (symbol.into(), id.into(), parse(quantity), parse(price))
 }

@@ -2,6 +2,8 @@
 //! findings are exactly the changes that nothing explains.
 //!
 //! `DIVERGENCE_SEEDS=1000` runs more seeds, and `DIVERGENCE_SEED=N` begins with seed N.
+//!
+//! A run takes random steps: orders, trades by hand, lost answers and events, outages and failovers. A *finding* is a logged difference of a balance. A transfer is *missed* if it has no event but an entry in the wallet's histories, which explains it. It is *hidden* if it has neither, and must then become a finding.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -18,9 +20,9 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use venue_testing::Line;
 
-use crate::harness::{Harness, name};
+use crate::harness::{Harness, parse};
 use crate::oco::OCO;
-use crate::options::{ROUNDED, widen};
+use crate::options::{ROUNDED, widen_desk};
 use crate::symbols::{symbol, within};
 
 /// Number of seeds in a whole test run. Any other runs a third of them.
@@ -38,6 +40,7 @@ const ASSETS: [&str; 4] = ["USDT", "BTC", "A0003", "A0004"];
 struct Run {
     harness: Harness,
     random: StdRng,
+    /// Orders that a later step may fill, each with its symbol.
     resting: Vec<(String, OrderId)>,
     /// Transfers without an event or an entry in a history, and their times, by asset.
     unexplained: BTreeMap<Asset, (Total, Instant)>,
@@ -47,7 +50,7 @@ struct Run {
 
 #[test]
 fn log_agrees_after_seeded_divergences() {
-    let number = |variable| env::var(variable).ok().map(|text| name::<u64>(&text));
+    let number = |variable| env::var(variable).ok().map(|text| parse::<u64>(&text));
     let first = number("DIVERGENCE_SEED").unwrap_or(0);
     for seed in first..first + number("DIVERGENCE_SEEDS").unwrap_or(seeds(SEEDS)) {
         run(seed, async |_| ());
@@ -63,6 +66,7 @@ fn ccxt_agrees_after_seeded_divergences() {
     }
 }
 
+/// Returns how many seeds to run: `whole` in a whole test run, and else a third of that.
 fn seeds(whole: u64) -> u64 {
     if env::var_os("TENURE_WHOLE").is_some() { whole } else { whole.div_ceil(3) }
 }
@@ -79,18 +83,20 @@ fn run(seed: u64, check: impl AsyncFnOnce(&Harness)) {
 }
 
 impl Run {
+    /// Starts a cluster at an exchange whose read lag, fee asset and rounding the seed chooses.
     async fn new(seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
         let harness = Harness::with_slow_heartbeat(json!({}), 5).await;
-        harness.configure(widen).await;
+        harness.configure(widen_desk).await;
         for asset in &ASSETS[2..] {
             harness.deposit(asset, "100").await;
         }
+
         let lag_ms = [0, 1_000, 10_000][random.random_range(0..3)];
         let fee_asset = if random.random_ratio(1, 3) { "BTC" } else { "" };
         let rounding = ["down", "up", "nearest"][random.random_range(0..3)];
         harness
-            .operate(
+            .call_simulator(
                 "POST",
                 "/settings",
                 json!({"memory_lag_ms": lag_ms, "database_lag_ms": lag_ms, "fee_asset": fee_asset, "quote_rounding": rounding}),
@@ -102,12 +108,14 @@ impl Run {
         Self { harness, random, resting: Vec::new(), unexplained: BTreeMap::new(), missed: BTreeMap::new() }
     }
 
+    /// Takes the random steps, waits for the last findings, accepts them, and then compares the log with the exchange's ledger.
     async fn diverge_and_agree(&mut self) {
         for _ in 0..STEPS {
             self.step().await;
             let pause_ms = [0, 50, 2_000, 12_000][self.random.random_range(0..4)];
             self.watch(Duration::from_millis(pause_ms)).await;
         }
+
         self.watch(FOUND_WITHIN).await;
         assert_eq!(self.harness.findings().await.len(), self.unexplained.len());
         self.harness.accept_findings().await;
@@ -117,6 +125,7 @@ impl Run {
 
     /// Lets time pass, and fails at a finding that is late, or is not the amount of an unexplained change.
     async fn watch(&self, time: Duration) {
+        // The time is split into equal parts of less than a second, with a check after each.
         for _ in 0..=time.as_secs() {
             sleep(time / (time.as_secs() as u32 + 1)).await;
             let findings = self.harness.findings().await;
@@ -133,22 +142,26 @@ impl Run {
         }
     }
 
+    /// Takes one random step. The ranges are its weights.
     async fn step(&mut self) {
         match self.random.random_range(0..14) {
             0..=2 => self.place().await,
             3 | 4 => self.trade().await,
+            // The answer to an order is lost.
             5 => {
-                self.harness.fault("POST", &json!("drop_response")).await;
+                self.harness.fault_next("POST", &json!("drop_response")).await;
                 self.place().await;
             }
             6 => self.transfer().await,
+            // Events are lost.
             7 => {
                 self.harness.lose_events().await;
                 self.trade().await;
                 self.trade_rounded().await;
                 self.hidden_transfer().await;
-                self.harness.operate("DELETE", "/faults", Value::Null).await;
+                self.harness.call_simulator("DELETE", "/faults", Value::Null).await;
             }
+            // No node reaches the exchange for 3 s.
             8 => {
                 self.harness.set_lines(1..=3, Line::Refuses).await;
                 self.trade().await;
@@ -159,6 +172,7 @@ impl Run {
             9 | 10 => self.place_oco().await,
             11 => self.missed_transfer().await,
             12 => self.trade_rounded().await,
+            // The account changes while no node leads.
             _ => {
                 let killed = self.harness.kill_leader().await;
                 self.trade().await;
@@ -168,6 +182,7 @@ impl Run {
         }
     }
 
+    /// Submits a limit order. A refusal is no failure: an earlier step can have closed the account.
     async fn place(&mut self) {
         let (symbol, side) = self.symbol_and_side();
         if let Answer::Order(answer) = self.harness.submit(&symbol, side, "1.234").await
@@ -202,7 +217,7 @@ impl Run {
     }
 
     async fn move_price(&self, symbol: &str, price: &str) {
-        self.harness.operate("POST", "/price", json!({"symbol": symbol, "price": price})).await;
+        self.harness.call_simulator("POST", "/price", json!({"symbol": symbol, "price": price})).await;
     }
 
     /// Buys in the symbol whose amounts are rounded: by an order that is filled at once, or by hand.
@@ -214,9 +229,9 @@ impl Run {
         }
 
         let order = json!({"symbol": ROUNDED, "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": quantity, "price": "0.04987"});
-        let placed = self.harness.operate("POST", "/orders", order).await;
+        let placed = self.harness.call_simulator("POST", "/orders", order).await;
         self.harness
-            .operate("POST", "/fill", json!({"symbol": ROUNDED, "order_id": placed["orderId"]}))
+            .call_simulator("POST", "/fill", json!({"symbol": ROUNDED, "order_id": placed["orderId"]}))
             .await;
     }
 
@@ -227,17 +242,19 @@ impl Run {
     /// Fills a part of a resting order, or without one trades by hand.
     async fn trade(&mut self) {
         let quantity = format!("0.{:03}", self.random.random_range(100..999));
+
+        // The leader that authorised the order may just have been killed, before any other node applied it.
         if let Some((_, order)) = self.resting.last() {
             let is_applied = async || self.harness.applied_client_order_id(*order).is_some();
             within(10, "a node applies the authorised order", is_applied).await;
         }
 
         if let Some((symbol, order)) = self.resting.pop()
-            && self.harness.truth(order).await.1.as_deref() == Some("NEW")
+            && self.harness.status_at_exchange(order).await.as_deref() == Some("NEW")
         {
             let id = self.harness.client_order_id(order);
             self.harness
-                .operate(
+                .call_simulator(
                     "POST",
                     "/fill",
                     json!({"symbol": symbol, "client_order_id": id, "quantity": quantity}),
@@ -245,19 +262,22 @@ impl Run {
                 .await;
             return;
         }
+
+        // No order of the cluster rests, so a trader places one and has it filled.
         let (symbol, side) = self.symbol_and_side();
         let (side, price) = if side == Side::Buy { ("BUY", "98.37") } else { ("SELL", "102.41") };
         let order = json!({"symbol": symbol, "side": side, "type": "LIMIT", "timeInForce": "GTC", "quantity": quantity, "price": price});
-        let placed = self.harness.operate("POST", "/orders", order).await;
+        let placed = self.harness.call_simulator("POST", "/orders", order).await;
 
         // It may have met a triggered stop of the same account.
         if placed["status"] == "NEW" {
             self.harness
-                .operate("POST", "/fill", json!({"symbol": symbol, "order_id": placed["orderId"]}))
+                .call_simulator("POST", "/fill", json!({"symbol": symbol, "order_id": placed["orderId"]}))
                 .await;
         }
     }
 
+    /// Draws the asset and the signed amount of a transfer.
     fn asset_and_amount(&mut self) -> (&'static str, String) {
         let sign = if self.random.random() { "-" } else { "" };
         (
@@ -271,17 +291,17 @@ impl Run {
         self.watch(Duration::from_secs(15)).await;
         let (asset, amount) = self.asset_and_amount();
         self.harness.deposit(asset, &amount).await;
-        let is_logged =
-            async || self.harness.balances().await.transfers.iter().any(|it| it.amount == name(&amount));
+        let is_logged = async || {
+            self.harness.balances().await.transfers.iter().any(|transfer| transfer.amount == parse(&amount))
+        };
         within(5, "the transfer is logged", is_logged).await;
     }
 
-    /// Deposits, withdraws or converts dust without an event. The histories explain only a whole difference, so an asset whose
-    /// finding is still to come is spared.
+    /// Deposits, withdraws or converts dust without an event. The histories explain only a whole difference, so an asset whose finding is still to come is spared.
     async fn missed_transfer(&mut self) {
         let (asset, amount) = self.asset_and_amount();
-        if self.unexplained.contains_key(&name(asset))
-            && !self.harness.findings().await.contains_key(&name(asset))
+        if self.unexplained.contains_key(&parse(asset))
+            && !self.harness.findings().await.contains_key(&parse(asset))
         {
             return;
         }
@@ -296,28 +316,32 @@ impl Run {
             }
         };
         self.harness.change_wallet_unseen(change).await;
-        self.missed.insert(name(asset), Instant::now());
+        self.missed.insert(parse(asset), Instant::now());
     }
 
     /// Transfers while events are lost, at most once for each asset, and not beside a missed transfer.
     async fn hidden_transfer(&mut self) {
         let (asset, amount) = self.asset_and_amount();
         let is_beside_missed =
-            self.missed.get(&name(asset)).is_some_and(|missed| missed.elapsed() < FOUND_WITHIN);
-        if !self.unexplained.contains_key(&name(asset)) && !is_beside_missed {
+            self.missed.get(&parse(asset)).is_some_and(|missed| missed.elapsed() < FOUND_WITHIN);
+        if !self.unexplained.contains_key(&parse(asset)) && !is_beside_missed {
             self.harness.deposit(asset, &amount).await;
-            self.unexplained.insert(name(asset), (name(&amount), Instant::now()));
+            self.unexplained.insert(parse(asset), (parse(&amount), Instant::now()));
         }
     }
 
+    /// Fails unless the log has the balances, the number of open orders and the positions that the exchange's ledger gives.
     async fn compare_with_ledger(&self) {
-        let ledger = self.harness.operate("GET", "/ledger", Value::Null).await;
-        let total = |value: &Value| name::<Total>(value.as_str().expect("a decimal"));
+        let ledger = self.harness.call_simulator("GET", "/ledger", Value::Null).await;
+        let total = |value: &Value| parse::<Total>(value.as_str().expect("a decimal"));
         let balances = self.harness.balances().await;
-        let held =
-            ledger["balances"].as_object().and_then(|it| it.values().next()?.as_object()).expect("balances");
-        for (asset, it) in held {
-            let (logged, held) = (balances.of(&name(asset)), total(&it["free"]).plus(total(&it["locked"])));
+        let held = ledger["balances"]
+            .as_object()
+            .and_then(|accounts| accounts.values().next()?.as_object())
+            .expect("balances");
+        for (asset, balance) in held {
+            let logged = balances.of(&parse(asset));
+            let held = total(&balance["free"]).plus(total(&balance["locked"]));
             assert_eq!((logged.expected(), logged.actual), (held, held), "{asset}");
         }
 
@@ -329,6 +353,7 @@ impl Run {
             .filter(|order| order["status"] == "NEW" || order["status"] == "PARTIALLY_FILLED");
         assert_eq!(self.harness.resting_count().await, open.count());
 
+        // A position is the sum of its trades, less the fees in its base asset. Only ETHBTC has no name that ends in USDT.
         let mut traded = BTreeMap::<String, Total>::new();
         for trade in of_account("trades") {
             let symbol = trade["symbol"].as_str().expect("a name");
@@ -339,9 +364,15 @@ impl Run {
                 *sum = sum.minus(total(&trade["commission"]));
             }
         }
+
+        // The rows without a strategy have the positions of the whole account.
         let positions = self.harness.leading().await.local().desk().positions(|_, _| true);
-        let of_account = positions.iter().filter(|it| it.strategy.is_none() && !it.quantity.is_zero());
+        let of_account =
+            positions.iter().filter(|position| position.strategy.is_none() && !position.quantity.is_zero());
         traded.retain(|_, sum| !sum.is_zero());
-        assert_eq!(BTreeMap::from_iter(of_account.map(|it| (it.symbol.to_string(), it.quantity))), traded);
+        assert_eq!(
+            BTreeMap::from_iter(of_account.map(|position| (position.symbol.to_string(), position.quantity))),
+            traded
+        );
     }
 }

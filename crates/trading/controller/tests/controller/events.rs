@@ -2,34 +2,29 @@
 
 use std::time::Duration;
 
-use domain::orders::{OrderId, Status};
+use domain::orders::Status;
 use serde_json::json;
 use tokio::time::Instant;
 
 use crate::harness::Harness;
 
-async fn resting(harness: &mut Harness) -> OrderId {
-    let order = harness.buy().await;
-    harness.until(order, &[Status::Open]).await;
-    order
-}
-
-/// Waits until fills reach the log as events, and not through a question.
+/// Waits until fills reach the log as events. Only an event is as fast as 20 ms; a query comes later.
 async fn until_events_arrive(harness: &mut Harness) {
     let begun = Instant::now();
     loop {
-        let order = resting(harness).await;
+        let order = harness.place_resting().await;
         harness.fill(order).await;
-        if harness.until(order, &[Status::Filled]).await < Duration::from_millis(20) {
+        if harness.until_status(order, &[Status::Filled]).await < Duration::from_millis(20) {
             return;
         }
         assert!(begun.elapsed() < Duration::from_secs(20), "no event has come");
     }
 }
 
+/// Injects a fault into the next event of a trade.
 async fn fault(harness: &Harness, act: &str) {
     let fault = json!({"on": "event", "match": {"execution": "TRADE"}, "do": act});
-    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -37,69 +32,74 @@ async fn fills_are_logged_within_milliseconds() {
     let mut harness = Harness::open().await;
     until_events_arrive(&mut harness).await;
     for _ in 0..20 {
-        let order = resting(&mut harness).await;
+        let order = harness.place_resting().await;
         harness.fill(order).await;
-        let took = harness.until(order, &[Status::Filled]).await;
+        let took = harness.until_status(order, &[Status::Filled]).await;
         assert!(took < Duration::from_millis(20), "{took:?}");
     }
     harness.kill_leader().await;
-    harness.reconciled().await;
+    harness.until_reconciled().await;
     until_events_arrive(&mut harness).await;
 }
 
+/// The stream stays connected, so nothing shows that an event is lost. The regular comparison, every 30 s, must find the fill.
 #[tokio::test(start_paused = true)]
 async fn comparison_finds_lost_event() {
     let mut harness = Harness::open().await;
     until_events_arrive(&mut harness).await;
     fault(&harness, "lose").await;
-    let order = resting(&mut harness).await;
+    let order = harness.place_resting().await;
     harness.fill(order).await;
-    let took = harness.until(order, &[Status::Filled]).await;
+    let took = harness.until_status(order, &[Status::Filled]).await;
     assert!(took < Duration::from_secs(32), "{took:?}");
 }
 
+/// The stream closes instead of delivering a fill. Its end must start a comparison at once, and the leader must subscribe again.
 #[tokio::test(start_paused = true)]
 async fn dropped_stream_is_replaced() {
     let mut harness = Harness::open().await;
     until_events_arrive(&mut harness).await;
     for _ in 0..3 {
         fault(&harness, "close_stream").await;
-        let order = resting(&mut harness).await;
+        let order = harness.place_resting().await;
         harness.fill(order).await;
-        let took = harness.until(order, &[Status::Filled]).await;
+        let took = harness.until_status(order, &[Status::Filled]).await;
         assert!(took < Duration::from_secs(1), "compared at once: {took:?}");
         until_events_arrive(&mut harness).await;
     }
 }
 
+/// The exchange places the order but answers with a timeout. Its event must open the order without a second request.
 #[tokio::test(start_paused = true)]
 async fn event_resolves_lost_answer() {
     let mut harness = Harness::open().await;
     until_events_arrive(&mut harness).await;
-    harness.fault("POST", &json!({"answer": {"signal": "backend_timeout", "executed": true}})).await;
+    harness.fault_next("POST", &json!({"answer": {"signal": "backend_timeout", "executed": true}})).await;
     let order = harness.buy().await;
-    let took = harness.until(order, &[Status::Open]).await;
+    let took = harness.until_status(order, &[Status::Open]).await;
     assert!(took < Duration::from_secs(1), "{took:?}");
-    assert_eq!(harness.truth(order).await.0, 1, "no second try");
+    assert_eq!(harness.times_sent(order).await, 1, "no second try");
 }
 
+/// Events of trades are duplicated or lost at random. Each order must still end with exactly one fill.
 #[tokio::test(start_paused = true)]
 async fn repeated_trade_events_count_once() {
     let mut harness = Harness::open().await;
     until_events_arrive(&mut harness).await;
-    let many_times = [json!("duplicate"), json!("lose")].map(|act| json!({"on": "event", "match": {"execution": "TRADE"}, "count": null, "chance": "0.5", "do": act}));
-    harness.operate("POST", "/faults", json!({"faults": many_times})).await;
+    let random_faults = [json!("duplicate"), json!("lose")].map(|act| json!({"on": "event", "match": {"execution": "TRADE"}, "count": null, "chance": "0.5", "do": act}));
+    harness.call_simulator("POST", "/faults", json!({"faults": random_faults})).await;
+
     let mut orders = Vec::new();
     for _ in 0..18 {
-        let order = resting(&mut harness).await;
+        let order = harness.place_resting().await;
         harness.fill(order).await;
         orders.push(order);
     }
     // The next leader reads the same trades again.
     harness.kill_leader().await;
-    harness.reconciled().await;
+    harness.until_reconciled().await;
     for order in orders {
-        harness.until(order, &[Status::Filled]).await;
+        harness.until_status(order, &[Status::Filled]).await;
         assert_eq!(harness.fills(order).await, 1, "of order {order}");
     }
 }

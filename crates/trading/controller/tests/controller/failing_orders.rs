@@ -1,4 +1,6 @@
 //! Valid orders that keep failing are a stop with their reason, unless their bot is at fault.
+//!
+//! A *stop* here is a recorded time in which an account could not trade, and no stop order. A *streak* is a series of failed orders. It becomes a stop once it has three orders and has lasted `ORDERS_FAILING_MS`.
 
 use std::time::Duration;
 
@@ -9,22 +11,25 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 use venue_testing::Line;
 
-use crate::harness::{Harness, name};
+use crate::harness::{Harness, parse};
 use crate::stops::{ended_stops, harness_with_records};
 use crate::symbols::{symbol, within};
 
 /// Three orders at this pace span just over the time from which failures are a stop.
 const PACE: Duration = Duration::from_millis(ORDERS_FAILING_MS / 2 + 50);
 
+/// Code and message of an error that no adapter knows.
 const UNHEARD_OF: (i64, &str) = (-9_876, "Closed for the eclipse.");
 
+/// Returns the fault by which the exchange rejects a request with this code and message.
 fn rejection((code, message): (i64, &str)) -> Value {
     json!({"answer": {"status": 400, "code": code, "msg": message, "executed": false}})
 }
 
+/// Submits orders at the [`PACE`], and has the exchange reject each with `error`.
 async fn reject(harness: &mut Harness, orders: usize, error: (i64, &str)) {
     for _ in 0..orders {
-        harness.fault("POST", &rejection(error)).await;
+        harness.fault_next("POST", &rejection(error)).await;
         harness.buy().await;
         sleep(PACE).await;
     }
@@ -33,7 +38,7 @@ async fn reject(harness: &mut Harness, orders: usize, error: (i64, &str)) {
 /// Returns the symbol and the reason of each streak that is a stop.
 async fn failing(harness: &Harness) -> Vec<String> {
     let state = harness.leading().await.local();
-    let stops = state.trading().failures.stops(&name("main")).into_iter();
+    let stops = state.trading().failures.stops(&parse("main")).into_iter();
     stops
         .map(|(kind, streak)| {
             format!("{}: {}", kind.map_or("all", |(symbol, _)| symbol.as_str()), streak.reason)
@@ -41,6 +46,7 @@ async fn failing(harness: &Harness) -> Vec<String> {
         .collect()
 }
 
+/// Fails unless the account has had exactly one stop, for failing orders in all symbols, of about this duration.
 async fn assert_one_stop(harness: &Harness, lasted: Duration) {
     let stops = ended_stops(harness).await;
     let [(StopCause::OrdersFailing, None, recorded)] = &stops[..] else { panic!("{stops:?}") };
@@ -51,7 +57,7 @@ async fn assert_one_stop(harness: &Harness, lasted: Duration) {
 async fn stop_lasts_until_order_is_placed() {
     for (code, message) in [UNHEARD_OF, (-2010, "Market is closed.")] {
         let mut harness = harness_with_records().await;
-        let resting = harness.rest().await;
+        let resting = harness.place_resting().await;
         reject(&mut harness, 2, (code, message)).await;
         assert!(failing(&harness).await.is_empty());
 
@@ -60,11 +66,12 @@ async fn stop_lasts_until_order_is_placed() {
         reject(&mut harness, 1, (code, message)).await;
         assert_eq!(failing(&harness).await, [format!("all: the exchange answered {code} {message}")]);
 
-        harness.rest().await;
+        harness.place_resting().await;
         assert_one_stop(&harness, 3 * PACE).await;
     }
 }
 
+/// The bot gives up after three failures. The stop is kept for `FAILURES_KEPT_MS`, but its record must end at the last failure.
 #[tokio::test(start_paused = true)]
 async fn silence_ends_stop_at_last_failure() {
     let mut harness = Harness::with_slow_heartbeat(json!({}), 1).await;
@@ -76,6 +83,7 @@ async fn silence_ends_stop_at_last_failure() {
     assert_one_stop(&harness, 2 * PACE).await;
 }
 
+/// Rejections that the order itself has caused start no streak, and neither does an order above the desk's greatest quantity.
 #[tokio::test(start_paused = true)]
 async fn faults_of_bots_do_not_count() {
     let mut harness = Harness::open().await;
@@ -90,53 +98,57 @@ async fn faults_of_bots_do_not_count() {
     assert!(harness.leading().await.local().trading().failures.is_empty());
 }
 
+/// On futures a lack of margin is the bot's fault and no stop, while an unknown error is one.
 #[tokio::test(start_paused = true)]
 async fn futures_have_their_own_codes() {
-    let mut harness = Harness::one_way().await;
+    let mut harness = Harness::one_way_futures().await;
     for (error, stops) in [((-2019, "Margin is insufficient."), 0), (UNHEARD_OF, 1)] {
         for _ in 0..3 {
             harness.fault_of("POST", "/fapi/v1/order", rejection(error)).await;
-            harness.submit_futures(|_| ()).await;
+            harness.submit_with(|_| ()).await;
             sleep(PACE).await;
         }
         assert_eq!(failing(&harness).await.len(), stops, "{error:?}");
     }
 }
 
+/// Market orders keep expiring while limit orders between them rest. Those successes must not end the streak of the market orders.
 #[tokio::test(start_paused = true)]
 async fn limit_orders_hide_no_expired_market_orders() {
-    let mut harness = Harness::one_way().await;
+    let mut harness = Harness::one_way_futures().await;
     for _ in 0..3 {
         // Nobody sells at this exchange.
         harness
-            .submit_futures(|intent| {
+            .submit_with(|intent| {
                 (intent.order_type, intent.price, intent.time_in_force) = (OrderType::Market, None, None)
             })
             .await;
         sleep(PACE).await;
-        harness.rest_futures(|_| ()).await;
+        harness.place_resting_with(|_| ()).await;
     }
 
     let stops = failing(&harness).await;
     assert!(matches!(&stops[..], [stop] if stop.contains("USDT: the market order expired")), "{stops:?}");
 }
 
+/// Orders in BTCUSDT keep failing while those in another symbol rest. The stop must be that of BTCUSDT alone.
 #[tokio::test(start_paused = true)]
 async fn other_symbol_hides_no_failures() {
     let mut harness = Harness::with_symbols(5).await;
     for _ in 0..3 {
         reject(&mut harness, 1, UNHEARD_OF).await;
-        harness.rest_in(&symbol(3)).await;
+        harness.place_resting_in(&symbol(3)).await;
     }
     assert_eq!(failing(&harness).await, ["BTCUSDT: the exchange answered -9876 Closed for the eclipse."]);
 }
 
+/// Two failures under each of two leaders make one streak. It ends when an open circuit breaker gives the cause instead.
 #[tokio::test(start_paused = true)]
 async fn streak_survives_failover_until_explained() {
     let mut harness = harness_with_records().await;
     reject(&mut harness, 2, UNHEARD_OF).await;
     harness.kill_leader().await;
-    harness.reconciled().await;
+    harness.until_reconciled().await;
     reject(&mut harness, 2, UNHEARD_OF).await;
     assert_eq!(failing(&harness).await.len(), 1);
 
@@ -145,6 +157,7 @@ async fn streak_survives_failover_until_explained() {
     within(3, "the breaker takes over", async || failing(&harness).await.is_empty()).await;
 }
 
+/// The exchange gives no prices, so the cluster's own collar refuses every order. That is no fault of the bot, and must be a stop.
 #[tokio::test(start_paused = true)]
 async fn refusals_without_a_price_count() {
     let mut harness = harness_with_records().await;
@@ -157,6 +170,7 @@ async fn refusals_without_a_price_count() {
     assert_eq!(failing(&harness).await, ["all: a limit needs a market price, and the cluster has none"]);
 }
 
+/// Feature level 6 has no command that counts a rejection. The rejection itself must still be recorded.
 #[tokio::test(start_paused = true)]
 async fn nothing_counts_before_the_upgrade() {
     let mut harness = Harness::open_at_level(6).await;

@@ -1,4 +1,6 @@
 //! Test harness: three nodes and one gateway account, at a simulated exchange on which nobody else trades.
+//!
+//! The cluster sends the orders of a *gateway* account itself. The *desk* is the trading configuration: the account `main`, and the strategy `maker` under the lease `desk`, which the harness holds as its bot. The *ledger* is the simulator's own record of requests, orders and balances. A *line* is the network between one node and the exchange. Time is paused, so a wait costs no real time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,7 +44,9 @@ pub(crate) struct Harness {
     pub(crate) exchange: Memory,
     pub(crate) lines: Arc<Lines>,
     pub(crate) gateways: BTreeMap<u64, Gateway>,
+    /// Fencing token of the bot's lease.
     pub(crate) token: Token,
+    /// Number of orders made so far, from which each gets its idempotency key.
     keys: u64,
     /// The initial configuration.
     desk: Draft,
@@ -63,7 +67,8 @@ pub(crate) struct Gateway {
     pub(crate) key: KeySlot,
 }
 
-pub(crate) fn name<T: std::str::FromStr<Err: std::fmt::Debug>>(text: &str) -> T {
+/// Parses a name or a number into the type that the caller needs.
+pub(crate) fn parse<T: std::str::FromStr<Err: std::fmt::Debug>>(text: &str) -> T {
     text.parse().expect("a name or a number")
 }
 
@@ -96,13 +101,14 @@ impl Harness {
         Self::open_in(cluster_with_slow_heartbeat().await, settings, symbols).await
     }
 
+    /// Starts a Spot exchange and a desk with this many symbols, and waits until the account takes orders.
     async fn open_in(cluster: Cluster, settings: Value, symbols: usize) -> Self {
         let mut options = Options::default();
         options.spot.symbols = Symbol::many(symbols.max(2));
         options.spot.symbols.push(Symbol::ethbtc());
 
         let harness = Self::start(cluster, options, settings, Adapter::BinanceSpot, draft(symbols)).await;
-        harness.reconciled().await;
+        harness.until_reconciled().await;
         harness
     }
 
@@ -117,12 +123,15 @@ impl Harness {
         let begun = Instant::now();
         let skipped_ms = Arc::<AtomicU64>::default();
         let skipped = skipped_ms.clone();
-        let clock = Arc::new(move || {
+        let exchange_clock = Arc::new(move || {
             NOON_MS + begun.elapsed().as_millis() as i64 + skipped.load(Ordering::Relaxed) as i64
         });
+
+        // Without the simulator's own quotes, an order rests until a test fills it.
         let options = Options { quoting: None, ..options };
-        let (exchange, run) = Memory::new(options, clock);
+        let (exchange, run) = Memory::new(options, exchange_clock);
         tokio::spawn(run);
+
         let mut harness = Self {
             cluster,
             lines: Lines::new(exchange.clone()),
@@ -136,11 +145,14 @@ impl Harness {
             suspended_ms: Arc::default(),
             identity: ACCOUNTS[0],
         };
-        harness.operate("POST", "/settings", settings).await;
+
+        harness.call_simulator("POST", "/settings", settings).await;
         for node in 1..=3 {
-            harness.control(node);
+            harness.start_controller(node);
         }
         harness.configure(|_| ()).await;
+
+        // The lease lasts an hour, so no test has to renew it.
         let holder = (*b"bot").into();
         let acquire = Action::Acquire { key: key("desk"), holder, ttl_ms: 3_600_000, take_over: true };
         let Answer::Lease { lease: Some(lease), .. } = harness.propose(acquire).await else {
@@ -154,7 +166,9 @@ impl Harness {
     pub(crate) async fn configure(&self, change: impl FnOnce(&mut Draft)) {
         let mut draft = self.desk.clone();
         change(&mut draft);
-        let (tag, audit) = (Tag::of(7), Box::new(audit()));
+
+        let tag = Tag::of(7);
+        let audit = Box::new(audit());
         let configure = TradingAction::Configure { draft, expected: None, tag, audit };
         let outcome = self.propose(Action::Trading(Box::new(configure))).await;
         let Answer::Trading(answer) = outcome else { panic!("{outcome:?}") };
@@ -162,17 +176,22 @@ impl Harness {
     }
 
     /// Starts the controller of a node that was just started.
-    fn control(&mut self, node: u64) {
-        let (steady, suspended_ms) = (Instant::now(), self.suspended_ms.clone());
+    fn start_controller(&mut self, node: u64) {
+        let steady = Instant::now();
+        let suspended_ms = self.suspended_ms.clone();
         let steady_ms =
             Arc::new(move || steady.elapsed().as_millis() as u64 + suspended_ms.load(Ordering::Relaxed));
-        let endpoint: Endpoint = name(&format!("http://from{node}"));
+
+        // Each node uses a host name of its own, by which `set_lines` can break its connections alone.
+        let endpoint: Endpoint = parse(&format!("http://from{node}"));
         let transport = self.adapter.open(endpoint, self.lines.clone(), steady_ms);
         let key =
             ApiKey::new(self.identity.api_key, self.identity.secret).map(KeySlot::from).unwrap_or_default();
-        let exchange = transport.account(name("main"), key.clone());
-        let accounts = Accounts::from([(name("main"), Account { venue: name("sim"), exchange })]);
-        let (replica, spawn) = (self.cluster.replica(node).clone(), self.cluster.spawner(node));
+        let exchange = transport.account(parse("main"), key.clone());
+        let accounts = Accounts::from([(parse("main"), Account { venue: parse("sim"), exchange })]);
+
+        let replica = self.cluster.replica(node).clone();
+        let spawn = self.cluster.spawner(node);
         let controller = Controller::start(replica, spawn.clone(), spawn, accounts, Arc::new(|_| ()));
         self.gateways.insert(node, Gateway { controller, transport, key });
     }
@@ -185,16 +204,17 @@ impl Harness {
     }
 
     /// Places an order, and waits until it is open at the exchange.
-    pub(crate) async fn rest(&mut self) -> OrderId {
+    pub(crate) async fn place_resting(&mut self) -> OrderId {
         let order = self.buy().await;
-        self.until(order, &[Status::Open]).await;
+        self.until_status(order, &[Status::Open]).await;
         order
     }
 
+    /// Starts a node that was killed, with a new controller.
     pub(crate) async fn restart(&mut self, node: u64) {
         self.gateways.remove(&node);
         self.cluster.start(node).await;
-        self.control(node);
+        self.start_controller(node);
     }
 
     /// Kills the leader and returns it.
@@ -223,13 +243,13 @@ impl Harness {
     }
 
     /// Waits until the account takes orders in the present term, and returns the time that took.
-    pub(crate) async fn reconciled(&self) -> Duration {
+    pub(crate) async fn until_reconciled(&self) -> Duration {
         let begun = Instant::now();
         let open = async {
             loop {
                 let replica = self.leading().await;
                 let term = replica.stamp().map_or(0, |stamp| stamp.term);
-                let is_open = replica.local().trading().reconciled.is_in(&name("main"), term);
+                let is_open = replica.local().trading().reconciled.is_in(&parse("main"), term);
                 if is_open {
                     return;
                 }
@@ -240,21 +260,21 @@ impl Harness {
         begun.elapsed()
     }
 
-    /// Returns a new limit order that is not filled at once.
+    /// Returns the command for a new order: a buy of 0.01 BTCUSDT at 59,000, which is below the market and so rests.
     pub(crate) fn submission(&mut self) -> Action {
         self.keys += 1;
         let intent = Intent {
-            key: name(&format!("k{}", self.keys)),
-            account: name("main"),
-            strategy: name("maker"),
-            algorithm: name("quoter"),
-            trader: name("ann"),
-            symbol: name("BTCUSDT"),
+            key: parse(&format!("k{}", self.keys)),
+            account: parse("main"),
+            strategy: parse("maker"),
+            algorithm: parse("quoter"),
+            trader: parse("ann"),
+            symbol: parse("BTCUSDT"),
             side: Side::Buy,
             order_type: OrderType::Limit,
             time_in_force: Some(TimeInForce::Gtc),
-            quantity: name("0.01"),
-            price: Some(name("59000")),
+            quantity: parse("0.01"),
+            price: Some(parse("59000")),
             stop_price: None,
             reduce_only: false,
             options: Default::default(),
@@ -266,9 +286,10 @@ impl Harness {
         Action::Order(Box::new(OrderAction::Submit(submit)))
     }
 
+    /// Submits the usual order. Returns its id once the log has authorised it, without waiting for the exchange.
     pub(crate) async fn buy(&mut self) -> OrderId {
         let action = self.submission();
-        authorized(&self.propose(action).await)
+        authorized_order(&self.propose(action).await)
     }
 
     /// Replaces this order with an identical new one.
@@ -294,6 +315,7 @@ impl Harness {
         rows.filter(|row| row.status(present) == Status::SubmitUnknown).count()
     }
 
+    /// Has the bot cancel an order. Fails unless the log authorises that; does not wait for the exchange.
     pub(crate) async fn cancel(&self, order: OrderId) {
         let by = Authority::Lease { lease: LeaseName::new("desk").expect("a name"), token: self.token };
         let cancel = Cancel { order, sender: Sender::Cluster, by, wall_ms: None };
@@ -328,7 +350,7 @@ impl Harness {
     }
 
     /// Waits until the order has one of these statuses, and returns the time that took.
-    pub(crate) async fn until(&self, order: OrderId, wanted: &[Status]) -> Duration {
+    pub(crate) async fn until_status(&self, order: OrderId, wanted: &[Status]) -> Duration {
         let begun = Instant::now();
         while begun.elapsed() < RESOLVED_WITHIN {
             if wanted.contains(&self.status(order).await) {
@@ -339,23 +361,23 @@ impl Harness {
         panic!("order {order} is {} and not {wanted:?}", self.status(order).await);
     }
 
-    /// Returns the phase of the exchange's circuit breaker at the leader.
-    pub(crate) async fn phase(&self) -> Option<Phase> {
+    /// Returns the phase of the exchange's circuit breaker at the leader; `None` if the log has no change of it yet.
+    pub(crate) async fn breaker_phase(&self) -> Option<Phase> {
         let replica = self.leading().await;
-        replica.local().trading().breakers.get(&name("sim")).map(|it| it.phase)
+        replica.local().trading().breakers.get(&parse("sim")).map(|breaker| breaker.phase)
     }
 
     /// Waits until the circuit breaker is in this phase.
     pub(crate) async fn until_phase(&self, wanted: Phase) {
-        let stands = async {
+        let reached = async {
             loop {
-                if self.phase().await == Some(wanted) {
+                if self.breaker_phase().await == Some(wanted) {
                     return;
                 }
                 sleep(Duration::from_millis(5)).await;
             }
         };
-        timeout(RESOLVED_WITHIN, stands).await.expect("the breaker turns in time");
+        timeout(RESOLVED_WITHIN, reached).await.expect("the breaker turns in time");
     }
 
     /// Suspends all machines for this time. Then they go on.
@@ -364,12 +386,12 @@ impl Harness {
     }
 
     /// Lets this time pass at the exchange while all machines are suspended.
-    pub(crate) fn skip(&self, time: Duration) {
+    pub(crate) fn skip_time(&self, time: Duration) {
         self.suspend(time);
         self.skipped_ms.fetch_add(time.as_millis() as u64, Ordering::Relaxed);
     }
 
-    /// Sends a request without a signature, from the address of the nodes.
+    /// Sends a request without a signature from the address of the nodes, as another program there would. It uses up their rate limit.
     pub(crate) async fn request_from_same_address(&self, target: &str) {
         let mut socket = self.exchange.connect("nodes");
         let request = format!("GET {target} HTTP/1.1\r\nhost: sim\r\nconnection: close\r\n\r\n");
@@ -379,23 +401,31 @@ impl Harness {
 
     /// Returns the number of requests of any kind that the nodes sent to the exchange while they were banned.
     pub(crate) async fn requests_while_banned(&self) -> u64 {
-        self.operate("GET", "/ledger", Value::Null).await["requests_while_banned"].as_u64().expect("a number")
+        self.call_simulator("GET", "/ledger", Value::Null).await["requests_while_banned"]
+            .as_u64()
+            .expect("a number")
     }
 
-    pub(crate) async fn operate(&self, method: &str, path: &str, body: Value) -> Value {
+    /// Calls the simulator's control API, which injects faults, fills orders, changes settings and shows the ledger.
+    pub(crate) async fn call_simulator(&self, method: &str, path: &str, body: Value) -> Value {
         self.exchange.operate(method, path, &body).await.expect("the operator is answered")
     }
 
-    /// Sets the fault for the next request of this method for an order.
-    pub(crate) async fn fault(&self, method: &str, act: &Value) {
+    /// Injects a fault into the next request of this method for a Spot order: `POST` places one, and `DELETE` cancels one.
+    pub(crate) async fn fault_next(&self, method: &str, act: &Value) {
         let fault = json!({"on": "request", "match": {"method": method, "path": "/api/v3/order"}, "do": act});
-        self.operate("POST", "/faults", json!({"faults": [fault]})).await;
+        self.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
     }
 
     /// Fills a resting order at the exchange.
     pub(crate) async fn fill(&self, order: OrderId) {
         let client_order_id = self.client_order_id(order);
-        self.operate("POST", "/fill", json!({"symbol": "BTCUSDT", "client_order_id": client_order_id})).await;
+        self.call_simulator(
+            "POST",
+            "/fill",
+            json!({"symbol": "BTCUSDT", "client_order_id": client_order_id}),
+        )
+        .await;
     }
 
     pub(crate) fn client_order_id(&self, order: OrderId) -> String {
@@ -409,19 +439,34 @@ impl Harness {
         id.map(|id| id.to_string())
     }
 
+    /// Returns how many requests to place this order have reached the exchange.
+    pub(crate) async fn times_sent(&self, order: OrderId) -> usize {
+        let (requests, _) = self.times_sent_and_status(order).await;
+        requests
+    }
+
+    /// Returns the status of an order in the exchange's ledger; `None` if it was never placed.
+    pub(crate) async fn status_at_exchange(&self, order: OrderId) -> Option<String> {
+        let (_, status) = self.times_sent_and_status(order).await;
+        status
+    }
+
     /// Returns how many requests for this new order reached the exchange, and the status of the order there.
-    pub(crate) async fn truth(&self, order: OrderId) -> (usize, Option<String>) {
-        let name = self.client_order_id(order);
-        let ledger = self.operate("GET", "/ledger", Value::Null).await;
-        let doors = ["POST /api/v3/order", "POST /api/v3/order/cancelReplace", "POST /api/v3/orderList/oco"];
-        let is_meant = |it: &&Value| {
-            it["door"].as_str().is_some_and(|door| doors.contains(&door))
-                && (it["client_order_id"] == json!(name)
-                    || it["leg_client_order_ids"].as_array().is_some_and(|legs| legs.contains(&json!(name))))
+    pub(crate) async fn times_sent_and_status(&self, order: OrderId) -> (usize, Option<String>) {
+        let id = json!(self.client_order_id(order));
+        let ledger = self.call_simulator("GET", "/ledger", Value::Null).await;
+
+        // An order can be placed alone, by a replacement, or as a leg of an OCO list.
+        let routes = ["POST /api/v3/order", "POST /api/v3/order/cancelReplace", "POST /api/v3/orderList/oco"];
+        let places_order = |request: &&Value| {
+            let is_placement = request["door"].as_str().is_some_and(|route| routes.contains(&route));
+            let is_leg = request["leg_client_order_ids"].as_array().is_some_and(|legs| legs.contains(&id));
+            is_placement && (request["client_order_id"] == id || is_leg)
         };
-        let requests = ledger["requests"].as_array().expect("a list").iter().filter(is_meant).count();
+        let requests = ledger["requests"].as_array().expect("a list").iter().filter(places_order).count();
+
         let orders = ledger["orders"].as_array().expect("a list").iter();
-        let mut orders = orders.filter(|it| it["clientOrderId"] == json!(name));
+        let mut orders = orders.filter(|row| row["clientOrderId"] == id);
         let status = orders.next().and_then(|order| order["status"].as_str().map(str::to_owned));
         assert!(orders.next().is_none(), "two orders of one name: {ledger}");
         (requests, status)
@@ -435,7 +480,8 @@ pub(crate) async fn cluster_with_slow_heartbeat() -> Cluster {
     cluster
 }
 
-pub(crate) fn refused(answer: &Answer) -> Vec<Reason> {
+/// Returns the reasons for which the log has refused an order. Panics at any other answer.
+pub(crate) fn refusal_reasons(answer: &Answer) -> Vec<Reason> {
     match answer {
         Answer::Order(answer) => match &**answer {
             OrderAnswer::Denied { reasons, .. } | OrderAnswer::Refused { reasons } => reasons.clone(),
@@ -445,7 +491,8 @@ pub(crate) fn refused(answer: &Answer) -> Vec<Reason> {
     }
 }
 
-pub(crate) fn authorized(answer: &Answer) -> OrderId {
+/// Returns the id of the order that the log has authorised. Panics at any other answer.
+pub(crate) fn authorized_order(answer: &Answer) -> OrderId {
     match answer {
         Answer::Order(answer) => match **answer {
             OrderAnswer::Authorized { order, .. } => order,
@@ -455,14 +502,15 @@ pub(crate) fn authorized(answer: &Answer) -> OrderId {
     }
 }
 
+/// Returns a Spot desk without limits: one gateway account, one strategy, and the first `symbols` symbols of the exchange.
 pub(crate) fn draft(symbols: usize) -> Draft {
     let instrument = Instrument {
-        base: name("BTC"),
-        quote: name("USDT"),
-        tick: name("0.01"),
-        step: name("0.00001"),
-        quantity_min: name("0.00001"),
-        quantity_max: name("100"),
+        base: parse("BTC"),
+        quote: parse("USDT"),
+        tick: parse("0.01"),
+        step: parse("0.00001"),
+        quantity_min: parse("0.00001"),
+        quantity_max: parse("100"),
         notional_min: Decimal::ZERO,
         order_types: BTreeSet::from([OrderType::Limit]),
         reference_price: None,
@@ -470,8 +518,8 @@ pub(crate) fn draft(symbols: usize) -> Draft {
         market: Market::Spot,
     };
     let account = domain::trading::account::Account {
-        id: name("main"),
-        venue: name("sim"),
+        id: parse("main"),
+        venue: parse("sim"),
         mode: AccountMode::Gateway,
         lease: None,
         window_ms: 2_000,
@@ -485,8 +533,8 @@ pub(crate) fn draft(symbols: usize) -> Draft {
         futures: None,
     };
     let strategy = Strategy {
-        id: name("maker"),
-        accounts: BTreeSet::from([name("main")]),
+        id: parse("maker"),
+        accounts: BTreeSet::from([parse("main")]),
         lease: LeaseName::new("desk").expect("a name"),
         cancel_after_lease_loss_ms: None,
         symbols: BTreeSet::new(),
@@ -497,17 +545,18 @@ pub(crate) fn draft(symbols: usize) -> Draft {
         stop_required: false,
         standbys_min: 0,
     };
+
     let listed = Symbol::many(symbols.max(2)).into_iter().take(symbols);
     let symbols = listed
-        .map(|it| {
+        .map(|symbol| {
             (
-                name(&it.name),
-                Instrument { base: name(it.name.trim_end_matches("USDT")), ..instrument.clone() },
+                parse(&symbol.name),
+                Instrument { base: parse(symbol.name.trim_end_matches("USDT")), ..instrument.clone() },
             )
         })
         .collect();
     Draft {
-        venues: vec![Venue { id: name("sim"), kind: name("binance-spot"), symbols }],
+        venues: vec![Venue { id: parse("sim"), kind: parse("binance-spot"), symbols }],
         accounts: vec![account],
         strategies: vec![strategy],
         day_offset_minutes: 0,

@@ -1,4 +1,6 @@
 //! Invalid API keys are reported before their node leads, and new keys are checked before their use.
+//!
+//! An `Identity` has the key and secret of an account at the simulator. The desk trades on `ACCOUNTS[0]`, so the key of `ACCOUNTS[1]` is valid but that of another account.
 
 use std::time::Duration;
 
@@ -11,7 +13,7 @@ use tokio::time::sleep;
 use venue::ApiKey;
 use venue_sim::identity::{ACCOUNTS, Identity};
 
-use crate::harness::{Gateway, Harness, name};
+use crate::harness::{Gateway, Harness, parse};
 use crate::symbols::within;
 
 /// Longer than the time to the first check.
@@ -31,21 +33,25 @@ async fn follower_with(harness: &mut Harness, identity: Identity) -> (u64, Keys)
 /// Offers the key of `identity`, and returns whether it is in use then.
 async fn offer(keys: &Keys, gateway: &Gateway, identity: Identity) -> bool {
     let key = ApiKey::new(identity.api_key, identity.secret).expect("a key");
-    let exchange = gateway.transport.account(name("main"), key.clone().into());
-    let (slot, new) = (gateway.key.clone(), key.clone());
-    keys.offer([(name("main"), NewKey { exchange, adopt: Box::new(move || slot.set(new)) })].into());
+    let exchange = gateway.transport.account(parse("main"), key.clone().into());
+    let slot = gateway.key.clone();
+    let new = key.clone();
+    keys.offer([(parse("main"), NewKey { exchange, adopt: Box::new(move || slot.set(new)) })].into());
     sleep(Duration::from_secs(1)).await;
     gateway.key.holds(&key)
 }
 
+/// Returns the text of the faults that a node reports for its keys; empty if it has none.
 fn fault(keys: &Keys) -> String {
     keys.faults().into_values().collect()
 }
 
 #[tokio::test(start_paused = true)]
 async fn invalid_key_is_reported_until_replaced() {
-    let (unreadable, wrong) =
-        (Identity { secret: "", ..ACCOUNTS[0] }, Identity { secret: "x", ..ACCOUNTS[0] });
+    let unreadable = Identity { secret: "", ..ACCOUNTS[0] };
+    let wrong = Identity { secret: "x", ..ACCOUNTS[0] };
+
+    // -1022 is the exchange's code for an invalid signature.
     for (identity, cause) in [(unreadable, "no key"), (wrong, "-1022"), (ACCOUNTS[1], "belongs to account")] {
         let mut harness = Harness::open().await;
         let (follower, keys) = follower_with(&mut harness, identity).await;
@@ -55,6 +61,7 @@ async fn invalid_key_is_reported_until_replaced() {
     }
 }
 
+/// Leadership is forced on a node whose key is invalid or that of another account. It must hand over to a node that can trade.
 #[tokio::test(start_paused = true)]
 async fn leader_with_wrong_key_gives_way() {
     for identity in [Identity { secret: "x", ..ACCOUNTS[0] }, ACCOUNTS[1]] {
@@ -66,22 +73,24 @@ async fn leader_with_wrong_key_gives_way() {
         assert_eq!(harness.cluster.leader().await, follower);
 
         within(5, "it hands over", async || harness.cluster.leader().await != follower).await;
-        harness.reconciled().await;
-        harness.rest().await;
+        harness.until_reconciled().await;
+        harness.place_resting().await;
     }
 }
 
+/// A follower must report the exchange's refusal (-2015), and drop it at its next check once the key may trade.
 #[tokio::test(start_paused = true)]
 async fn read_only_key_is_reported() {
     let mut harness = Harness::open().await;
-    harness.operate("POST", "/keys", json!({"permission": "read_only"})).await;
+    harness.call_simulator("POST", "/keys", json!({"permission": "read_only"})).await;
     let (_, keys) = follower_with(&mut harness, ACCOUNTS[0]).await;
     assert!(fault(&keys).contains("-2015"), "{}", fault(&keys));
-    harness.operate("POST", "/keys", json!({"permission": "trade"})).await;
+    harness.call_simulator("POST", "/keys", json!({"permission": "trade"})).await;
     sleep(KEY_INTERVAL_REFUSED).await;
     assert_eq!(fault(&keys), "");
 }
 
+/// The leader is offered a bad key. It must report that, and go on trading with its old one.
 #[tokio::test(start_paused = true)]
 async fn invalid_new_key_is_never_used() {
     let mut harness = Harness::open().await;
@@ -90,10 +99,11 @@ async fn invalid_new_key_is_never_used() {
     for identity in [ACCOUNTS[1], Identity { secret: "x", ..ACCOUNTS[0] }] {
         assert!(!offer(&keys, &harness.gateways[&leader], identity).await);
         assert!(fault(&keys).contains("new key is not used"), "{}", fault(&keys));
-        harness.rest().await;
+        harness.place_resting().await;
     }
 }
 
+/// At feature level 4 a refused key stops trading through the circuit breaker. A new key that passes its check must end that phase.
 #[tokio::test(start_paused = true)]
 async fn new_key_ends_failed_authentication() {
     let mut harness = Harness::open_at_level(4).await;
@@ -101,21 +111,23 @@ async fn new_key_ends_failed_authentication() {
     gateway.key.set(ApiKey::new("revoked", "x").expect("a key"));
     harness.until_phase(Phase::Unauthorized).await;
     assert!(offer(&Keys::watch(gateway.controller.clone()), gateway, ACCOUNTS[0]).await);
-    harness.reconciled().await;
-    harness.rest().await;
+    harness.until_reconciled().await;
+    harness.place_resting().await;
 }
 
+/// Three nodes probe the exchange every 5 s, which gives 12 requests in 20 s. The checks of their keys may add only a few.
 #[tokio::test(start_paused = true)]
 async fn idle_checks_use_little_weight() {
     let harness = Harness::open().await;
     harness.gateways.values().for_each(|gateway| drop(Keys::watch(gateway.controller.clone())));
     sleep(Duration::from_secs(20)).await;
-    let usage = harness.operate("GET", "/usage", json!(null)).await;
+    let usage = harness.call_simulator("GET", "/usage", json!(null)).await;
     let count = |request: &str| usage["requests"][request].as_u64().expect("it was sent");
     let weight = count("GET /api/v3/time") + count("POST /api/v3/order/test");
     assert!((12..20).contains(&weight), "{usage}");
 }
 
+/// Another program has used most of the address's rate limit. A follower must put off the costly query of its key's account.
 #[tokio::test(start_paused = true)]
 async fn key_check_waits_for_request_weight() {
     let mut harness = Harness::open().await;

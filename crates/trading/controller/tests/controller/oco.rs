@@ -1,4 +1,6 @@
 //! OCO lists: one request for both legs, unknown outcomes, cancels, and lists that were placed by hand.
+//!
+//! An OCO list has two *legs*, a stop and a limit order called the *target*. When one is filled or triggered, the exchange expires the other. The tests trade `symbol(3)`, whose price opens at 100.
 
 use std::time::Duration;
 
@@ -10,7 +12,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 use venue_testing::Line;
 
-use crate::harness::{Harness, authorized, name};
+use crate::harness::{Harness, authorized_order, parse};
 use crate::symbols::{symbol, within};
 
 pub(crate) const OCO: &str = "/api/v3/orderList/oco";
@@ -21,18 +23,18 @@ impl Harness {
         let [stop_price, price, target_price] =
             if side == Side::Sell { ["97", "96", "103"] } else { ["103", "104", "97"] };
         let stop = self.changed_submission(|intent| {
-            intent.symbol = name(symbol);
+            intent.symbol = parse(symbol);
             intent.side = side;
             intent.order_type = OrderType::StopLossLimit;
-            intent.quantity = name("1");
-            intent.stop_price = Some(name(stop_price));
-            intent.price = Some(name(price));
+            intent.quantity = parse("1");
+            intent.stop_price = Some(parse(stop_price));
+            intent.price = Some(parse(price));
         });
         let target = Target {
-            key: name(&format!("{}-target", stop.intent.key)),
+            key: parse(&format!("{}-target", stop.intent.key)),
             order_type: OrderType::LimitMaker,
             time_in_force: None,
-            price: Some(name(target_price)),
+            price: Some(parse(target_price)),
             stop_price: None,
             trailing_delta_bps: None,
             venue_strategy_id: None,
@@ -46,19 +48,21 @@ impl Harness {
     pub(crate) async fn oco_by_hand(&self, symbol: &str) -> Value {
         let list = json!({"symbol": symbol, "side": "SELL", "quantity": "1", "aboveType": "LIMIT_MAKER", "abovePrice": "103",
             "belowType": "STOP_LOSS", "belowStopPrice": "97"});
-        self.operate("POST", "/orders", list).await["orders"][1]["orderId"].take()
+        self.call_simulator("POST", "/orders", list).await["orders"][1]["orderId"].take()
     }
 
+    /// Injects a fault into the next request for this path.
     pub(crate) async fn fault_at(&self, path: &str, act: Value) {
         let fault = json!({"on": "request", "match": {"path": path}, "do": act});
-        self.operate("POST", "/faults", json!({"faults": [fault]})).await;
+        self.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
     }
 
     /// Returns the stop leg and the target leg of a new list that sells.
     async fn sell_oco(&mut self) -> [OrderId; 2] {
-        Oco { stop: authorized(&self.submit_oco(&symbol(3), Side::Sell).await) }.legs()
+        Oco { stop: authorized_order(&self.submit_oco(&symbol(3), Side::Sell).await) }.legs()
     }
 
+    /// Places a list that sells, waits until it is open, and returns its stop and its target.
     async fn resting_oco(&mut self) -> [OrderId; 2] {
         let legs = self.sell_oco().await;
         self.until_both(legs, Status::Open).await;
@@ -67,21 +71,23 @@ impl Harness {
 
     async fn until_both(&self, legs: [OrderId; 2], status: Status) {
         for leg in legs {
-            self.until(leg, &[status]).await;
+            self.until_status(leg, &[status]).await;
         }
     }
 
+    /// Returns the number of cancels that the exchange has received.
     async fn cancel_requests(&self) -> Value {
-        self.operate("GET", "/usage", Value::Null).await["requests"]["DELETE /api/v3/order"].take()
+        self.call_simulator("GET", "/usage", Value::Null).await["requests"]["DELETE /api/v3/order"].take()
     }
 
     /// Returns the number of orders that rest according to the log.
     pub(crate) async fn resting_count(&self) -> usize {
         let state = self.leading().await.local();
-        state.orders().symbols_in_use(&name("main")).map(|(_, orders)| orders.resting.len()).sum()
+        state.orders().symbols_in_use(&parse("main")).map(|(_, orders)| orders.resting.len()).sum()
     }
 }
 
+/// Returns a harness that allows all types of orders, and whose account has coins to sell.
 async fn open() -> Harness {
     let harness = Harness::with_all_orders(json!({})).await;
     harness.deposit("A0003", "100").await;
@@ -92,17 +98,19 @@ async fn open() -> Harness {
 async fn filled_target_expires_the_stop() {
     let mut harness = open().await;
     for side in Side::ALL {
-        harness.operate("POST", "/price", json!({"symbol": symbol(3), "price": "100"})).await;
-        let [stop, target] = Oco { stop: authorized(&harness.submit_oco(&symbol(3), side).await) }.legs();
+        harness.call_simulator("POST", "/price", json!({"symbol": symbol(3), "price": "100"})).await;
+        let [stop, target] =
+            Oco { stop: authorized_order(&harness.submit_oco(&symbol(3), side).await) }.legs();
         harness.until_both([stop, target], Status::Open).await;
 
-        harness.end("/fill", &symbol(3), target).await;
-        harness.until(target, &[Status::Filled]).await;
-        harness.until(stop, &[Status::Expired]).await;
-        assert_eq!(harness.truth(stop).await, (1, Some("EXPIRED".into())));
+        harness.end_at_exchange("/fill", &symbol(3), target).await;
+        harness.until_status(target, &[Status::Filled]).await;
+        harness.until_status(stop, &[Status::Expired]).await;
+        assert_eq!(harness.times_sent_and_status(stop).await, (1, Some("EXPIRED".into())));
     }
 }
 
+/// One request places both legs. So after a lost answer, a lost request or a rejection both must get the same status.
 #[tokio::test(start_paused = true)]
 async fn both_legs_share_the_outcome() {
     let mut harness = open().await;
@@ -116,7 +124,7 @@ async fn both_legs_share_the_outcome() {
         let legs = harness.sell_oco().await;
         harness.until_both(legs, status).await;
         for leg in legs {
-            let (requests, at_exchange) = harness.truth(leg).await;
+            let (requests, at_exchange) = harness.times_sent_and_status(leg).await;
             assert!(requests <= 1, "{act}");
             assert_eq!(at_exchange.is_some(), status == Status::Open, "{act}");
         }
@@ -131,6 +139,7 @@ async fn unsent_list_denies_both_legs() {
     harness.until_both(legs, Status::Denied).await;
 }
 
+/// The leader dies before the answer to a list, and the stop triggers and is filled while no node leads. Without any event, the next leader must find the outcome of both legs.
 #[tokio::test(start_paused = true)]
 async fn trigger_during_failover_is_found() {
     let mut harness = open().await;
@@ -140,13 +149,14 @@ async fn trigger_during_failover_is_found() {
     sleep(Duration::from_millis(100)).await;
 
     harness.kill_leader().await;
-    harness.operate("POST", "/price", json!({"symbol": symbol(3), "price": "97"})).await;
-    harness.operate("POST", "/price", json!({"symbol": symbol(3), "price": "98"})).await;
-    harness.until(target, &[Status::Expired]).await;
-    harness.until(stop, &[Status::Filled]).await;
-    assert_eq!((harness.truth(stop).await.0, harness.position(&symbol(3)).await), (1, name("-1")));
+    harness.call_simulator("POST", "/price", json!({"symbol": symbol(3), "price": "97"})).await;
+    harness.call_simulator("POST", "/price", json!({"symbol": symbol(3), "price": "98"})).await;
+    harness.until_status(target, &[Status::Expired]).await;
+    harness.until_status(stop, &[Status::Filled]).await;
+    assert_eq!((harness.times_sent(stop).await, harness.position(&symbol(3)).await), (1, parse("-1")));
 }
 
+/// The answer to the cancel of one leg has both. So the log needs neither a second cancel nor a query, even without events.
 #[tokio::test(start_paused = true)]
 async fn one_request_cancels_both_legs() {
     let mut harness = open().await;
@@ -164,10 +174,10 @@ async fn replacement_of_leg_cancels_the_list() {
     let legs = harness.resting_oco().await;
 
     let submit = harness.changed_submission(|intent| {
-        intent.symbol = name(&symbol(3));
+        intent.symbol = parse(&symbol(3));
         intent.side = Side::Sell;
-        intent.quantity = name("1");
-        intent.price = Some(name("105"));
+        intent.quantity = parse("1");
+        intent.price = Some(parse("105"));
     });
     harness.propose(Action::Order(Box::new(OrderAction::Replace(Replace { cancel: legs[0], submit })))).await;
     harness.until_both(legs, Status::Canceled).await;
@@ -179,7 +189,7 @@ async fn replacement_of_leg_cancels_the_list() {
 async fn lost_cancel_is_repeated_once() {
     let mut harness = open().await;
     let legs = harness.resting_oco().await;
-    harness.fault("DELETE", &json!({"answer": {"status": 503, "executed": false}})).await;
+    harness.fault_next("DELETE", &json!({"answer": {"status": 503, "executed": false}})).await;
     harness.cancel(legs[1]).await;
     harness.until_both(legs, Status::Canceled).await;
     assert_eq!(harness.cancel_requests().await, 2);
@@ -194,19 +204,20 @@ async fn mass_cancel_sends_one_request() {
     assert_eq!(harness.cancel_requests().await, 1);
 }
 
+/// A position of 1 has two lists that sell 1 each, and the bot loses its lease with `keep_stops`. The older list must keep both legs, and one request must cancel the other list.
 #[tokio::test(start_paused = true)]
 async fn lost_lease_keeps_protective_list_whole() {
     let mut harness = open().await;
-    let bought = harness.rest_in(&symbol(3)).await;
-    harness.end("/fill", &symbol(3), bought).await;
-    harness.until(bought, &[Status::Filled]).await;
+    let bought = harness.place_resting_in(&symbol(3)).await;
+    harness.end_at_exchange("/fill", &symbol(3), bought).await;
+    harness.until_status(bought, &[Status::Filled]).await;
 
     // The position has room for only one of them.
     let kept = harness.resting_oco().await;
     let surplus = harness.resting_oco().await;
     harness
         .configure(|draft| {
-            crate::options::widen(draft);
+            crate::options::widen_desk(draft);
             draft.strategies[0].cancel_after_lease_loss_ms = Some(1_000);
             draft.strategies[0].keep_stops = true;
         })
@@ -219,17 +230,20 @@ async fn lost_lease_keeps_protective_list_whole() {
     assert_eq!(harness.cancel_requests().await, 1);
 }
 
+/// The events of both legs are lost, and only the one that closes the list arrives. It must make the leader query the legs at once.
 #[tokio::test(start_paused = true)]
 async fn list_event_reveals_lost_order_events() {
     let mut harness = open().await;
     let [stop, target] = harness.resting_oco().await;
+
+    // The comparison that follows the take-over by the read lag must be over, or it could find the fill.
     sleep(Duration::from_secs(12)).await;
 
     let lose = json!({"on": "event", "match": {"event": "executionReport"}, "count": null, "do": "lose"});
-    harness.operate("POST", "/faults", json!({"faults": [lose]})).await;
-    harness.end("/fill", &symbol(3), target).await;
-    assert!(harness.until(target, &[Status::Filled]).await < Duration::from_secs(1));
-    assert!(harness.until(stop, &[Status::Expired]).await < Duration::from_secs(1));
+    harness.call_simulator("POST", "/faults", json!({"faults": [lose]})).await;
+    harness.end_at_exchange("/fill", &symbol(3), target).await;
+    assert!(harness.until_status(target, &[Status::Filled]).await < Duration::from_secs(1));
+    assert!(harness.until_status(stop, &[Status::Expired]).await < Duration::from_secs(1));
 }
 
 #[tokio::test(start_paused = true)]
@@ -239,7 +253,7 @@ async fn list_by_hand_is_followed() {
     let target = harness.oco_by_hand(&symbol(3)).await;
     within(40, "both legs rest", async || harness.resting_count().await == 2).await;
 
-    harness.operate("POST", "/fill", json!({"symbol": symbol(3), "order_id": target})).await;
+    harness.call_simulator("POST", "/fill", json!({"symbol": symbol(3), "order_id": target})).await;
     within(40, "both legs are closed", async || harness.resting_count().await == 0).await;
-    assert_eq!(harness.position(&symbol(3)).await, name("-1"));
+    assert_eq!(harness.position(&symbol(3)).await, parse("-1"));
 }

@@ -1,4 +1,6 @@
 //! Orders with options, and symbols whose amounts the exchange rounds.
+//!
+//! A *finding* is a logged difference between a balance at the exchange and the one that the log expects.
 
 use std::time::Duration;
 
@@ -12,31 +14,32 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 use venue_sim::identity::ACCOUNTS;
 
-use crate::harness::{Harness, authorized, name};
+use crate::harness::{Harness, authorized_order, parse};
 use crate::symbols::within;
 
 /// A symbol in which price × quantity has more decimal places than a balance.
 pub(crate) const ROUNDED: &str = "ETHBTC";
 
 /// Adds the rounded symbol to a desk, and allows all types of orders.
-pub(crate) fn widen(draft: &mut Draft) {
+pub(crate) fn widen_desk(draft: &mut Draft) {
     let symbols = &mut draft.venues[0].symbols;
     let rounded = Instrument {
-        base: name("ETH"),
-        quote: name("BTC"),
-        tick: name("0.00001"),
-        ..symbols[&name("BTCUSDT")].clone()
+        base: parse("ETH"),
+        quote: parse("BTC"),
+        tick: parse("0.00001"),
+        ..symbols[&parse("BTCUSDT")].clone()
     };
-    symbols.insert(name(ROUNDED), rounded);
+    symbols.insert(parse(ROUNDED), rounded);
     for instrument in symbols.values_mut() {
         instrument.order_types = OrderType::ALL.into();
     }
 }
 
 impl Harness {
+    /// Returns a harness whose desk has the rounded symbol, and allows all types of orders.
     pub(crate) async fn with_all_orders(settings: Value) -> Self {
         let harness = Self::with_slow_heartbeat(settings, 5).await;
-        harness.configure(widen).await;
+        harness.configure(widen_desk).await;
         sleep(Duration::from_secs(2)).await;
         harness
     }
@@ -58,23 +61,23 @@ impl Harness {
     async fn offer(&self, symbol: &str, quantity: &str, price: &str) {
         let offer = json!({"account": ACCOUNTS[1].account, "symbol": symbol, "side": "SELL", "type": "LIMIT",
             "timeInForce": "GTC", "quantity": quantity, "price": price});
-        self.operate("POST", "/orders", offer).await;
+        self.call_simulator("POST", "/orders", offer).await;
     }
 
     /// Buys an offer in the rounded symbol. The answer has the fill without its amount.
     pub(crate) async fn take_rounded(&mut self, quantity: &str) -> Answer {
         self.offer(ROUNDED, quantity, "0.05003").await;
         self.submit_changed(|intent| {
-            intent.symbol = name(ROUNDED);
-            intent.quantity = name(quantity);
-            intent.price = Some(name("0.05003"));
+            intent.symbol = parse(ROUNDED);
+            intent.quantity = parse(quantity);
+            intent.price = Some(parse("0.05003"));
         })
         .await
     }
 
     /// Returns an order as the exchange has it.
     async fn at_exchange(&self, order: OrderId) -> Value {
-        let ledger = self.operate("GET", "/ledger", Value::Null).await;
+        let ledger = self.call_simulator("GET", "/ledger", Value::Null).await;
         let mut orders = ledger["orders"].as_array().expect("a list").iter();
         orders.find(|row| row["clientOrderId"] == self.client_order_id(order)).expect("it was placed").clone()
     }
@@ -92,8 +95,8 @@ async fn options_reach_the_exchange() {
             intent.options.venue_strategy_type = Some(1_000_001);
         })
         .await;
-    let order = authorized(&answer);
-    harness.until(order, &[Status::Open]).await;
+    let order = authorized_order(&answer);
+    harness.until_status(order, &[Status::Open]).await;
 
     let placed = harness.at_exchange(order).await;
     let options = ["trailingDelta", "selfTradePreventionMode", "strategyId", "strategyType"]
@@ -101,6 +104,7 @@ async fn options_reach_the_exchange() {
     assert_eq!(json!(options), json!([150, "EXPIRE_BOTH", 37, 1_000_001]));
 }
 
+/// A market buy for 1,000 USDT meets an offer at 50,000, and so buys 0.02.
 #[tokio::test(start_paused = true)]
 async fn order_by_amount_spends_the_amount() {
     let mut harness = Harness::with_all_orders(json!({})).await;
@@ -110,26 +114,27 @@ async fn order_by_amount_spends_the_amount() {
             intent.order_type = OrderType::Market;
             intent.time_in_force = None;
             intent.price = None;
-            intent.options.quote_quantity = Some(name("1000"));
+            intent.options.quote_quantity = Some(parse("1000"));
         })
         .await;
 
-    harness.until(authorized(&answer), &[Status::Filled]).await;
-    assert_eq!(harness.position("BTCUSDT").await, name("0.02"));
+    harness.until_status(authorized_order(&answer), &[Status::Filled]).await;
+    assert_eq!(harness.position("BTCUSDT").await, parse("0.02"));
 }
 
+/// The exchange rounds each amount up, and the answers lack the rounded amounts. The balances differ slightly until the leader has read the trades, which must never become a finding.
 #[tokio::test(start_paused = true)]
 async fn rounded_amounts_leave_no_finding() {
     let mut harness = Harness::with_all_orders(json!({"quote_rounding": "up"})).await;
     harness.lose_events().await;
     for quantity in ["0.0123", "0.0457", "0.0789"] {
-        let order = authorized(&harness.take_rounded(quantity).await);
-        harness.until(order, &[Status::Filled]).await;
+        let order = authorized_order(&harness.take_rounded(quantity).await);
+        harness.until_status(order, &[Status::Filled]).await;
     }
 
     within(60, "the exchange's amounts are booked", async || {
         assert_eq!(harness.findings().await, [].into());
-        let btc = harness.balances().await.of(&name("BTC"));
+        let btc = harness.balances().await.of(&parse("BTC"));
         btc.expected() == btc.actual
     })
     .await;

@@ -1,4 +1,6 @@
 //! Pauses that the exchange demands: every node obeys them, they end, and cancels pass without earning a ban.
+//!
+//! A pause is the phase `Throttled` or `Banned` of the exchange's circuit breaker in the log.
 
 use std::time::Duration;
 
@@ -11,24 +13,29 @@ use testing::cluster::audit;
 use tokio::time::sleep;
 use venue_testing::Line;
 
-use crate::harness::{Harness, name};
+use crate::harness::{Harness, parse};
 
+/// The simulator's names for the two answers that begin a pause: 429 and 403.
 const PAUSES: [&str; 2] = ["too_many_requests", "firewall"];
 
+/// Returns the fault by which the exchange refuses a request, and demands a pause of this length.
 fn refusal(signal: &str, seconds: u64) -> Value {
     json!({"answer": {"signal": signal, "retry_after_s": seconds, "executed": false}})
 }
 
+/// Submits an order that the exchange refuses with a demand for a pause, and waits for that rejection.
 async fn refuse_order(harness: &mut Harness, signal: &str, seconds: u64) {
-    harness.fault("POST", &refusal(signal, seconds)).await;
+    harness.fault_next("POST", &refusal(signal, seconds)).await;
     let order = harness.buy().await;
-    harness.until(order, &[Status::Rejected]).await;
+    harness.until_status(order, &[Status::Rejected]).await;
 }
 
+/// Returns the number of requests that the exchange has received at each route.
 async fn requests(harness: &Harness) -> Value {
-    harness.operate("GET", "/usage", Value::Null).await["requests"].take()
+    harness.call_simulator("GET", "/usage", Value::Null).await["requests"].take()
 }
 
+/// No node may send a request during a pause of 7 s, and orders pass again after it.
 #[tokio::test(start_paused = true)]
 async fn throttling_ends_by_itself() {
     let mut harness = Harness::open().await;
@@ -38,52 +45,56 @@ async fn throttling_ends_by_itself() {
     sleep(Duration::from_secs(6)).await;
     assert_eq!(requests(&harness).await, before);
     harness.until_phase(Phase::Closed).await;
-    harness.rest().await;
+    harness.place_resting().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn cancels_pass_and_reset_ends_pause() {
     for signal in PAUSES {
         let mut harness = Harness::open().await;
-        let resting = harness.rest().await;
+        let resting = harness.place_resting().await;
         refuse_order(&mut harness, signal, 300).await;
         harness.cancel(resting).await;
-        harness.until(resting, &[Status::Canceled]).await;
-        assert_eq!(harness.phase().await, Some(Phase::Throttled));
+        harness.until_status(resting, &[Status::Canceled]).await;
+        assert_eq!(harness.breaker_phase().await, Some(Phase::Throttled));
         let reset =
-            TradingAction::SetBreaker { venue: name("sim"), forced_open: false, audit: Box::new(audit()) };
+            TradingAction::SetBreaker { venue: parse("sim"), forced_open: false, audit: Box::new(audit()) };
         harness.propose(Action::Trading(Box::new(reset))).await;
-        harness.rest().await;
+        harness.place_resting().await;
     }
 }
 
+/// Twenty cancels are queued in a pause, and the exchange refuses cancels too. Only one at a time may try, with a growing pause, or the address would be banned.
 #[tokio::test(start_paused = true)]
 async fn refused_cancel_makes_all_back_off() {
     for signal in PAUSES {
         let mut harness = Harness::open_at(json!({"round_trip_ms": 80})).await;
         let mut resting: Vec<OrderId> = Vec::new();
         for _ in 0..20 {
-            resting.push(harness.rest().await);
+            resting.push(harness.place_resting().await);
         }
         refuse_order(&mut harness, signal, 300).await;
         let fault = json!({"on": "request", "match": {"method": "DELETE"}, "count": null, "do": refusal(signal, 300)});
-        harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+        harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
+
         for order in &resting {
             harness.cancel(*order).await;
         }
         sleep(Duration::from_secs(8)).await;
         assert_eq!(requests(&harness).await["DELETE /api/v3/order"], 3, "{signal}: after 0, 2 and 6 s");
-        harness.operate("DELETE", "/faults", Value::Null).await;
+
+        harness.call_simulator("DELETE", "/faults", Value::Null).await;
         for order in &resting[3..] {
-            harness.until(*order, &[Status::Canceled]).await;
+            harness.until_status(*order, &[Status::Canceled]).await;
         }
     }
 }
 
+/// All nodes restart during a pause, so none has measured the exchange's clock, and none may probe. A cancel must pass all the same.
 #[tokio::test(start_paused = true)]
 async fn leader_without_clock_cancels_in_pause() {
     let mut harness = Harness::open().await;
-    let resting = harness.rest().await;
+    let resting = harness.place_resting().await;
     refuse_order(&mut harness, "too_many_requests", 300).await;
     harness.until_phase(Phase::Throttled).await;
     for node in 1..=3 {
@@ -93,9 +104,10 @@ async fn leader_without_clock_cancels_in_pause() {
     let leader = harness.cluster.leader().await;
     assert_eq!(harness.gateways[&leader].controller.clock_differences(0), []);
     harness.cancel(resting).await;
-    harness.until(resting, &[Status::Canceled]).await;
+    harness.until_status(resting, &[Status::Canceled]).await;
 }
 
+/// Only a follower's probe gets the answer 418 or 429. The pause holds for the whole cluster, so it must reach the log.
 #[tokio::test(start_paused = true)]
 async fn pause_met_by_follower_is_logged() {
     for (status, phase) in [(418, Phase::Banned), (429, Phase::Throttled)] {
@@ -105,17 +117,19 @@ async fn pause_met_by_follower_is_logged() {
     }
 }
 
+/// The exchange refuses a whole replacement for the account's order count. The old order must still be canceled, and the circuit breaker must not change.
 #[tokio::test(start_paused = true)]
 async fn order_count_holds_back_no_cancel() {
     let mut harness = Harness::open().await;
-    let resting = harness.rest().await;
-    harness.operate("POST", "/order-count", json!({"per_day": 200_000})).await;
+    let resting = harness.place_resting().await;
+    harness.call_simulator("POST", "/order-count", json!({"per_day": 200_000})).await;
     let replacement = harness.replace(resting).await;
-    harness.until(replacement, &[Status::Rejected]).await;
-    harness.until(resting, &[Status::Canceled]).await;
-    assert_eq!(harness.phase().await, None);
+    harness.until_status(replacement, &[Status::Rejected]).await;
+    harness.until_status(resting, &[Status::Canceled]).await;
+    assert_eq!(harness.breaker_phase().await, None);
 }
 
+/// These feature levels cannot log the pause of 3 s. The leader must still withhold an order after 2 s, and send one after 4 s.
 #[tokio::test(start_paused = true)]
 async fn leader_obeys_pauses_at_older_levels() {
     for (level, signal) in [(3, "too_many_requests"), (4, "too_many_orders")] {
@@ -123,8 +137,8 @@ async fn leader_obeys_pauses_at_older_levels() {
         refuse_order(&mut harness, signal, 3).await;
         sleep(Duration::from_secs(2)).await;
         let held = harness.buy().await;
-        harness.until(held, &[Status::Denied]).await;
+        harness.until_status(held, &[Status::Denied]).await;
         sleep(Duration::from_secs(2)).await;
-        harness.rest().await;
+        harness.place_resting().await;
     }
 }

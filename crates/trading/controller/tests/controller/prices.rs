@@ -1,4 +1,6 @@
 //! The market price that limits on orders use.
+//!
+//! The leader records prices in the log only while a limit or a position needs them. BTCUSDT opens at 60,000. A *collar* refuses a limit price that is too far from the market price.
 
 use std::time::Duration;
 
@@ -16,9 +18,10 @@ use testing::desk::audit;
 use tokio::time::{Instant, sleep};
 use venue_sim::identity::ACCOUNTS;
 
-use crate::harness::{Harness, authorized, name, refused};
+use crate::harness::{Harness, authorized_order, parse, refusal_reasons};
 use crate::symbols::within;
 
+/// A collar of 5 %, and no other limit.
 const COLLAR: Limits = Limits {
     price_collar_bps: Some(500),
     quantity_max: None,
@@ -39,9 +42,10 @@ async fn recorded(harness: &Harness) -> Option<MarketPrice> {
     replica.local().trading().market_prices.0.values().next().copied()
 }
 
+/// Waits until the log has this price for BTCUSDT, and returns the time that took.
 async fn until_recorded(harness: &Harness, price: &str) -> Duration {
     let begun = Instant::now();
-    while recorded(harness).await.map(|it| it.price) != Some(name(price)) {
+    while recorded(harness).await.map(|market| market.price) != Some(parse(price)) {
         assert!(begun.elapsed() < Duration::from_secs(20), "{:?} is recorded", recorded(harness).await);
         sleep(Duration::from_millis(50)).await;
     }
@@ -56,16 +60,16 @@ async fn trade_at(harness: &Harness, price: &str) {
 async fn trade_in(harness: &Harness, symbol: &str, price: &str) {
     let account = ACCOUNTS[1].account;
     let order = json!({"account": account, "symbol": symbol, "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.01", "price": price});
-    let placed = harness.operate("POST", "/orders", order).await;
+    let placed = harness.call_simulator("POST", "/orders", order).await;
     let fill = json!({"account": account, "symbol": symbol, "order_id": placed["orderId"]});
-    harness.operate("POST", "/fill", fill).await;
+    harness.call_simulator("POST", "/fill", fill).await;
 }
 
 /// Sets the answer to all requests for prices from now on.
 pub(crate) async fn answer_prices(harness: &Harness, act: &Value) {
     let of_prices = json!({"path": "/api/v3/ticker/price"});
     let fault = json!({"on": "request", "match": of_prices, "count": null, "do": act});
-    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
 }
 
 /// Submits a limit order at this price.
@@ -73,7 +77,7 @@ async fn order_at(harness: &mut Harness, price: &str) -> Answer {
     let mut action = harness.submission();
     let Action::Order(order) = &mut action else { panic!("it submits") };
     let OrderAction::Submit(submit) = &mut **order else { panic!("it submits") };
-    submit.intent.price = Some(name(price));
+    submit.intent.price = Some(parse(price));
     harness.propose(action).await
 }
 
@@ -82,25 +86,27 @@ async fn collar_follows_the_market() {
     let mut harness = Harness::open().await;
     harness.configure(|draft| draft.accounts[0].limits = COLLAR).await;
     until_recorded(&harness, "60000").await;
-    let order = authorized(&order_at(&mut harness, "60000").await);
-    harness.until(order, &[Status::Open]).await;
+    let order = authorized_order(&order_at(&mut harness, "60000").await);
+    harness.until_status(order, &[Status::Open]).await;
     harness.fill(order).await;
-    harness.until(order, &[Status::Filled]).await;
+    harness.until_status(order, &[Status::Filled]).await;
 
     trade_at(&harness, "66000").await;
+
+    // Prices are read every 5 s. The collar then begins at 95 % of 66,000, which is 62,700.
     assert!(until_recorded(&harness, "66000").await < Duration::from_secs(6));
-    authorized(&order_at(&mut harness, "66000").await);
-    let reasons = refused(&order_at(&mut harness, "60000").await);
+    authorized_order(&order_at(&mut harness, "66000").await);
+    let reasons = refusal_reasons(&order_at(&mut harness, "60000").await);
     let [Reason::Collar { allowed, reference, .. }] = reasons[..] else { panic!("{reasons:?}") };
     assert_eq!(
         (allowed, reference.price, reference.source),
-        (name("62700"), name("66000"), PriceSource::Venue)
+        (parse("62700"), parse("66000"), PriceSource::Venue)
     );
 
     // A new leader has the price from the log.
     harness.kill_leader().await;
-    harness.reconciled().await;
-    authorized(&order_at(&mut harness, "66000").await);
+    harness.until_reconciled().await;
+    authorized_order(&order_at(&mut harness, "66000").await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -135,6 +141,7 @@ async fn no_price_is_recorded_without_limits() {
     assert_eq!(recorded(&harness).await, None);
 }
 
+/// Requests for prices fail while the market moves. Trading must go on with the old price, whose age a refusal shows, and the circuit breaker must stay closed.
 #[tokio::test(start_paused = true)]
 async fn last_price_counts_during_outage() {
     let mut harness = Harness::open().await;
@@ -143,14 +150,19 @@ async fn last_price_counts_during_outage() {
     answer_prices(&harness, &json!({"answer": {"status": 503, "executed": false}})).await;
     trade_at(&harness, "66000").await;
     sleep(Duration::from_secs(40)).await;
-    assert!(matches!(harness.phase().await, None | Some(Phase::Closed)), "{:?}", harness.phase().await);
-    authorized(&order_at(&mut harness, "60000").await);
-    let reasons = refused(&order_at(&mut harness, "66000").await);
+    assert!(
+        matches!(harness.breaker_phase().await, None | Some(Phase::Closed)),
+        "{:?}",
+        harness.breaker_phase().await
+    );
+    authorized_order(&order_at(&mut harness, "60000").await);
+    let reasons = refusal_reasons(&order_at(&mut harness, "66000").await);
     let [Reason::Collar { reference, .. }] = reasons[..] else { panic!("{reasons:?}") };
-    assert_eq!(reference.price, name("60000"));
+    assert_eq!(reference.price, parse("60000"));
     assert!(reference.age_ms.is_some_and(|age_ms| age_ms >= 40_000), "{reference:?}");
 }
 
+/// A request for prices meets a ban of 60 s. No further request may be sent until it ends.
 #[tokio::test(start_paused = true)]
 async fn ban_stops_price_requests() {
     let harness = Harness::open().await;
@@ -160,7 +172,7 @@ async fn ban_stops_price_requests() {
     harness.until_phase(Phase::Banned).await;
     // These requests were in flight when the ban began.
     let under_way = harness.requests_while_banned().await;
-    harness.operate("DELETE", "/faults", Value::Null).await;
+    harness.call_simulator("DELETE", "/faults", Value::Null).await;
     sleep(Duration::from_secs(50)).await;
     assert_eq!((harness.requests_while_banned().await, recorded(&harness).await), (under_way, None));
     sleep(Duration::from_secs(15)).await;
@@ -170,12 +182,12 @@ async fn ban_stops_price_requests() {
 /// Gives the strategy a position out of the holdings.
 async fn hold(harness: &Harness, symbol: &str, quantity: &str) {
     let adjustment = Adjustment {
-        account: name("main"),
-        symbol: name(symbol),
+        account: parse("main"),
+        symbol: parse(symbol),
         position_side: Default::default(),
         from: None,
-        to: Some(name("maker")),
-        quantity: name(quantity),
+        to: Some(parse("maker")),
+        quantity: parse(quantity),
         price: None,
     };
     harness
@@ -183,6 +195,7 @@ async fn hold(harness: &Harness, symbol: &str, quantity: &str) {
         .await;
 }
 
+/// The position in BTC loses 60 USDT while the one in ETH gains 60. Both prices must be recorded together, or the account would count a loss of the day that it never had.
 #[tokio::test(start_paused = true)]
 async fn hedge_has_no_loss_between_symbols() {
     // In the second case ETH moves by less than its tolerance.
@@ -200,19 +213,20 @@ async fn hedge_has_no_loss_between_symbols() {
         trade_in(&harness, "ETHUSDT", price).await;
         until_recorded(&harness, "59400").await;
 
-        let account = LimitKey { owner: Owner::Account(name("main")), symbol: None };
-        let of_symbol = LimitKey { symbol: Some(name("BTCUSDT")), ..account.clone() };
+        let account = LimitKey { owner: Owner::Account(parse("main")), symbol: None };
+        let of_symbol = LimitKey { symbol: Some(parse("BTCUSDT")), ..account.clone() };
         let state = harness.leading().await.local();
-        let losses = [account, of_symbol].map(|limit| state.trading().profits.loss(&limit, &name("USDT")));
-        assert_eq!(losses, [name("0"), name("60")], "{quantity} ETH");
+        let losses = [account, of_symbol].map(|limit| state.trading().profits.loss(&limit, &parse("USDT")));
+        assert_eq!(losses, [parse("0"), parse("60")], "{quantity} ETH");
     }
 }
 
+/// Requests for prices fail or hang. `tenure status` must warn of that after 10 s, but only if a limit depends on them.
 #[tokio::test(start_paused = true)]
 async fn limit_without_prices_is_a_problem() {
     let fails = json!({"answer": {"status": 503, "executed": false}});
     let hangs = json!({"hang": {"ms": 60_000, "executed": false}});
-    let loss = Limits { daily_loss_max: Some(name("1000")), ..Limits::default() };
+    let loss = Limits { daily_loss_max: Some(parse("1000")), ..Limits::default() };
 
     for (limits, fault, is_problem) in
         [(COLLAR, &fails, true), (loss, &hangs, true), (Limits::default(), &fails, false)]
@@ -228,7 +242,7 @@ async fn limit_without_prices_is_a_problem() {
         sleep(Duration::from_secs(1)).await;
         assert_eq!(harness.note_text(NoteKind::NoPrices).await.is_some(), is_problem, "{fault}");
 
-        harness.operate("DELETE", "/faults", Value::Null).await;
+        harness.call_simulator("DELETE", "/faults", Value::Null).await;
         within(15, "prices return", async || harness.note_text(NoteKind::NoPrices).await.is_none()).await;
     }
 }

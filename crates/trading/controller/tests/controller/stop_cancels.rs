@@ -1,4 +1,6 @@
 //! The failed cancel of a stop is repeated only while its bot could place the next one, or the operator's command is in force.
+//!
+//! A bot cancels its stop in order to place the next one. If a kill switch would refuse that next one by the time the cancel is repeated, the position would be left without a stop.
 
 use std::time::Duration;
 
@@ -13,7 +15,7 @@ use testing::cluster::audit;
 use tokio::time::sleep;
 
 use crate::futures::harness::{SYMBOL, stop_loss};
-use crate::harness::{Harness, name};
+use crate::harness::{Harness, parse};
 
 /// Longer than any pause between two cancels.
 const LONG: Duration = Duration::from_secs(90);
@@ -31,19 +33,19 @@ async fn refusing_cancels() -> (Harness, OrderId) {
         .await;
     harness.buy_spot(SYMBOL, "2").await;
     let stop = harness
-        .rest_futures(|intent| {
+        .place_resting_with(|intent| {
             stop_loss(intent);
-            intent.quantity = name("1.998");
+            intent.quantity = parse("1.998");
         })
         .await;
 
     let refusal = json!({"answer": {"status": 400, "code": -2010, "msg": "no", "executed": false}});
     let fault = json!({"on": "request", "match": {"method": "DELETE"}, "count": null, "do": refusal});
-    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
     (harness, stop)
 }
 
-/// Returns the same after the bot has tried to cancel the stop.
+/// Returns a protected position and its stop after the bot has tried to cancel it. The exchange still refuses cancels.
 async fn with_failing_cancel() -> (Harness, OrderId) {
     let (harness, stop) = refusing_cancels().await;
     harness.cancel(stop).await;
@@ -53,15 +55,16 @@ async fn with_failing_cancel() -> (Harness, OrderId) {
 /// Lets the exchange take cancels again. Returns whether it still has the stop much later.
 async fn outlasts_fault(harness: &Harness, stop: OrderId) -> bool {
     sleep(Duration::from_secs(1)).await;
-    harness.operate("DELETE", "/faults", Value::Null).await;
+    harness.call_simulator("DELETE", "/faults", Value::Null).await;
     sleep(LONG).await;
-    harness.truth(stop).await.1.as_deref() == Some("NEW")
+    harness.status_at_exchange(stop).await.as_deref() == Some("NEW")
 }
 
 async fn command(harness: &Harness, action: TradingAction) {
     harness.propose(Action::Trading(Box::new(action))).await;
 }
 
+/// Returns the command that engages or releases a kill switch on everything, without cancels.
 fn switch(engaged: bool) -> TradingAction {
     TradingAction::SetKillSwitch { subject: Subject::All, engaged, audit: Box::new(audit()) }
 }
@@ -89,10 +92,11 @@ async fn cancel_waits_for_release_of_switch() {
         assert!(outlasts_fault(&harness, stop).await);
 
         command(&harness, switch(false)).await;
-        harness.until(stop, &[Status::Canceled]).await;
+        harness.until_status(stop, &[Status::Canceled]).await;
     }
 }
 
+/// The bot releases its lease after its cancel has failed. Nothing would place the next stop, so the cancel must not be repeated.
 #[tokio::test(start_paused = true)]
 async fn stop_outlives_its_bot() {
     let (harness, stop) = with_failing_cancel().await;
@@ -100,6 +104,7 @@ async fn stop_outlives_its_bot() {
     assert!(outlasts_fault(&harness, stop).await);
 }
 
+/// A mass cancel without `keep_stops` is the operator's wish to cancel the stop, so the cancel is repeated.
 #[tokio::test(start_paused = true)]
 async fn mass_cancel_of_stops_goes_ahead() {
     let (harness, stop) = with_failing_cancel().await;
@@ -107,23 +112,24 @@ async fn mass_cancel_of_stops_goes_ahead() {
     assert!(!outlasts_fault(&harness, stop).await);
 }
 
+/// The release of the kill switch takes back its cancel that has failed, so the stop is open again.
 #[tokio::test(start_paused = true)]
 async fn released_mass_cancel_leaves_the_stop() {
     let (harness, stop) = refusing_cancels().await;
     command(&harness, mass_cancel(false)).await;
-    harness.until(stop, &[Status::PendingCancel]).await;
+    harness.until_status(stop, &[Status::PendingCancel]).await;
 
     command(&harness, switch(false)).await;
     assert!(outlasts_fault(&harness, stop).await);
     assert_eq!(harness.status(stop).await, Status::Open);
 }
 
-/// `apply` refuses no cancel of an operator, so one that raced with the release would take the stop.
+/// The leader must repeat the cancel as the cluster's, and not as an operator's, which would leave an audit record. `apply` refuses no cancel of an operator, so one that raced with the release of the switch would take the stop.
 #[tokio::test(start_paused = true)]
 async fn mass_cancel_repeats_under_its_switch() {
     let (harness, stop) = refusing_cancels().await;
     command(&harness, mass_cancel(false)).await;
-    harness.until(stop, &[Status::PendingCancel]).await;
+    harness.until_status(stop, &[Status::PendingCancel]).await;
     assert!(!outlasts_fault(&harness, stop).await);
 
     let state = harness.leading().await.local();
@@ -132,6 +138,7 @@ async fn mass_cancel_repeats_under_its_switch() {
     assert!(!state.history_tail().iter().any(is_forced));
 }
 
+/// The kill switch holds the bot's cancel back, but an operator's cancel must be repeated until it passes.
 #[tokio::test(start_paused = true)]
 async fn forced_cancel_is_never_deferred() {
     let (harness, stop) = with_failing_cancel().await;

@@ -1,4 +1,6 @@
 //! The records of an account's stops agree with what its orders meet.
+//!
+//! A *stop* here is a time in which an account or a symbol could not trade, and no stop order. The log records each with its cause, start and end.
 
 use std::time::Duration;
 
@@ -11,7 +13,7 @@ use testing::cluster::audit;
 use tokio::time::{Instant, sleep};
 use venue_testing::Line;
 
-use crate::harness::{Harness, name};
+use crate::harness::{Harness, parse};
 use crate::symbols::{symbol, within};
 
 /// Returns a harness whose records have begun. They do with the first entry of the next tenth of a second.
@@ -23,7 +25,7 @@ pub(crate) async fn harness_with_records() -> Harness {
 
 /// Returns the cause, the symbol and the duration of each stop that has ended.
 pub(crate) async fn ended_stops(harness: &Harness) -> Vec<(StopCause, Option<String>, Duration)> {
-    let records = harness.leading().await.local().stops().0.remove(&name("main")).expect("it has been open");
+    let records = harness.leading().await.local().stops().0.remove(&parse("main")).expect("it has been open");
     assert!(records.ongoing.is_empty(), "{records:?}");
 
     let stops = records.ended.into_iter().map(|stop| {
@@ -33,10 +35,11 @@ pub(crate) async fn ended_stops(harness: &Harness) -> Vec<(StopCause, Option<Str
     stops.collect()
 }
 
+/// The exchange drops all packets. The breaker opens only seconds later, but the recorded stop must begin with the order that got no answer.
 #[tokio::test(start_paused = true)]
 async fn silence_counts_from_first_unanswered_order() {
     let mut harness = Harness::open().await;
-    harness.rest().await;
+    harness.place_resting().await;
     harness.set_lines(1..=3, Line::Silent).await;
     let began = Instant::now();
     harness.buy().await;
@@ -52,21 +55,23 @@ async fn silence_counts_from_first_unanswered_order() {
     assert!(recorded.abs_diff(lasted) < Duration::from_millis(200), "{recorded:?} of {lasted:?}");
 }
 
+/// Two symbols are halted for a while. Only the one with an order may get a record.
 #[tokio::test(start_paused = true)]
 async fn only_symbols_in_use_have_stops() {
     let mut harness = Harness::with_symbols(5).await;
-    let (used, idle) = (symbol(3), symbol(4));
-    harness.rest_in(&used).await;
+    let used = symbol(3);
+    let idle = symbol(4);
+    harness.place_resting_in(&used).await;
 
     for status in ["HALT", "TRADING"] {
         for symbol in [&used, &idle] {
-            harness.operate("POST", "/halt", json!({"symbol": symbol, "status": status})).await;
+            harness.call_simulator("POST", "/halt", json!({"symbol": symbol, "status": status})).await;
         }
         // A new leader reads the exchange's list of symbols.
         let leader = harness.kill_leader().await;
         harness.restart(leader).await;
-        harness.reconciled().await;
-        within(30, status, async || harness.closed(&idle).await.is_some() == (status == "HALT")).await;
+        harness.until_reconciled().await;
+        within(30, status, async || harness.symbol_block(&idle).await.is_some() == (status == "HALT")).await;
         sleep(Duration::from_secs(2)).await;
     }
 
@@ -81,36 +86,42 @@ async fn refused_order_reveals_a_halt() {
     for (refused_after_s, closed_within_s) in [(3, 7), (8, 3)] {
         let mut harness = Harness::with_symbols(5).await;
         sleep(Duration::from_secs(refused_after_s)).await;
-        harness.operate("POST", "/halt", json!({"symbol": symbol(3)})).await;
+        harness.call_simulator("POST", "/halt", json!({"symbol": symbol(3)})).await;
 
         harness.submit(&symbol(3), Side::Buy, "1").await;
-        within(closed_within_s, "the symbol closes", async || harness.closed(&symbol(3)).await.is_some())
-            .await;
+        within(closed_within_s, "the symbol closes", async || {
+            harness.symbol_block(&symbol(3)).await.is_some()
+        })
+        .await;
     }
 }
 
+/// The exchange rejects one order after the other for its timestamp. The account must pause with that cause, and then trade again.
 #[tokio::test(start_paused = true)]
 async fn late_orders_pause_the_account() {
     let mut harness = Harness::open().await;
     let late = json!({"answer": {"signal": "bad_timestamp", "executed": false}});
     for number in 1..=LATE_ORDERS_MAX {
         assert!(harness.is_all_open().await, "before order {number}");
-        harness.fault("POST", &late).await;
+        harness.fault_next("POST", &late).await;
         let order = harness.buy().await;
-        harness.until(order, &[Status::Rejected]).await;
+        harness.until_status(order, &[Status::Rejected]).await;
         sleep(Duration::from_secs(1)).await;
     }
-    assert_eq!(harness.refusal("BTCUSDT", Side::Buy, "1").await, BlockCause::TooLate);
+    assert_eq!(harness.submit_blocked("BTCUSDT", Side::Buy, "1").await, BlockCause::TooLate);
 
     sleep(LATE_ORDERS_PAUSE).await;
-    harness.rest().await;
+    harness.place_resting().await;
     assert_eq!(ended_stops(&harness).await[0].0, StopCause::TooLate);
 }
 
+/// An order is rejected for its own fault 3 s before an outage. The recorded stop must not reach back to it.
 #[tokio::test(start_paused = true)]
 async fn earlier_rejection_does_not_start_outage() {
     let mut harness = Harness::open().await;
-    harness.fault("POST", &json!({"answer": {"signal": "insufficient_balance", "executed": false}})).await;
+    harness
+        .fault_next("POST", &json!({"answer": {"signal": "insufficient_balance", "executed": false}}))
+        .await;
     harness.buy().await;
     sleep(Duration::from_secs(3)).await;
 
@@ -124,11 +135,12 @@ async fn earlier_rejection_does_not_start_outage() {
     assert!(stops.iter().all(|(.., duration)| *duration <= began.elapsed()), "{stops:?}");
 }
 
+/// After a planned hand-over the new leader's first query hangs for 4 s. Only the beginning of that time may count as planned.
 #[tokio::test(start_paused = true)]
 async fn long_hand_over_becomes_unplanned() {
     let harness = harness_with_records().await;
     let fault = json!({"on": "request", "match": {"path": "/api/v3/account"}, "do": {"hang": {"ms": 4000, "executed": true}}});
-    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
     harness.leading().await.change(Change::Transfer(None), audit()).await.expect("a follower takes over");
     sleep(Duration::from_secs(15)).await;
 
@@ -136,13 +148,14 @@ async fn long_hand_over_becomes_unplanned() {
     assert_eq!(causes, [StopCause::HandOver, StopCause::TakeOver]);
 }
 
+/// The account leaves the desk file for 3 s and returns. That time must be recorded as a stop.
 #[tokio::test(start_paused = true)]
 async fn removed_account_keeps_its_records() {
     let harness = harness_with_records().await;
     harness.configure(|draft| (draft.accounts, draft.strategies) = Default::default()).await;
     sleep(Duration::from_secs(3)).await;
     harness.configure(|_| ()).await;
-    harness.reconciled().await;
+    harness.until_reconciled().await;
 
     assert_eq!(ended_stops(&harness).await[0].0, StopCause::Removed);
 }

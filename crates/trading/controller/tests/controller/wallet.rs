@@ -1,4 +1,6 @@
 //! Deposits, withdrawals and dust whose events were missed, and a wallet that refuses or fails.
+//!
+//! A *finding* is a logged difference between a balance at the exchange and the one that the log expects. Before it logs one, the leader reads the *wallet's histories*, and books the entries that explain the difference as transfers.
 
 use std::time::Duration;
 
@@ -7,25 +9,26 @@ use domain::trading::Total;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::harness::{Harness, name};
+use crate::harness::{Harness, parse};
 use crate::symbols::within;
 
 impl Harness {
     /// Changes balances with an entry in the wallet's histories, and without an event.
     pub(crate) async fn change_wallet_unseen(&self, mut change: Value) {
         change["events"] = json!(false);
-        self.operate("POST", "/wallet", change).await;
+        self.call_simulator("POST", "/wallet", change).await;
     }
 
     /// Waits until the transfers of an asset have this sum. Fails at any finding.
     async fn until_transferred(&self, asset: &str, sum: &str) {
         within(90, "the transfers are booked", async || {
             assert_eq!(self.findings().await, [].into());
-            self.balances().await.of(&name(asset)).transfers == name::<Total>(sum)
+            self.balances().await.of(&parse(asset)).transfers == parse::<Total>(sum)
         })
         .await;
     }
 
+    /// Makes every read of the history of deposits fail with this HTTP status.
     async fn fail_wallet(&self, status: u16) {
         let fault = json!({
             "on": "request",
@@ -33,7 +36,7 @@ impl Harness {
             "count": null,
             "do": {"answer": {"status": status, "executed": false}},
         });
-        self.operate("POST", "/faults", json!({"faults": [fault]})).await;
+        self.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
     }
 }
 
@@ -48,10 +51,11 @@ fn deposit(amount: &str) -> Value {
     json!({"kind": "deposit", "asset": "USDT", "amount": amount})
 }
 
+/// One deposit has its event. An equal one, a withdrawal with its fee and a conversion of dust have none. All must be booked once: 100 + 100 − 30 − 1 = 169 USDT.
 #[tokio::test(start_paused = true)]
 async fn missed_transfers_explain_themselves() {
     let mut harness = open().await;
-    harness.operate("POST", "/wallet", deposit("100")).await;
+    harness.call_simulator("POST", "/wallet", deposit("100")).await;
     harness.until_transferred("USDT", "100").await;
 
     harness.kill_leader().await;
@@ -69,6 +73,7 @@ async fn missed_transfers_explain_themselves() {
     }
 }
 
+/// A reward is in none of the histories that the leader reads. The earlier deposit of the same amount must not explain it too.
 #[tokio::test(start_paused = true)]
 async fn booked_deposit_hides_no_equal_difference() {
     let harness = open().await;
@@ -76,10 +81,11 @@ async fn booked_deposit_hides_no_equal_difference() {
     harness.until_transferred("USDT", "100").await;
 
     harness.change_wallet_unseen(json!({"kind": "reward", "asset": "USDT", "amount": "100"})).await;
-    within(90, "the finding", async || harness.findings().await == [(name("USDT"), name("100"))].into())
+    within(90, "the finding", async || harness.findings().await == [(parse("USDT"), parse("100"))].into())
         .await;
 }
 
+/// The wallet fails for a minute. The difference must wait for it, and never become a finding.
 #[tokio::test(start_paused = true)]
 async fn short_failure_of_wallet_delays_finding() {
     let harness = open().await;
@@ -87,10 +93,11 @@ async fn short_failure_of_wallet_delays_finding() {
     harness.change_wallet_unseen(deposit("100")).await;
     sleep(WALLET_TIMEOUT).await;
 
-    harness.operate("DELETE", "/faults", Value::Null).await;
+    harness.call_simulator("DELETE", "/faults", Value::Null).await;
     harness.until_transferred("USDT", "100").await;
 }
 
+/// The wallet never answers, so the difference becomes a finding. Its errors must not reach the circuit breaker.
 #[tokio::test(start_paused = true)]
 async fn refusing_wallet_stops_no_trading() {
     for status in [404, 429] {
@@ -98,8 +105,8 @@ async fn refusing_wallet_stops_no_trading() {
         harness.fail_wallet(status).await;
         harness.change_wallet_unseen(deposit("100")).await;
         within(130, "the finding", async || harness.findings().await.len() == 1).await;
-        assert_eq!(harness.phase().await, None, "{status}");
-        harness.rest().await;
+        assert_eq!(harness.breaker_phase().await, None, "{status}");
+        harness.place_resting().await;
     }
 }
 
@@ -110,7 +117,7 @@ async fn late_history_ends_the_finding() {
     harness.change_wallet_unseen(deposit("100")).await;
     within(90, "the finding", async || harness.findings().await.len() == 1).await;
 
-    harness.operate("DELETE", "/faults", Value::Null).await;
+    harness.call_simulator("DELETE", "/faults", Value::Null).await;
     // A new leader reads the histories without waiting for the interval.
     harness.kill_leader().await;
     within(70, "its end", async || harness.findings().await.is_empty()).await;

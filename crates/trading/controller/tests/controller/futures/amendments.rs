@@ -1,4 +1,6 @@
 //! Amendments: each is sent at most once, and one in doubt is resolved by the terms that the exchange shows.
+//!
+//! An amendment changes the quantity and price of a resting order. The *ledger* is the simulator's own record. The *gate* is the leader's last check before a request leaves.
 
 use std::time::Duration;
 
@@ -13,16 +15,17 @@ use testing::cluster::{audit, key};
 use tokio::time::{Instant, sleep};
 
 use super::harness::{ORDER, total};
-use crate::harness::{Harness, name};
+use crate::harness::{Harness, parse};
 use crate::symbols::within;
 
+/// Returns the command that changes an order to a quantity of 3 at 98.5.
 fn amendment(harness: &Harness, order: OrderId) -> Action {
     let lease = LeaseName::new("desk").expect("a name");
     Action::Order(Box::new(OrderAction::Amend(Amend {
         order,
-        account: name("main"),
-        quantity: Some(name("3")),
-        price: Some(name("98.5")),
+        account: parse("main"),
+        quantity: Some(parse("3")),
+        price: Some(parse("98.5")),
         lease,
         token: harness.token,
         wall_ms: None,
@@ -49,24 +52,27 @@ async fn outcome(harness: &Harness, order: OrderId) -> AmendOutcome {
 
 #[tokio::test(start_paused = true)]
 async fn amended_order_fills_with_new_terms() {
-    let mut harness = Harness::one_way().await;
-    let order = harness.rest_futures(|_| ()).await;
+    let mut harness = Harness::one_way_futures().await;
+    let order = harness.place_resting_with(|_| ()).await;
     amend(&harness, order).await;
     assert_eq!(outcome(&harness, order).await, AmendOutcome::Applied);
 
     harness.fill_futures(order).await;
-    harness.until(order, &[Status::Filled]).await;
+    harness.until_status(order, &[Status::Filled]).await;
     harness.assert_log_equals_ledger().await;
 }
 
+/// The request or its answer is lost, with or without a failover, and queries lag by 8 s. The outcome must match the exchange, and the request must not be repeated.
 #[tokio::test(start_paused = true)]
 async fn lost_amendment_is_resolved_by_query() {
     for (fault, fails_over) in
         [("drop_response", false), ("drop_response", true), ("drop_request", false), ("drop_request", true)]
     {
-        let mut harness = Harness::one_way().await;
-        harness.operate("POST", "/settings", json!({"memory_lag_ms": 8_000, "database_lag_ms": 8_000})).await;
-        let order = harness.rest_futures(|_| ()).await;
+        let mut harness = Harness::one_way_futures().await;
+        harness
+            .call_simulator("POST", "/settings", json!({"memory_lag_ms": 8_000, "database_lag_ms": 8_000}))
+            .await;
+        let order = harness.place_resting_with(|_| ()).await;
         harness.lose_events().await;
         harness.fault_of("PUT", ORDER, json!(fault)).await;
 
@@ -88,23 +94,24 @@ async fn lost_amendment_is_resolved_by_query() {
     }
 }
 
+/// The order is filled and its event lost. The refusal of the amendment must make the leader query the order at once.
 #[tokio::test(start_paused = true)]
 async fn amendment_of_filled_order_finds_fill() {
-    let mut harness = Harness::one_way().await;
-    let order = harness.rest_futures(|_| ()).await;
+    let mut harness = Harness::one_way_futures().await;
+    let order = harness.place_resting_with(|_| ()).await;
     harness.lose_events().await;
     harness.fill_futures(order).await;
 
     amend(&harness, order).await;
     assert!(matches!(outcome(&harness, order).await, AmendOutcome::NotApplied(_)));
-    assert!(harness.until(order, &[Status::Filled]).await < Duration::from_secs(1));
+    assert!(harness.until_status(order, &[Status::Filled]).await < Duration::from_secs(1));
     harness.assert_log_equals_ledger().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn gate_withholds_amendment_after_lease_loss() {
-    let mut harness = Harness::one_way().await;
-    let order = harness.rest_futures(|_| ()).await;
+    let mut harness = Harness::one_way_futures().await;
+    let order = harness.place_resting_with(|_| ()).await;
 
     // Both are in one entry of the log, so the lease is gone before the amendment can leave.
     let release =
@@ -115,14 +122,15 @@ async fn gate_withholds_amendment_after_lease_loss() {
     assert_eq!(harness.requests(&format!("PUT {ORDER}")).await, 0);
 }
 
+/// An amendment arrives every 40 ms, at each node in turn, and the leader hands over in the middle. Each must be authorised, and get its outcome promptly.
 #[tokio::test(start_paused = true)]
 async fn hand_over_refuses_no_amendment() {
-    let mut harness = Harness::one_way().await;
+    let mut harness = Harness::one_way_futures().await;
     let mut orders = Vec::new();
     for _ in 0..20 {
-        orders.push(harness.rest_futures(|_| ()).await);
+        orders.push(harness.place_resting_with(|_| ()).await);
     }
-    harness.operate("POST", "/settings", json!({"round_trip_ms": 80})).await;
+    harness.call_simulator("POST", "/settings", json!({"round_trip_ms": 80})).await;
     let leader = harness.leading().await;
 
     let amendments = join_all((0..).zip(&orders).map(async |(number, order)| {
@@ -137,7 +145,7 @@ async fn hand_over_refuses_no_amendment() {
 
     for (order, answer) in orders.into_iter().zip(answers) {
         assert!(
-            matches!(&answer, Answer::Order(it) if matches!(**it, OrderAnswer::Amending { .. })),
+            matches!(&answer, Answer::Order(inner) if matches!(**inner, OrderAnswer::Amending { .. })),
             "{answer:?}"
         );
         within(1, "the outcome", async || harness.order(order).await.pending_amendment().is_none()).await;

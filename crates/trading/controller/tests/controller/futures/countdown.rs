@@ -1,4 +1,6 @@
 //! The countdown: the exchange cancels the orders only if the cluster has failed.
+//!
+//! The countdown is a dead-man switch for each symbol. The leader renews it four times in its span, with one request for each of the desk's five symbols.
 
 use std::time::Duration;
 
@@ -14,8 +16,8 @@ const COUNTDOWN: &str = "POST /fapi/v1/countdownCancelAll";
 
 /// Returns a harness with a resting order, and a countdown of a minute in its five symbols.
 async fn with_countdown() -> Harness {
-    let mut harness = Harness::one_way().await;
-    harness.rest_futures(|_| ()).await;
+    let mut harness = Harness::one_way_futures().await;
+    harness.place_resting_with(|_| ()).await;
     sleep(Duration::from_secs(1)).await;
     assert_eq!(harness.requests(COUNTDOWN).await, 0, "it is off by default");
 
@@ -43,6 +45,7 @@ async fn failovers_cancel_nothing() {
     assert!(is_resting(&harness).await);
 }
 
+/// Both followers are killed. The leader must send nothing after the first five requests, so that the exchange cancels the order.
 #[tokio::test(start_paused = true)]
 async fn leader_without_quorum_renews_nothing() {
     let mut harness = with_countdown().await;
@@ -61,11 +64,12 @@ async fn leader_without_quorum_renews_nothing() {
     harness.assert_log_equals_ledger().await;
 }
 
+/// The countdown leaves the desk file. Five more requests must end it, or it would run out and cancel the order.
 #[tokio::test(start_paused = true)]
 async fn removed_countdown_is_ended() {
     let mut harness = with_countdown().await;
     harness.configure(|_| ()).await;
-    let order = harness.rest_futures(|_| ()).await;
+    let order = harness.place_resting_with(|_| ()).await;
     sleep(Duration::from_secs(90)).await;
     assert_eq!((harness.requests(COUNTDOWN).await, harness.status(order).await), (10, Status::Open));
 }

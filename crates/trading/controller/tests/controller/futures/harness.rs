@@ -1,4 +1,6 @@
 //! Additions to the test harness for a futures account: its desk, its orders, and the comparison of the log with the ledger.
+//!
+//! The *desk* is the trading configuration, and the *ledger* the simulator's own record of requests, orders, trades and balances.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,7 +21,7 @@ use venue_sim::engine::Symbol;
 use venue_sim::identity::ACCOUNTS;
 use venue_sim::{FuturesAccount, Options};
 
-use crate::harness::{Harness, authorized, cluster_with_slow_heartbeat, draft, name};
+use crate::harness::{Harness, authorized_order, cluster_with_slow_heartbeat, draft, parse};
 
 /// A symbol whose price opens at 100.
 pub(crate) const SYMBOL: &str = "A0003USDT";
@@ -44,12 +46,12 @@ struct Books {
 /// Returns a desk with one futures account.
 pub(crate) fn futures_desk(position_mode: PositionMode, symbols: usize) -> Draft {
     let mut desk = draft(symbols);
-    desk.venues[0].kind = name("binance-usdm");
+    desk.venues[0].kind = parse("binance-usdm");
     for (symbol, instrument) in &mut desk.venues[0].symbols {
-        instrument.tick = name(if symbol.as_str() == "BTCUSDT" { "0.1" } else { "0.01" });
-        instrument.step = name("0.001");
-        instrument.quantity_min = name("0.001");
-        instrument.quantity_max = name("1000");
+        instrument.tick = parse(if symbol.as_str() == "BTCUSDT" { "0.1" } else { "0.01" });
+        instrument.step = parse("0.001");
+        instrument.quantity_min = parse("0.001");
+        instrument.quantity_max = parse("1000");
         instrument.order_types = OrderType::ALL.into();
     }
 
@@ -75,10 +77,11 @@ pub(crate) fn futures_options(position_mode: PositionMode, symbols: usize) -> Op
 
 impl Harness {
     /// Returns a harness with a futures account in one-way mode, and five symbols.
-    pub(crate) async fn one_way() -> Self {
+    pub(crate) async fn one_way_futures() -> Self {
         Self::futures(PositionMode::OneWay, json!({}), 5).await
     }
 
+    /// Returns a harness with a futures account that is open for orders, at an exchange with these settings.
     pub(crate) async fn futures(mode: PositionMode, settings: Value, symbols: usize) -> Self {
         Self::futures_in(cluster_with_slow_heartbeat().await, mode, settings, symbols).await
     }
@@ -89,33 +92,36 @@ impl Harness {
         settings: Value,
         symbols: usize,
     ) -> Self {
-        let (options, desk) = (futures_options(mode, symbols), futures_desk(mode, symbols));
+        let options = futures_options(mode, symbols);
+        let desk = futures_desk(mode, symbols);
         let harness = Self::start(cluster, options, settings, Adapter::BinanceUsdm, desk).await;
-        harness.reconciled().await;
+        harness.until_reconciled().await;
         harness
     }
 
-    /// Submits a buy of 1 at 99 in [`SYMBOL`], with this change.
-    pub(crate) async fn submit_futures(&mut self, change: impl FnOnce(&mut Intent)) -> Answer {
+    /// Submits a buy of 1 at 99 in [`SYMBOL`], with this change. It works on a Spot desk too.
+    pub(crate) async fn submit_with(&mut self, change: impl FnOnce(&mut Intent)) -> Answer {
         let submit = self.changed_submission(|intent| {
-            (intent.symbol, intent.quantity, intent.price) = (name(SYMBOL), name("1"), Some(name("99")));
+            intent.symbol = parse(SYMBOL);
+            intent.quantity = parse("1");
+            intent.price = Some(parse("99"));
             change(intent);
         });
         self.propose(Action::Order(Box::new(OrderAction::Submit(submit)))).await
     }
 
-    /// The same, and waits until the order is open.
-    pub(crate) async fn rest_futures(&mut self, change: impl FnOnce(&mut Intent)) -> OrderId {
-        let order = authorized(&self.submit_futures(change).await);
-        self.until(order, &[Status::Open]).await;
+    /// Submits a buy of 1 at 99 in [`SYMBOL`] with this change, and waits until it is open at the exchange.
+    pub(crate) async fn place_resting_with(&mut self, change: impl FnOnce(&mut Intent)) -> OrderId {
+        let order = authorized_order(&self.submit_with(change).await);
+        self.until_status(order, &[Status::Open]).await;
         order
     }
 
-    /// The same, and has the exchange fill it.
-    pub(crate) async fn trade(&mut self, change: impl FnOnce(&mut Intent)) -> OrderId {
-        let order = self.rest_futures(change).await;
+    /// Places a buy of 1 at 99 in [`SYMBOL`] with this change, has the exchange fill it, and waits until the log has the fill.
+    pub(crate) async fn place_and_fill_with(&mut self, change: impl FnOnce(&mut Intent)) -> OrderId {
+        let order = self.place_resting_with(change).await;
         self.fill_futures(order).await;
-        self.until(order, &[Status::Filled]).await;
+        self.until_status(order, &[Status::Filled]).await;
         order
     }
 
@@ -123,21 +129,21 @@ impl Harness {
         let symbol = self.order(order).await.symbol().to_string();
         let fill =
             json!({"product": "futures", "symbol": symbol, "client_order_id": self.client_order_id(order)});
-        self.operate("POST", "/fill", fill).await;
+        self.call_simulator("POST", "/fill", fill).await;
     }
 
     /// Has another account place a limit order, with which market orders can trade.
     pub(crate) async fn quote(&self, product: &str, symbol: &str, side: &str, quantity: &str, price: &str) {
         let order = json!({"product": product, "account": ACCOUNTS[1].account, "symbol": symbol, "side": side,
             "type": "LIMIT", "timeInForce": "GTC", "quantity": quantity, "price": price});
-        self.operate("POST", "/orders", order).await;
+        self.call_simulator("POST", "/orders", order).await;
     }
 
     /// Buys 1 by hand.
     pub(crate) async fn buy_futures_by_hand(&self, symbol: &str) {
         let order = json!({"product": "futures", "symbol": symbol, "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "1", "price": "98"});
-        let placed = self.operate("POST", "/orders", order).await;
-        self.operate(
+        let placed = self.call_simulator("POST", "/orders", order).await;
+        self.call_simulator(
             "POST",
             "/fill",
             json!({"product": "futures", "symbol": symbol, "order_id": placed["orderId"]}),
@@ -148,14 +154,14 @@ impl Harness {
     /// Sets the fault for the next request of this method and path.
     pub(crate) async fn fault_of(&self, method: &str, path: &str, act: Value) {
         let fault = json!({"on": "request", "match": {"method": method, "path": path}, "do": act});
-        self.operate("POST", "/faults", json!({"faults": [fault]})).await;
+        self.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
     }
 
     /// Kills the leader, starts it again, and waits until the next one has opened the account.
     pub(crate) async fn fail_over(&mut self) {
         let killed = self.kill_leader().await;
         self.restart(killed).await;
-        self.reconciled().await;
+        self.until_reconciled().await;
     }
 
     pub(crate) async fn order(&self, id: OrderId) -> Row {
@@ -163,21 +169,22 @@ impl Harness {
     }
 
     pub(crate) async fn books(&self) -> FuturesBooks {
-        self.leading().await.local().trading().futures.get(&name("main")).cloned().unwrap_or_default()
+        self.leading().await.local().trading().futures.get(&parse("main")).cloned().unwrap_or_default()
     }
 
+    /// Returns the open findings about positions: differences, forced orders and lost trades. Those about balances are not among them.
     pub(crate) async fn symbol_findings(&self) -> Vec<FindingKind> {
         self.books().await.findings.into_values().map(|finding| finding.kind).collect()
     }
 
     pub(crate) async fn futures_position(&self, symbol: &str, side: PositionSide) -> Total {
-        self.leading().await.local().trading().account_position(&name("main"), &name(symbol), side)
+        self.leading().await.local().trading().account_position(&parse("main"), &parse(symbol), side)
     }
 
     /// Returns the cause that limits a symbol to reducing orders.
     pub(crate) async fn restriction(&self, symbol: &str) -> Option<BlockCause> {
         let state = self.leading().await.local();
-        state.trading().restriction(&name("main"), &name(symbol)).map(|block| block.cause)
+        state.trading().restriction(&parse("main"), &parse(symbol)).map(|block| block.cause)
     }
 
     /// Returns the text of the leader's note of this kind.
@@ -188,12 +195,12 @@ impl Harness {
 
     /// Returns how many requests the exchange has received at a route, such as `GET /fapi/v1/income`.
     pub(crate) async fn requests(&self, route: &str) -> u64 {
-        self.operate("GET", "/usage", Value::Null).await["requests"][route].as_u64().unwrap_or(0)
+        self.call_simulator("GET", "/usage", Value::Null).await["requests"][route].as_u64().unwrap_or(0)
     }
 
     /// Returns a list of the futures ledger, for the account of the desk.
     pub(crate) async fn ledger_rows(&self, list: &str) -> Vec<Value> {
-        own_rows(&self.operate("GET", "/ledger", Value::Null).await["futures"][list])
+        own_rows(&self.call_simulator("GET", "/ledger", Value::Null).await["futures"][list])
     }
 
     /// Waits until the log equals the ledger. Fails if an order was sent twice or is quarantined, or a balance has a finding.
@@ -206,7 +213,7 @@ impl Harness {
         assert_eq!(self.findings().await, [].into());
         assert!(self.leading().await.local().orders().iter().all(|order| !order.flags().quarantined));
 
-        let ledger = self.operate("GET", "/ledger", Value::Null).await;
+        let ledger = self.call_simulator("GET", "/ledger", Value::Null).await;
         let mut sent = BTreeSet::new();
         for request in ledger["requests"].as_array().expect("a list") {
             if request["door"] == format!("POST {ORDER}") || request["door"] == format!("POST {ALGO_ORDER}") {
@@ -215,8 +222,9 @@ impl Harness {
         }
     }
 
+    /// Returns the account as the leader's log has it.
     async fn logged_books(&self) -> Books {
-        let wallet = self.balances().await.of(&name("USDT")).expected();
+        let wallet = self.balances().await.of(&parse("USDT")).expected();
         let state = self.leading().await.local();
         let mut books = Books { wallet, ..Books::default() };
 
@@ -228,6 +236,8 @@ impl Harness {
 
         for order in state.orders().iter() {
             books.trades += order.venue.fills.len();
+
+            // A stop has the id of an order only once it has triggered. Until then the ledger lists it apart.
             match (order.venue_order_id(), order.venue_stop_id()) {
                 (Some(id), _) => books.orders.push((
                     order.symbol().to_string(),
@@ -243,8 +253,9 @@ impl Harness {
         books
     }
 
+    /// Returns the account as the exchange has it.
     async fn ledger_books(&self) -> Books {
-        let ledger = &self.operate("GET", "/ledger", Value::Null).await["futures"];
+        let ledger = &self.call_simulator("GET", "/ledger", Value::Null).await["futures"];
         let account = &ledger["accounts"][ACCOUNTS[0].account];
         let trades = own_rows(&ledger["trades"]).len();
         let mut books = Books { wallet: total(&account["wallet"]), trades, ..Books::default() };
@@ -272,19 +283,27 @@ impl Harness {
 
 /// Makes an order a stop that closes a long position in one-way mode when the price falls to 90.
 pub(crate) fn stop_loss(intent: &mut Intent) {
-    (intent.side, intent.order_type, intent.reduce_only) = (Side::Sell, OrderType::StopLoss, true);
-    (intent.price, intent.time_in_force, intent.stop_price) = (None, None, Some(name("90")));
+    intent.side = Side::Sell;
+    intent.order_type = OrderType::StopLoss;
+    intent.reduce_only = true;
+    intent.price = None;
+    intent.time_in_force = None;
+    intent.stop_price = Some(parse("90"));
 }
 
 /// Makes an order a reducing sale at 101.
 pub(crate) fn exit(intent: &mut Intent) {
-    (intent.side, intent.price, intent.reduce_only) = (Side::Sell, Some(name("101")), true);
+    intent.side = Side::Sell;
+    intent.price = Some(parse("101"));
+    intent.reduce_only = true;
 }
 
+/// Parses a number that the exchange writes as a JSON string.
 pub(crate) fn total(text: &Value) -> Total {
-    name(text.as_str().expect("a number as text"))
+    parse(text.as_str().expect("a number as text"))
 }
 
+/// Returns the rows of a list of the ledger that belong to the desk's account.
 pub(crate) fn own_rows(rows: &Value) -> Vec<Value> {
     let rows = rows.as_array().expect("a list").iter();
     rows.filter(|row| row["account"] == ACCOUNTS[0].account).cloned().collect()

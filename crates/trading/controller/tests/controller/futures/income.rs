@@ -1,4 +1,6 @@
 //! Income of a futures account: each row is booked once, and the wallet is exact.
+//!
+//! *Income* is whatever changes the wallet without a trade, such as funding. The leader reads it when an event announces some, and again after the *read lag*. Some tests first sleep until the reads of the take-over are over. A *finding* is a logged difference of the balance that nothing explains.
 
 use std::time::Duration;
 
@@ -8,21 +10,22 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::harness::SYMBOL;
-use crate::harness::{Harness, name};
+use crate::harness::{Harness, parse};
 use crate::symbols::within;
 
 async fn pay_funding(harness: &Harness) {
-    harness.operate("POST", "/futures/funding", json!({"symbol": SYMBOL, "rate": "0.00012345"})).await;
+    harness.call_simulator("POST", "/futures/funding", json!({"symbol": SYMBOL, "rate": "0.00012345"})).await;
 }
 
+/// Returns the sum of the income in the log.
 async fn income(harness: &Harness) -> Total {
-    harness.balances().await.of(&name("USDT")).transfers
+    harness.balances().await.of(&parse("USDT")).transfers
 }
 
 #[tokio::test(start_paused = true)]
 async fn event_prompts_read_of_funding() {
-    let mut harness = Harness::one_way().await;
-    harness.trade(|_| ()).await;
+    let mut harness = Harness::one_way_futures().await;
+    harness.place_and_fill_with(|_| ()).await;
     sleep(Duration::from_secs(20)).await;
 
     pay_funding(&harness).await;
@@ -30,37 +33,40 @@ async fn event_prompts_read_of_funding() {
     harness.assert_log_equals_ledger().await;
 }
 
+/// The list of income lags by 9 s, so the read that the event prompts misses the row. The read after the lag must find it.
 #[tokio::test(start_paused = true)]
 async fn lagging_income_is_read_again() {
-    let mut harness = Harness::one_way().await;
-    harness.trade(|_| ()).await;
-    harness.operate("POST", "/settings", json!({"database_lag_ms": 9_000})).await;
+    let mut harness = Harness::one_way_futures().await;
+    harness.place_and_fill_with(|_| ()).await;
+    harness.call_simulator("POST", "/settings", json!({"database_lag_ms": 9_000})).await;
     sleep(Duration::from_secs(35)).await;
 
     pay_funding(&harness).await;
     within(11, "the funding", async || income(&harness).await < Total::ZERO).await;
 }
 
+/// Funding is paid at various times before each failover, and during it. A row that two leaders read must be booked once.
 #[tokio::test(start_paused = true)]
 async fn funding_across_failovers_counts_once() {
-    let mut harness = Harness::one_way().await;
-    harness.trade(|_| ()).await;
+    let mut harness = Harness::one_way_futures().await;
+    harness.place_and_fill_with(|_| ()).await;
     for pause_s in [0, 5, 90] {
         pay_funding(&harness).await;
         sleep(Duration::from_secs(pause_s)).await;
         let killed = harness.kill_leader().await;
         pay_funding(&harness).await;
         harness.restart(killed).await;
-        harness.reconciled().await;
+        harness.until_reconciled().await;
     }
     harness.assert_log_equals_ledger().await;
     sleep(Duration::from_secs(60)).await;
     harness.assert_log_equals_ledger().await;
 }
 
+/// Hundreds of rows have the same time and amount, and differ only in their ids. None may be lost, also at the end of a page.
 #[tokio::test(start_paused = true)]
 async fn equal_rows_of_one_millisecond_count() {
-    let harness = Harness::one_way().await;
+    let harness = Harness::one_way_futures().await;
     sleep(Duration::from_secs(20)).await;
     let reads = harness.requests("GET /fapi/v1/income").await;
 
@@ -68,45 +74,52 @@ async fn equal_rows_of_one_millisecond_count() {
     for (rows, sum) in [(200, "-2"), (900, "-11")] {
         for _ in 0..rows {
             let row = json!({"type": "FUNDING_FEE", "amount": "-0.01", "symbol": SYMBOL});
-            harness.operate("POST", "/futures/income", row).await;
+            harness.call_simulator("POST", "/futures/income", row).await;
         }
         harness.assert_log_equals_ledger().await;
-        assert_eq!(income(&harness).await, name(sum));
+        assert_eq!(income(&harness).await, parse(sum));
     }
     assert!(harness.requests("GET /fapi/v1/income").await - reads <= 6, "events share their reads");
 }
 
+/// Only the balance shows the transfer. The leader must read the income before it logs a finding.
 #[tokio::test(start_paused = true)]
 async fn income_without_event_is_no_finding() {
-    let harness = Harness::one_way().await;
+    let harness = Harness::one_way_futures().await;
     sleep(Duration::from_secs(20)).await;
     harness
-        .operate("POST", "/futures/income", json!({"type": "TRANSFER", "amount": "-250.5", "events": false}))
+        .call_simulator(
+            "POST",
+            "/futures/income",
+            json!({"type": "TRANSFER", "amount": "-250.5", "events": false}),
+        )
         .await;
     within(60, "the transfer", async || {
         assert_eq!(harness.findings().await, [].into());
-        income(&harness).await == name("-250.5")
+        income(&harness).await == parse("-250.5")
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn unexplained_last_digit_is_a_finding() {
-    let harness = Harness::one_way().await;
+    let harness = Harness::one_way_futures().await;
     // No trade has this commission.
-    harness.operate("POST", "/futures/income", json!({"type": "COMMISSION", "amount": "-0.00000001"})).await;
+    harness
+        .call_simulator("POST", "/futures/income", json!({"type": "COMMISSION", "amount": "-0.00000001"}))
+        .await;
     within(90, "the finding", async || {
-        harness.findings().await == [(name("USDT"), name("-0.00000001"))].into()
+        harness.findings().await == [(parse("USDT"), parse("-0.00000001"))].into()
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn unreadable_income_is_noted() {
-    let harness = Harness::one_way().await;
+    let harness = Harness::one_way_futures().await;
     let refusal = json!({"answer": {"status": 400, "code": -1102, "msg": "no", "executed": false}});
     let fault = json!({"on": "request", "match": {"path": "/fapi/v1/income"}, "count": null, "do": refusal});
-    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
 
     within(15, "the note", async || harness.note_text(NoteKind::IncomeUnread).await.is_some()).await;
     assert!(harness.is_all_open().await);

@@ -1,4 +1,6 @@
 //! Stops of a futures account: one order in the log, and two ids at the exchange.
+//!
+//! A stop rests under an id of its own. When it triggers, the exchange places an ordinary order under a second id. The *ledger* is the simulator's own record.
 
 use std::time::Duration;
 
@@ -11,43 +13,47 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::harness::{ALGO_ORDER, ORDER, SYMBOL, stop_loss};
-use crate::harness::{Harness, authorized, name};
+use crate::harness::{Harness, authorized_order, parse};
 use crate::symbols::within;
 
 /// Returns a harness with a long position, a stop for it, and a bid that the stop can hit.
 async fn protected(settings: Value) -> (Harness, OrderId) {
     let mut harness = Harness::futures(PositionMode::OneWay, settings, 5).await;
-    harness.trade(|_| ()).await;
+    harness.place_and_fill_with(|_| ()).await;
     harness.quote("futures", SYMBOL, "BUY", "5", "89").await;
-    let stop = harness.rest_futures(stop_loss).await;
+    let stop = harness.place_resting_with(stop_loss).await;
     (harness, stop)
 }
 
+/// Makes the exchange trigger a stop. With `fails`, it refuses the order that the stop would place.
 async fn trigger(harness: &Harness, stop: OrderId, fails: bool) {
     let trigger = json!({"symbol": SYMBOL, "client_algo_id": harness.client_order_id(stop), "fail": fails});
-    harness.operate("POST", "/futures/trigger", trigger).await;
+    harness.call_simulator("POST", "/futures/trigger", trigger).await;
 }
 
+/// Waits until the stop is filled and has closed the position. Fails if its triggered order was booked as an external one.
 async fn assert_filled_once(harness: &Harness, stop: OrderId) {
-    harness.until(stop, &[Status::Filled]).await;
+    harness.until_status(stop, &[Status::Filled]).await;
     harness.assert_log_equals_ledger().await;
 
     let order = harness.order(stop).await;
     assert!(order.venue_stop_id().is_some() && order.venue_order_id().is_some());
     assert!(harness.leading().await.local().orders().iter().all(|order| !order.is_external()));
-    assert_eq!(harness.futures_position(SYMBOL, PositionSide::Both).await, name("0"));
+    assert_eq!(harness.futures_position(SYMBOL, PositionSide::Both).await, parse("0"));
 }
 
+/// The fill of the triggered order can arrive before the event that links it to its stop.
 #[tokio::test(start_paused = true)]
 async fn triggered_stop_is_one_order() {
     for fill_first in [false, true] {
         let (harness, stop) = protected(json!({"futures": {"fill_before_trigger_event": fill_first}})).await;
         trigger(&harness, stop, false).await;
-        assert!(harness.until(stop, &[Status::Filled]).await < Duration::from_millis(100));
+        assert!(harness.until_status(stop, &[Status::Filled]).await < Duration::from_millis(100));
         assert_filled_once(&harness, stop).await;
     }
 }
 
+/// The stop triggers while no node leads. The log must have its fill by the time that the symbol takes orders again.
 #[tokio::test(start_paused = true)]
 async fn trigger_during_failover_precedes_opening() {
     let (mut harness, stop) = protected(json!({"round_trip_ms": 80})).await;
@@ -66,22 +72,23 @@ async fn unseen_trigger_is_found_despite_lag() {
     assert_filled_once(&harness, stop).await;
 }
 
+/// A stop-limit triggers unseen, and its order rests. The cancel finds no stop, and must then cancel that order.
 #[tokio::test(start_paused = true)]
 async fn cancel_follows_stop_to_triggered_order() {
-    let mut harness = Harness::one_way().await;
-    harness.trade(|_| ()).await;
+    let mut harness = Harness::one_way_futures().await;
+    harness.place_and_fill_with(|_| ()).await;
     let stop = harness
-        .rest_futures(|intent| {
+        .place_resting_with(|intent| {
             stop_loss(intent);
             intent.order_type = OrderType::StopLossLimit;
-            (intent.price, intent.time_in_force) = (Some(name("101")), Some(TimeInForce::Gtc));
+            (intent.price, intent.time_in_force) = (Some(parse("101")), Some(TimeInForce::Gtc));
         })
         .await;
     harness.lose_events().await;
     trigger(&harness, stop, false).await;
 
     harness.cancel(stop).await;
-    assert!(harness.until(stop, &[Status::Canceled]).await < Duration::from_secs(5));
+    assert!(harness.until_status(stop, &[Status::Canceled]).await < Duration::from_secs(5));
     harness.assert_log_equals_ledger().await;
 }
 
@@ -93,20 +100,21 @@ async fn failed_trigger_expires_the_stop() {
             harness.lose_events().await;
         }
         trigger(&harness, stop, true).await;
-        harness.until(stop, &[Status::Expired]).await;
+        harness.until_status(stop, &[Status::Expired]).await;
         harness.assert_log_equals_ledger().await;
     }
 }
 
+/// The stop triggers, but its market order expires unfilled. The position is unprotected, which `tenure status` must show.
 #[tokio::test(start_paused = true)]
 async fn expired_trigger_is_a_lost_stop() {
-    let mut harness = Harness::one_way().await;
-    harness.trade(|_| ()).await;
-    let stop = harness.rest_futures(stop_loss).await;
+    let mut harness = Harness::one_way_futures().await;
+    harness.place_and_fill_with(|_| ()).await;
+    let stop = harness.place_resting_with(stop_loss).await;
 
     // The book has no bid.
     trigger(&harness, stop, false).await;
-    harness.until(stop, &[Status::Expired]).await;
+    harness.until_status(stop, &[Status::Expired]).await;
     assert_eq!(harness.order(stop).await.venue.ends.expired, Some(Text::new("INSUFFICIENT_LIQUIDITY")));
 
     let position = harness.order(stop).await.position_key();
@@ -114,11 +122,12 @@ async fn expired_trigger_is_a_lost_stop() {
     assert!(harness.leading().await.local().risk_problems(0).contains(&lost));
 }
 
+/// The exchange drops a stop that is over three days old when it closes. The trade of an unknown order could be that stop's, and the stop can end only after its symbol's trades are read. Neither may wait for the other for ever.
 #[tokio::test(start_paused = true)]
 async fn vanished_stop_holds_back_no_trade() {
     let (mut harness, stop) = protected(json!({})).await;
     sleep(Duration::from_secs(15)).await;
-    harness.skip(Duration::from_secs(73 * 3_600));
+    harness.skip_time(Duration::from_secs(73 * 3_600));
     harness.lose_events().await;
 
     // The liquidation ends the stop, and the exchange lists its trade without finding its order.
@@ -126,35 +135,36 @@ async fn vanished_stop_holds_back_no_trade() {
         json!({"answer": {"status": 400, "code": -2013, "msg": "Order does not exist.", "executed": false}});
     let fault =
         json!({"on": "request", "match": {"method": "GET", "path": ORDER}, "count": null, "do": not_found});
-    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
-    harness.operate("POST", "/futures/liquidate", json!({"symbol": SYMBOL})).await;
+    harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
+    harness.call_simulator("POST", "/futures/liquidate", json!({"symbol": SYMBOL})).await;
     harness.fail_over().await;
 
-    harness.until(stop, &[Status::Canceled]).await;
-    assert_eq!(harness.futures_position(SYMBOL, PositionSide::Both).await, name("0"));
+    harness.until_status(stop, &[Status::Canceled]).await;
+    assert_eq!(harness.futures_position(SYMBOL, PositionSide::Both).await, parse("0"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn lost_answer_to_stop_is_resolved() {
     for (fault, status) in [("drop_response", Status::Open), ("drop_request", Status::NeverPlaced)] {
-        let mut harness = Harness::one_way().await;
-        harness.trade(|_| ()).await;
+        let mut harness = Harness::one_way_futures().await;
+        harness.place_and_fill_with(|_| ()).await;
         harness.lose_events().await;
         harness.fault_of("POST", ALGO_ORDER, json!(fault)).await;
-        let stop = authorized(&harness.submit_futures(stop_loss).await);
-        harness.until(stop, &[status]).await;
+        let stop = authorized_order(&harness.submit_with(stop_loss).await);
+        harness.until_status(stop, &[status]).await;
         harness.assert_log_equals_ledger().await;
     }
 }
 
+/// A leveraged position needs its stop. So a lost lease and a mass cancel must both keep it, even without `keep_stops`.
 #[tokio::test(start_paused = true)]
 async fn reducing_stop_outlasts_lease_and_cancel() {
     let (mut harness, stop) = protected(json!({})).await;
     harness.configure(|draft| draft.strategies[0].cancel_after_lease_loss_ms = Some(1_000)).await;
-    let entry = harness.rest_futures(|_| ()).await;
+    let entry = harness.place_resting_with(|_| ()).await;
 
     harness.release_lease().await;
-    harness.until(entry, &[Status::Canceled]).await;
+    harness.until_status(entry, &[Status::Canceled]).await;
     harness.engage_and_cancel().await;
     sleep(Duration::from_secs(5)).await;
 

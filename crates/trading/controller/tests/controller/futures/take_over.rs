@@ -1,4 +1,6 @@
 //! The time of a take-over and the request weight of a futures account, under Binance's limit of 2,400 a minute.
+//!
+//! The *take-over* is a new leader's first reconciliation. It reads the trades only of the symbols whose orders or positions differ from the log.
 
 use std::time::Duration;
 
@@ -14,7 +16,7 @@ use venue::{Adapter, ApiKey};
 use venue_sim::identity::{self, Identity};
 
 use super::harness::{futures_desk, futures_options};
-use crate::harness::{Harness, cluster_with_slow_heartbeat, name};
+use crate::harness::{Harness, cluster_with_slow_heartbeat, parse};
 use crate::symbols::{symbol, within};
 
 const TRADES: &str = "GET /fapi/v1/userTrades";
@@ -23,7 +25,7 @@ const TRADES: &str = "GET /fapi/v1/userTrades";
 async fn unchanged_positions_open_without_queries() {
     let mut harness = Harness::futures_in(Cluster::founded(3).await, OneWay, json!({}), 50).await;
     for number in 3..23 {
-        harness.trade(|intent| intent.symbol = name(&symbol(number))).await;
+        harness.place_and_fill_with(|intent| intent.symbol = parse(&symbol(number))).await;
     }
     harness.kill_leader().await;
     let before = harness.requests(TRADES).await;
@@ -58,6 +60,7 @@ async fn busy_desk_opens_within_bounds() {
         harness.restart(killed).await;
     }
 
+    // Eleven failovers: index 5 is the median, and 10 the worst.
     times.sort();
     println!("until the slowest symbol opens: median {:?}, worst {:?}", times[5], times[10]);
     assert!(times[5] < Duration::from_millis(700) && times[10] < Duration::from_secs(2), "{times:?}");
@@ -67,11 +70,13 @@ async fn busy_desk_opens_within_bounds() {
 #[tokio::test(start_paused = true)]
 async fn idle_desk_uses_quarter_of_weight() {
     let mut harness = Harness::futures(OneWay, json!({}), 50).await;
-    harness.trade(|_| ()).await;
+    harness.place_and_fill_with(|_| ()).await;
     sleep(Duration::from_secs(30)).await;
 
     let weight = async || {
-        harness.operate("GET", "/usage", Value::Null).await["futures_weight"].as_u64().expect("a number")
+        harness.call_simulator("GET", "/usage", Value::Null).await["futures_weight"]
+            .as_u64()
+            .expect("a number")
     };
     let before = weight().await;
     sleep(Duration::from_secs(120)).await;
@@ -80,6 +85,7 @@ async fn idle_desk_uses_quarter_of_weight() {
     assert!((300..=600).contains(&per_minute), "{per_minute}");
 }
 
+/// Four accounts share the rate limit of one address. Each must still be compared every 30 s: four times in 122 s.
 #[tokio::test(start_paused = true)]
 async fn four_accounts_keep_the_interval() {
     let others = identity::accounts(4);
@@ -94,14 +100,15 @@ async fn four_accounts_keep_the_interval() {
     )
     .await;
 
-    let added = others[1..].iter().map(|identity| (name(&format!("with-{}", identity.account)), identity));
+    // Every node gets the keys of three more accounts, and then the desk gets the accounts.
+    let added = others[1..].iter().map(|identity| (parse(&format!("with-{}", identity.account)), identity));
     for gateway in harness.gateways.values() {
         let account = |(id, identity): (AccountId, &Identity)| {
             let key = ApiKey::new(identity.api_key, identity.secret).expect("a key");
             (
                 id.clone(),
                 controller::Account {
-                    venue: name("sim"),
+                    venue: parse("sim"),
                     exchange: gateway.transport.account(id, key.into()),
                 },
             )
