@@ -102,6 +102,7 @@ impl Overload {
         *self = Self { refusals: self.recent_refusals().saturating_add(1), last_at: Some(Instant::now()) };
     }
 
+    /// Returns the number of refusals; zero once none has come for [`OVERLOAD_ENDS_AFTER`].
     fn recent_refusals(self) -> u32 {
         if self.last_at.is_some_and(|at| at.elapsed() < OVERLOAD_ENDS_AFTER) { self.refusals } else { 0 }
     }
@@ -155,7 +156,8 @@ impl AccountHandle {
             Market::Spot => "spot",
             Market::Linear => "futures",
         };
-        let (in_desk, at_node) = (account.market(), self.adapter.market());
+        let in_desk = account.market();
+        let at_node = self.adapter.market();
         (account.venue == *self.venue() && in_desk != at_node).then(|| {
             format!(
                 "the desk file has a {} account, and the node's config file a {} venue",
@@ -289,6 +291,7 @@ impl AccountHandle {
         let pause = faults.pause.as_ref().or(logged_pause);
         let mut running_pause = pause.filter(|pause| pause.until_ms > self.adapter.now_ms()).cloned();
 
+        // A fill has lowered the count of orders, so that pause ends early. One order then probes whether there is room.
         let is_for_order_count =
             running_pause.as_ref().is_some_and(|pause| pause.cause == BlockCause::OrderCount);
         if is_for_order_count && faults.order_count.is_lowered {

@@ -102,9 +102,9 @@ pub(crate) fn resolving_report(
         let has_asked_terms = report.terms.as_ref().is_some_and(|terms| {
             terms.quantity == Some(amendment.asked.quantity) && terms.price == Some(amendment.asked.price)
         });
-        has_asked_terms
-            && (is_final
-                || report.venue_ms >= order.venue.venue_ms.max(Some(amendment.authorization.wall_ms)))
+        let is_later_change =
+            report.venue_ms >= order.venue.venue_ms.max(Some(amendment.authorization.wall_ms));
+        has_asked_terms && (is_final || is_later_change)
     });
 
     match applied {

@@ -103,6 +103,7 @@ impl Controller {
 }
 
 impl venue::Breaker for CircuitBreaker {
+    /// Rejects a request that the present phase, or a pause of the wallet, holds back. The adapter calls it before each request.
     fn admit(&self, purpose: Purpose) -> Result<(), NotSentReason> {
         if purpose == Purpose::Wallet && self.observations.lock().wallet_paused_until > Some(Instant::now()) {
             return Err(NotSentReason(format!(
@@ -117,6 +118,7 @@ impl venue::Breaker for CircuitBreaker {
         Err(NotSentReason(format!("the circuit breaker of {} is {}: {reason}", self.venue, phase.as_str())))
     }
 
+    /// Begins the pause that an answer demands, or keeps the cause of a failure. The adapter calls it after each request.
     fn observe(&self, purpose: Purpose, signal: Signal, cause: &str) {
         match signal {
             Signal::Banned(duration) => self.pause(Phase::Banned, duration, cause),

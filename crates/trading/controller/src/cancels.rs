@@ -234,6 +234,7 @@ impl Retry {
         self.repeated_at.is_some_and(|at| at.elapsed() < CANCEL_INTERVAL)
     }
 
+    /// Returns whether the pause before the next cancel has passed. In a halted symbol it is the longest one.
     fn is_due(&self, attempts: Attempts) -> bool {
         let pause = if attempts == Attempts::RefusedInHalt { CANCEL_INTERVAL_MAX } else { self.pause };
         self.repeated_at.unwrap_or(self.failed_at).elapsed() >= pause

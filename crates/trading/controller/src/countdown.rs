@@ -58,6 +58,7 @@ impl Controller {
         }
     }
 
+    /// Returns the countdowns that the desk wants for an account; none unless it is a gateway account with `countdown_ms`.
     fn wanted_countdowns(&self, handle: &AccountHandle) -> Countdowns {
         let configuration = self.0.replica.local().trading().configuration.clone();
         let span_ms =
@@ -79,6 +80,7 @@ impl Controller {
         wanted: &Countdowns,
         due: &mut BTreeSet<Symbol>,
     ) -> Result<(), String> {
+        // The linearizable read is the quorum round: it fails at a leader that is cut off.
         self.0.replica.read().await.map_err(|error| error.to_string())?;
 
         let mut requests = Vec::new();
@@ -98,6 +100,7 @@ impl Controller {
         result
     }
 
+    /// Sends the request that sets the countdown of one symbol. A `span` of zero ends it.
     async fn set_countdown(
         &self,
         handle: &AccountHandle,

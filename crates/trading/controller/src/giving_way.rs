@@ -18,7 +18,7 @@ use crate::account::AccountHandle;
 use crate::controller::{Controller, Inner};
 use crate::limits::{GIVE_WAY_AFTER, HAND_OVER_DELAY, ROUND_PAUSE, SUCCESSOR_SEARCH_PAUSE};
 
-/// Answers for a controller. The replica keeps it, so it must not keep the controller, which keeps the replica.
+/// Answers the replica's questions about the accounts that this node can trade. Its reference is weak, because the controller owns the replica, and the replica owns this.
 pub(crate) struct Check(pub(crate) Weak<Inner>);
 
 impl TradingCheck for Check {
@@ -26,6 +26,7 @@ impl TradingCheck for Check {
         self.0.upgrade().is_some_and(|inner| Controller(inner).usable_account(account).is_some())
     }
 
+    /// Probes the exchanges of these accounts and checks their keys, so that this node's report of what it can trade is current.
     fn verify(&self, accounts: Vec<AccountId>) -> BoxFuture<'static, ()> {
         let controller = self.0.upgrade().map(Controller);
         async move {
@@ -33,8 +34,9 @@ impl TradingCheck for Check {
             let handles = Vec::from_iter(accounts.iter().filter_map(|id| controller.usable_account(id)));
 
             let mut exchanges = controller.exchanges();
-            exchanges.retain(|it| {
-                !it.reachability.is_lost() && handles.iter().any(|handle| *handle.venue() == it.venue)
+            exchanges.retain(|exchange| {
+                !exchange.reachability.is_lost()
+                    && handles.iter().any(|handle| *handle.venue() == exchange.venue)
             });
 
             let probes = join_all(exchanges.iter().map(|exchange| controller.probe_unless_paused(exchange)));
@@ -47,7 +49,7 @@ impl TradingCheck for Check {
 }
 
 impl Controller {
-    /// Runs for the life of the node.
+    /// Hands leadership over whenever another node can trade more accounts than this one. Never returns.
     pub(crate) async fn give_way_when_unable(self) {
         let mut role = self.0.replica.watch_role();
         loop {
@@ -81,9 +83,9 @@ impl Controller {
                 handle.is_key_refused.store(faults.key.is_some() || faults.has_foreign_key, Relaxed);
             }
 
-            let lacking = self.0.replica.untradable_accounts();
-            unable_since.retain(|account, _| lacking.contains(account));
-            for account in lacking {
+            let untradable = self.0.replica.untradable_accounts();
+            unable_since.retain(|account, _| untradable.contains(account));
+            for account in untradable {
                 unable_since.entry(account).or_insert_with(Instant::now);
             }
 
@@ -100,27 +102,30 @@ impl Controller {
         }
     }
 
+    /// Returns a voter that can trade more accounts than this leader, whose newest fault began at `since`. Returns `None` if there is none, or if a last check shows that this node's faults have changed.
     async fn confirmed_successor(&self, since: Instant) -> Option<NodeId> {
-        let lacking = self.0.replica.untradable_accounts();
+        let untradable = self.0.replica.untradable_accounts();
         let successor = self.0.replica.voter_trading_more(since).await?;
 
         // The exchange may be back for all nodes, and the other one only saw it first.
         let mut exchanges = self.exchanges();
-        exchanges
-            .retain(|exchange| self.accounts_at(exchange).iter().any(|it| lacking.contains(&it.account)));
+        exchanges.retain(|exchange| {
+            self.accounts_at(exchange).iter().any(|handle| untradable.contains(&handle.account))
+        });
         join_all(exchanges.iter().map(|exchange| self.probe_unless_paused(exchange))).await;
 
-        // So may a key, which the reconciler finds only at its next check.
+        // A refused key may work again too, which the reconciler would find only at its next check.
         let mut refused = self.accounts();
-        refused.retain(|handle| lacking.contains(&handle.account) && handle.is_key_refused.load(Relaxed));
+        refused.retain(|handle| untradable.contains(&handle.account) && handle.is_key_refused.load(Relaxed));
         let works_again = async |handle| self.try_key(handle).await && self.is_key_of_account(handle).await;
         if join_all(refused.iter().map(|handle| works_again(handle))).await.contains(&true) {
             return None;
         }
 
-        (self.0.replica.untradable_accounts() == lacking).then_some(successor)
+        (self.0.replica.untradable_accounts() == untradable).then_some(successor)
     }
 
+    /// Describes why this leader cannot trade an account, for the audit history.
     fn obstacle_to(&self, account: &AccountId) -> String {
         match self.account(account) {
             Some(handle) if self.has_market_conflict(&handle) => {

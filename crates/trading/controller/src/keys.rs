@@ -85,6 +85,7 @@ impl Keys {
         faults
     }
 
+    /// Returns why this node could not trade an account, or does not use its new key; `None` if nothing is wrong.
     fn fault_of(&self, account: &Account, is_follower: bool) -> Option<String> {
         let handle = self.controller.account(&account.id);
         if let Some(conflict) = handle.as_ref().and_then(|handle| handle.market_conflict(account)) {

@@ -69,6 +69,7 @@ impl Controller {
             let filled = self.order(id).map(|stop| stop.filled_quantity());
             Box::pin(self.cancel(term, id, attempt, self.0.canceling.enter(vec![id]))).await;
 
+            // The stop must be closed without a new fill: a fill would have sold coins that the order counts on.
             let closed = self.order(id).filter(|stop| stop.end_at_venue().is_some());
             if closed.map(|stop| stop.filled_quantity()) != filled {
                 return Err(NotSentReason(format!(
@@ -86,6 +87,7 @@ fn delay(state: &State, stop: OrderId, lifted: &LiftedStop) -> Option<Duration> 
         return lifted.cancel.map(|_| LIFT_DOUBT);
     }
 
+    // The first attempt leaves a running flatten time for its sale. Later ones back off.
     Some(match lifted.attempts {
         0 if state.flattens_of(&lifted.position).next().is_some() => LIFTED_TIME_MAX,
         0 => Duration::ZERO,

@@ -2,6 +2,8 @@
 //!
 //! The leader authorises the first cancel of each order here, a few at a time and in the order of the [`CancelQueue`]. Repeats are
 //! left to [`Controller::repeat_cancels`]. The log has the progress, so the next leader goes on from there.
+//!
+//! A *firm* cancel is one that must be repeated until its order is closed. A *protective* stop is one that fits its position, and a *reducing* stop one that the exchange lets only reduce it.
 
 use std::collections::BTreeSet;
 use std::mem::take;

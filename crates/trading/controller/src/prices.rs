@@ -135,9 +135,10 @@ impl Controller {
             let tolerance_bps = tolerances.get(symbol).copied().unwrap_or_default();
             state.trading().lacks_price(venue, symbol, MarketPrice { price: *price, venue_ms }, tolerance_bps)
         };
-        let (mut prices, unmoved): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        let (mut prices, within_tolerance): (BTreeMap<_, _>, BTreeMap<_, _>) =
             by_symbol.into_iter().partition(is_lacking);
 
+        // Older feature levels have only the command for one price. Without a price that has moved, this returns no action.
         if prices.is_empty() || state.level() < level::PROTECTION {
             let record = |(symbol, price)| TradingAction::RecordPrice {
                 venue: venue.clone(),
@@ -150,7 +151,7 @@ impl Controller {
         // One leg of a hedge can move by less than its tolerance, and still make up for the loss of the other.
         let held = symbols_with_positions(&state, venue);
         if prices.keys().any(|symbol| held.contains(symbol)) {
-            prices.extend(unmoved.into_iter().filter(|(symbol, _)| held.contains(symbol)));
+            prices.extend(within_tolerance.into_iter().filter(|(symbol, _)| held.contains(symbol)));
         }
         vec![Action::Trading(Box::new(TradingAction::RecordPrices {
             venue: venue.clone(),

@@ -27,8 +27,9 @@ impl Controller {
 
         let mut is_complete = true;
         while let Some(batch) = batches.pop() {
-            let counts = batch.iter().filter_map(|report| self.rejection_to_count(report));
-            let actions = batch.iter().map(report_action).chain(counts).collect();
+            // The commands that count rejections follow the reports. Their results are dropped, so `results` matches `batch`.
+            let rejection_counts = batch.iter().filter_map(|report| self.rejection_to_count(report));
+            let actions = batch.iter().map(report_action).chain(rejection_counts).collect();
             let mut results = self.0.replica.propose(actions).await;
             results.truncate(batch.len());
 

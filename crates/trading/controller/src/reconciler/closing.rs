@@ -3,6 +3,8 @@
 //!
 //! A closing order must never reverse a position, or sell *holdings*: coins that are in no position. A futures exchange enforces that,
 //! so there its own positions decide. On Spot nothing does, so the log decides, once it agrees with the exchange's balance.
+//!
+//! A *flatten* is a kill switch that also closes positions. It repeats its *passes* until nothing is left to do, and gives each position a limited number of *rounds* of closing orders.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,6 +68,7 @@ pub(super) enum SkipReason {
 }
 
 impl Pass<'_> {
+    /// Returns the orders to send in this pass, the positions that remain, and the reason why the flatten cannot end yet.
     pub(super) fn plan(&self, market: Market) -> Plan {
         let mut plan = Plan::default();
         match market {
@@ -125,6 +128,7 @@ impl Pass<'_> {
             }
         }
 
+        // After the end of the flatten only its rest is closed, and nothing that was bought since.
         let side = if quantity > Total::ZERO { Side::Sell } else { Side::Buy };
         let mut size = quantity.absolute();
         if self.has_ended {
@@ -140,6 +144,7 @@ impl Pass<'_> {
             None => vec![size.decimal()],
         };
 
+        // A position without a round left is reported as a rest, but still gets orders as retries.
         let is_exhausted = self.state.flatten_rounds(self.subject, key) >= FLATTEN_ROUNDS_MAX;
         if is_exhausted && plan.retries.len() < CLOSING_ORDERS_PER_PASS {
             plan.retries.extend(self.round(key, side, parts.clone(), FLATTEN_ROUNDS_MAX).unwrap_or_default());
@@ -344,6 +349,8 @@ pub(super) fn is_in_scope(subject: &Subject, symbol: &Symbol, holder: Option<&St
 fn split(quantity: Decimal, step: Decimal, largest: Decimal) -> Vec<Decimal> {
     let largest = largest.rounded_down_to(step);
     let mut left = quantity.rounded_down_to(step);
+
+    // The smallest number of parts that can hold the quantity. A product that overflows is large enough.
     let suffices = |count: &u64| largest.times(Decimal::from(*count)).is_none_or(|room| room >= left);
     let count = (1..CLOSING_PARTS_MAX as u64).find(suffices).unwrap_or(CLOSING_PARTS_MAX as u64);
 

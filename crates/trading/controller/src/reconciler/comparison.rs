@@ -321,6 +321,8 @@ impl Reconciler<'_> {
 
             // In the first case the log may well lack trades. In the second it is probably complete, and no order waits.
             let is_in_use = in_use.contains_key(symbol);
+
+            // A symbol whose log may well lack trades is read soon. One that is probably complete is read in the background.
             if orders_differ || state.is_unread() || (holding == Verdict::Changed && trigger == Trigger::Gap)
             {
                 state.request_read(if is_in_use { Priority::Urgent } else { Priority::Routine });

@@ -158,6 +158,7 @@ impl Reconciler<'_> {
         self.note_doubts(timers, doubted);
         self.propose_stop_steps(stop_steps, timers).await;
 
+        // Retries must not keep the flatten from ending, so they are sent only after its end, or while it waits anyway.
         if timers.has_ended || waits_for.is_some() {
             orders.extend(retries);
         }
@@ -177,6 +178,7 @@ impl Reconciler<'_> {
         self.query_counted(self.handle.adapter.holdings()).await
     }
 
+    /// Plans one pass from the log and the exchange's answer. `settled` has the positions whose difference no lag can explain any more.
     fn plan(
         &self,
         subject: &Subject,

@@ -125,6 +125,7 @@ impl Reconciler<'_> {
         due.into_iter().map(|(priority, _, order)| (priority, order)).collect()
     }
 
+    /// Returns the query for an order, with what the adapter needs to prove that the exchange never had it.
     fn order_query(&self, order: &Order, inquiry: &Inquiry) -> OrderQuery {
         // The deadline serves a proof of absence, so an order that certainly reached the exchange has none. The legs of a list
         // arrive together.

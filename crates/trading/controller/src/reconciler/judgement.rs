@@ -1,6 +1,8 @@
 //! Judges the balance of one asset: whether the log explains it, transfers in the wallet do, or it becomes a finding.
 //!
 //! Nothing here does I/O, or decides when the evidence is complete.
+//!
+//! A *statement* is one answer of the exchange with its balances. It can lag, so it can mean several *differences* from the log. A difference that lasts becomes a *finding*, which is logged for an operator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -3,6 +3,8 @@
 //! The exchange's positions decide whether the log is right, but must never book a fill. A position agrees if it equals the log at
 //! some moment of the *read lag*. Otherwise it has a *mismatch*, which is judged like that of a [balance](super::balances), once the
 //! trades of its symbol are read. The sides of a symbol are never netted.
+//!
+//! A *statement* is one answer of the exchange with its positions, and the *flows* are the recent fills that it may not show yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -92,6 +94,7 @@ impl Reconciler<'_> {
         self.record_futures(entries).await
     }
 
+    /// Decides the next step for one position. `mismatch` is the one that an earlier statement has raised for it, if any.
     fn judge_position(
         &self,
         name: &PositionName,
@@ -100,9 +103,9 @@ impl Reconciler<'_> {
         flows: &Flows,
         mismatch: Option<&Mismatch>,
     ) -> Judgement {
-        let known = logged.finding_amount();
+        let finding_amount = logged.finding_amount();
         let possible_now = statement.position_differences(name, logged.quantity, flows).possible;
-        if possible_now.contains(&known) {
+        if possible_now.contains(&finding_amount) {
             return Judgement::Agrees;
         }
 
@@ -120,12 +123,12 @@ impl Reconciler<'_> {
 
         // The log now explains the old statement. The present one differs too, so it begins a mismatch of its own.
         let then = mismatch.statement.position_differences(name, logged.quantity, flows);
-        if then.are_explained(known) {
+        if then.are_explained(finding_amount) {
             return Judgement::Raise(None);
         }
 
         let since_ms = mismatch.history.since_ms;
-        let Some(amount) = mismatch.lasting_amount(&then, &possible_now, known) else {
+        let Some(amount) = mismatch.lasting_amount(&then, &possible_now, finding_amount) else {
             return Judgement::Raise(Some(History { since_ms, differences: then.possible }));
         };
 

@@ -2,6 +2,8 @@
 //!
 //! A stop locks its coins, so it is *lifted* one pass before their sale. That must never happen unless the sale has passed every other
 //! check. A position that remains gets its stop back before the flatten ends.
+//!
+//! A *flatten* is a kill switch that also closes positions, in repeated *passes*. A check that returns `wait` leaves the position to a later pass, and one that returns `rest` gives it up. The *holdings* are the account's coins that belong to no position.
 
 use std::collections::BTreeMap;
 
@@ -80,6 +82,7 @@ impl Pass<'_> {
             (unlocked, Decimal::ZERO)
         };
 
+        // The coins that the stops lock count as available, because those stops are lifted first.
         let free = coins.free.entry(instrument.base.clone()).or_default();
         let available = free.saturating_plus(locked);
         self.check_balance(key, &instrument.base, available < wanted, plan)?;
@@ -87,6 +90,7 @@ impl Pass<'_> {
             return rest(format!("only {} {} are free", Total::from(available), instrument.base));
         };
 
+        // The coins of this sale are no longer free for the other positions of the pass.
         let orders = self.next_round(key, Side::Sell, parts, RestKind::Final)?;
         let sold: Total = orders.iter().map(|order| Total::from(order.quantity)).sum();
         *free = available.saturating_minus(sold.decimal()).min(*free);
@@ -95,6 +99,7 @@ impl Pass<'_> {
             return Ok(orders);
         }
 
+        // This pass only cancels the stops. A later one sends the sale.
         if plan.has_room() {
             let lift = |stop| StopStep {
                 stop,
@@ -136,6 +141,8 @@ impl Pass<'_> {
         coins: &Coins,
     ) -> Result<Decimal, SkipReason> {
         let position = self.state.trading().held(key);
+
+        // Only the check matters here: a position too small for an order is dust, whatever its sign.
         self.sale_parts(key, instrument, position.absolute().decimal())?;
         if position < Total::ZERO {
             return rest("the position is short, and on Spot a flatten only sells");

@@ -40,6 +40,7 @@ impl Reconciler<'_> {
         }
     }
 
+    /// Reads the settings once, and logs the differences that have changed. If the first read fails, it logs that as a difference, so that the account can open, and still returns the error.
     async fn compare_settings(&self) -> Result<(), ReadError> {
         let is_first = !self.progress.lock().has_settings;
         let reservation = self

@@ -103,6 +103,7 @@ impl Statement {
         self.positions.get(name).map_or(Total::ZERO, |shown| shown.quantity.into())
     }
 
+    /// Returns the differences that an `actual` amount can mean. `expected` is the log's amount after all `flows`, which come oldest first.
     fn compare(&self, actual: Total, expected: Total, flows: &[(i64, Total)]) -> Differences {
         let newest_first = flows.iter().rev();
 

@@ -70,6 +70,7 @@ impl Reconciler<'_> {
         now_ms.saturating_sub(created_ms) >= memory.as_millis() as i64
     }
 
+    /// Returns whether two lists have lacked an old order, and the trades of its symbol were read after the second.
     fn has_ended(&self, order: &Order) -> bool {
         let symbol = [order.symbol()];
         self.second_list_at(order)

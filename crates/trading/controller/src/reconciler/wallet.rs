@@ -90,6 +90,7 @@ impl Wallet {
         let mut unlogged = self.unlogged(asset, logged);
         unlogged.retain(|entry| entry.transfer.venue_ms >= from_ms);
 
+        // The amount of an entry may or may not include its fee, so both readings are tried.
         for are_fees_separate in [true, false] {
             let transfers: Vec<Transfer> =
                 unlogged.iter().map(|entry| transfer_of(entry, are_fees_separate)).collect();
@@ -139,6 +140,7 @@ fn earliest_bookable_ms(asset: &Asset, differs_since_ms: i64, logged: &Balances)
     from_ms
 }
 
+/// Returns the change of the balance by an entry. A separate fee is taken in addition to its amount.
 fn transfer_of(entry: &WalletEntry, is_fee_separate: bool) -> Transfer {
     let fee = if is_fee_separate { entry.fee } else { Total::ZERO };
     Transfer { amount: entry.transfer.amount.minus(fee), ..entry.transfer.clone() }
