@@ -17,17 +17,10 @@ const LIMIT: Duration = Duration::from_secs(240);
 /// [`suite::rounds`] twice.
 const TURNS: usize = 100;
 
+/// Six contenders elect a leader: a blocking client and one with asyncio at each node. No two may lead at
+/// once, tokens must grow, and the stale token of a frozen leader must be refused.
 #[test]
 fn documented_election_holds_with_redis_py() {
-    election("sync");
-}
-
-#[test]
-fn documented_election_holds_with_asyncio() {
-    election("asyncio");
-}
-
-fn election(kind: &str) {
     let Some(python) = suite::tool("TENURE_PYTHON") else { return };
     suite::parallel(async {
         let cluster = Cluster::start().await?;
@@ -37,14 +30,14 @@ fn election(kind: &str) {
             u32::from_le_bytes(*uuid::Uuid::now_v7().as_bytes().last_chunk().context("sixteen bytes")?);
         let turns = suite::rounds(suite::rounds(TURNS));
         let mut command = Command::new(python);
-        command.arg(program).args([kind, &ports, &turns.to_string(), &seed.to_string()]);
+        command.arg(program).args(["sync", &ports, &turns.to_string(), &seed.to_string()]);
         command.stdin(Stdio::null()).stderr(Stdio::inherit()).kill_on_drop(true);
         let output = tokio::time::timeout(LIMIT, command.output()).await;
         let output = output.with_context(|| format!("seed {seed}: no end within {LIMIT:?}"))??;
         let said = String::from_utf8(output.stdout)?;
         let seen: Value =
             serde_json::from_str(said.trim()).with_context(|| format!("seed {seed}: {said}"))?;
-        figures::record(&format!("election_{kind}"), &seen)?;
+        figures::record("election", &seen)?;
         verdict(&seen, output.status.success())
     });
 }
