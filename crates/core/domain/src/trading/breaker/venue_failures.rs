@@ -407,11 +407,13 @@ mod tests {
         assert_eq!(bench.fail_orders(1), Phase::Open);
     }
 
+    /// Every second order fails, but each failure has left the window before the next. If none expired, the
+    /// sixth would open the breaker: 6 of 11 calls.
     #[test]
     fn old_failures_expire() {
         let mut bench = Bench::default();
-        for _ in 0..5 {
-            bench.fail_orders(1);
+        for failure in 1..=BREAKER_CALLS_MIN {
+            assert_eq!(bench.fail_orders(1), Phase::Closed, "failure {failure}");
             bench.record(Call::Order, VenueCallResult::Answered);
             bench.now_ms += BREAKER_WINDOW_MS;
         }
