@@ -5,6 +5,10 @@
 //!
 //! [`Objections`] drops the reasons of the limits that an *exit* passes: an order that makes its strategy's position smaller. The
 //! order of the reasons is replicated state, and must never change.
+//!
+//! An [`Intent`] is the requested order. Its [`Overlap`] is its relation to an order that it replaces or amends, or to the other leg
+//! of its OCO list: limits must not count twice what cannot be filled twice. A *waiver* is a control that an exit passes as an
+//! exception. An order *by amount* spends a sum of the quote asset, and a *reducing* one is kept within the position by the venue.
 
 use super::objections::Objections;
 use super::request::Overlap;
@@ -34,6 +38,7 @@ impl DeskView<'_> {
         }
 
         for (key, limits) in self.limits(intent) {
+            // The limit applies to the number of open orders after this request.
             let Some(orders_max) = limits.open_orders_max else { continue };
             let allowed = Decimal::from(u64::from(orders_max));
             let found = Decimal::from(self.open_orders(&key) + overlap.added_orders());
@@ -51,6 +56,7 @@ impl DeskView<'_> {
         for (key, limits) in self.limits(intent) {
             let Some(rate) = limits.message_rate else { continue };
 
+            // The whole state of a rate limit is one timestamp, which each message moves forward.
             let clock = self.trading.counters.clocks.get(&key).copied().unwrap_or_default();
             let retry_ms = rate.wait_ms(clock, messages, now);
             if retry_ms > 0 {
@@ -68,15 +74,16 @@ impl DeskView<'_> {
             return Vec::new();
         }
 
-        let mut last = self.exposures.last_authorised(intent.terms());
+        let mut last_authorised = self.exposures.last_authorised(intent.terms());
 
-        // A list is a duplicate only with both legs: a position is often sold at several targets, with one stop price.
+        // An OCO list is a duplicate only with both legs: a position is often sold at several targets, with one stop price. So
+        // the older of the two times counts, and `None`, a leg without an identical order, is less than any time.
         if let Overlap::Leg { other_terms } = overlap {
-            last = last.min(self.exposures.last_authorised(other_terms));
+            last_authorised = last_authorised.min(self.exposures.last_authorised(other_terms));
         }
 
-        let Some(last) = last else { return Vec::new() };
-        let age_ms = now.as_ns().saturating_sub(last.as_ns()) / 1_000_000;
+        let Some(last_authorised) = last_authorised else { return Vec::new() };
+        let age_ms = now.as_ns().saturating_sub(last_authorised.as_ns()) / 1_000_000;
 
         let mut reasons = Vec::new();
         for (key, limits) in self.limits(intent) {
@@ -89,8 +96,8 @@ impl DeskView<'_> {
         reasons
     }
 
-    /// Checks quantity, position, loss, price collar and notionals, and returns the order's valuation. The intent must have no
-    /// faults, because its numbers are used.
+    /// Checks quantity, position, loss, price collar and notionals. Returns the order's valuation, or `None` if no price is known
+    /// for it. The intent must have no faults, because its numbers are used.
     pub(super) fn check_amounts(
         &self,
         intent: &Intent,
@@ -103,7 +110,8 @@ impl DeskView<'_> {
         let valuation = valuation(intent, instrument, market.map(|market| market.price));
         let reference = collar_reference(intent, market);
 
-        // An order by amount gets its quantity from a price.
+        // Several limits can need a price that is not known, and that gives one reason at the end. An order by amount gets its
+        // quantity from a price, so it lacks one if it has no quantity.
         let mut lacks_price = intent.is_by_amount() && !intent.quantity.is_positive();
         let is_reducing = intent.is_reducing(self.trading.configuration.market_of(&intent.account));
 
@@ -121,6 +129,7 @@ impl DeskView<'_> {
             let limits_quantity = limits.quantity_max.or(limits.position_max).is_some();
             lacks_price |= limits_quantity && intent.is_by_amount() && market.is_none();
 
+            // The loss is that of the day so far: the order itself adds nothing to it.
             if limits.daily_loss_max.is_some() {
                 let loss = self.trading.profits.loss(&key, &instrument.quote);
                 let reason = exceeded(Limit::DailyLoss, scope, limits.daily_loss_max, loss);
@@ -129,7 +138,8 @@ impl DeskView<'_> {
 
             if let Some(reference) = reference {
                 let reason = outside_collar(intent, limits, scope, reference, self.level);
-                let is_waived = objections.waivers.better_price && is_better(intent, reference.price);
+                let is_waived =
+                    objections.waivers.better_price && is_better_than_market(intent, reference.price);
                 objections.add(Control::PriceCollar, reason.filter(|_| !is_waived));
             } else {
                 // A collar does not concern an order without a price of its own.
@@ -158,6 +168,7 @@ impl DeskView<'_> {
         objections: &mut Objections,
     ) {
         let scope = key.scope();
+        // An order by amount states its notional itself.
         let notional =
             intent.options.quote_quantity.map_or_else(|| valuation.notional(intent.quantity), Total::from);
         let daily = self.daily_notional(key, &valuation.quote).plus(overlap.added_notional(notional));
@@ -178,6 +189,7 @@ impl DeskView<'_> {
         let Intent { symbol, side, quantity, .. } = intent;
         let added = overlap.added_quantity((*quantity).into());
 
+        // `long_only` refuses a sale of more than the strategy can sell without going short.
         if limits.long_only && *side == Side::Sell {
             let sellable = self.sellable(&PositionKey::of(intent));
             let reason = Reason::LongOnly { scope: key.scope(), sellable: sellable.decimal() };
@@ -186,20 +198,22 @@ impl DeskView<'_> {
 
         let Some(position_max) = limits.position_max else { return };
 
-        let name = (symbol, intent.options.position_side);
-        let before = self.worst_position(&key.owner, name, instrument, *side);
+        // Both positions are positive in the direction of the order: long for a buy, and short for a sale.
+        let position_name = (symbol, intent.options.position_side);
+        let before = self.worst_position(&key.owner, position_name, instrument, *side);
         let after = before.plus(added).plus(self.unreliable_offset(intent, position_max));
         let reason = |position| exceeded(Limit::Position, key.scope(), limits.position_max, position);
 
-        // At earlier feature levels no class of order passes the limit.
+        // At earlier feature levels the limit refuses exits too.
         if self.level < level::RISK_RULES {
-            let fees = self.trading.fee_of(&key.owner, name, &instrument.base);
+            let fees = self.trading.fee_of(&key.owner, position_name, &instrument.base);
             let position = before_level_6::limited_position(after, objections.class.is_exit(), *side, fees);
             objections.add_faults(reason(position));
             return;
         }
 
-        // The exit of one strategy can take away the hedge of another.
+        // An exit passes `Control::Position`, but not `Control::SharedPosition`: the exit of one strategy can take away the hedge
+        // of another. If one is long 5 and another short 5, the first one's exit makes their account short 5.
         let is_further_from_zero = after > before.max(before.negated());
         let control = if self.is_shared(&key.owner) && is_further_from_zero {
             Control::SharedPosition
@@ -209,8 +223,12 @@ impl DeskView<'_> {
         objections.add(control, reason(after));
     }
 
-    /// Returns the part of an opposite futures position that makes no room for an entry: that beyond the limit. A reducing order
-    /// can close the position first, and without this bound each reversal could be greater than the last.
+    /// Returns the part of an opposite futures position that must not be set against an entry: that beyond `position_max`. The
+    /// caller adds it to the position after the order.
+    ///
+    /// A reducing order can close the opposite position first, so that the entry is filled from zero. Without this bound each
+    /// reversal could be greater than the last. Example: with a limit of 10 and a short position of 15, the result for a buy is 5,
+    /// so a buy of 20 passes, and not one of 25.
     fn unreliable_offset(&self, intent: &Intent, position_max: Decimal) -> Total {
         let market = self.trading.configuration.market_of(&intent.account);
         if market == Market::Spot || intent.is_reducing(market) {
@@ -243,6 +261,8 @@ impl DeskView<'_> {
 /// its trigger price and the market price. Returns `None` if there is no price to value it by.
 fn valuation(intent: &Intent, instrument: &Instrument, market: Option<Decimal>) -> Option<Valuation> {
     let Intent { side, order_type, price, stop_price, .. } = intent;
+
+    // An order by amount is valued at the price at which its estimated quantity costs that amount.
     if let Some(amount) = intent.options.quote_quantity {
         let units = intent.quantity.times(instrument.contract_size)?;
         return Some(instrument.valuation(amount.divided_by(units)?));
@@ -273,7 +293,7 @@ fn collar_reference(intent: &Intent, market: Option<ReferencePrice>) -> Option<R
 }
 
 /// Returns whether a limit order asks for a better price than the market's. It can only rest, so a wrong price costs nothing.
-fn is_better(intent: &Intent, market: Decimal) -> bool {
+fn is_better_than_market(intent: &Intent, market: Decimal) -> bool {
     let price = intent.price.filter(|_| !intent.order_type.has_stop());
     price.is_some_and(|price| if intent.side == Side::Sell { price > market } else { price < market })
 }
