@@ -3,6 +3,9 @@
 //! The crate `node` starts it, and exits with the [`Error`](crate::Error) if that fails. The edges, the controller and the
 //! binary use it to propose commands, read the state, watch for changes, and change the group. A refused proposal was
 //! certainly not executed; [`ProposeError::Unknown`] means that it may have been.
+//!
+//! A *command* is an action with the id that makes it run only once. In a *quorum round* the leader confirms with a majority
+//! that it still leads. A node is *out of service* if it was removed, or its state or its data has proved faulty.
 
 pub(crate) mod backup;
 mod changes;
@@ -43,6 +46,16 @@ use crate::write::router::Router;
 use crate::write::sequencer::Sequencer;
 use crate::{Archive, ProposeError, ReadError, Samples, Standbys};
 
+/// Upper bound of the encoded size of a command's fixed parts, which [`Action::bytes`] leaves out.
+const COMMAND_FIXED_BYTES: usize = 64;
+
+/// Interval at which a stopping node checks whether all its commands are answered.
+const ANSWERS_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The memory that is reserved for one action until this is dropped, or its refusal. `None`: the action has run already, and
+/// needs none.
+type Reservation<'a> = Result<Option<InFlight<'a>>, ProposeError>;
+
 /// A node of the group. Cheap to clone; may be used from any runtime.
 #[derive(Clone)]
 pub struct Replica {
@@ -53,9 +66,12 @@ pub struct Replica {
     sequencer: Sequencer,
     router: Router,
     reads: Reads,
+    /// Gives each command its id.
     naming: RequestIds,
     admin: Admin,
+    /// The sealed files of the history.
     sealed: Arc<HistoryFiles>,
+    /// Writes the state to the state store in the background, so that a restart applies less of the log.
     materialiser: Option<Arc<StateWriter>>,
 }
 
@@ -68,21 +84,27 @@ impl Replica {
             return vec![Err(error); actions.len()];
         }
 
-        // A full memory refuses single commands, so that a delete passes in a pipeline with new data.
-        let rooms = match self.rooms_for(&actions, None).await {
-            Ok(rooms) => rooms,
+        // Memory is reserved for each action by itself. When it is full, a delete must pass even in a batch with new data.
+        let reservations = match self.reserve_memory(&actions, None).await {
+            Ok(reservations) => reservations,
             Err(error) => return vec![Err(error); actions.len()],
         };
 
-        let admitted =
-            actions.into_iter().zip(&rooms).filter(|(_, room)| room.is_ok()).map(|(action, _)| action);
+        let admitted = actions
+            .into_iter()
+            .zip(&reservations)
+            .filter(|(_, reservation)| reservation.is_ok())
+            .map(|(action, _)| action);
         let mut results = self.send(admitted.collect()).await.into_iter();
 
-        let result_of =
-            |room: Result<_, _>| room.and_then(|_| results.next().unwrap_or(Err(ProposeError::Unknown)));
-        rooms.into_iter().map(result_of).collect()
+        // Only the admitted actions have results. Merging them with the refusals restores the caller's order.
+        let result_of = |reservation: Result<_, _>| {
+            reservation.and_then(|_| results.next().unwrap_or(Err(ProposeError::Unknown)))
+        };
+        reservations.into_iter().map(result_of).collect()
     }
 
+    /// Gives each action a new id, sends the commands to the leader, and returns their results in the same order.
     async fn send(&self, actions: Vec<Action>) -> Vec<Result<Outcome, ProposeError>> {
         if actions.is_empty() {
             return Vec::new();
@@ -90,11 +112,17 @@ impl Replica {
 
         let commands: Vec<_> =
             actions.into_iter().map(|action| self.naming.name(&self.shared, action)).collect();
+
+        // A trace never enters the log. These guards keep it under each command's id until the command is answered.
         let trace = Trace::current();
-        let _traced: Vec<_> = commands.iter().filter_map(|it| self.shared.traces.follow(it, trace)).collect();
+        let _traced: Vec<_> =
+            commands.iter().filter_map(|command| self.shared.traces.follow(command, trace)).collect();
+
         if commands.len() <= BATCH_COMMANDS_MAX {
             return self.router.send(commands).await;
         }
+
+        // More commands than one log entry takes go in parts. Each part waits for the one before, which keeps their order.
         let mut results = Vec::with_capacity(commands.len());
         for part in commands.chunks(BATCH_COMMANDS_MAX) {
             results.extend(self.router.send(part.to_vec()).await);
@@ -107,41 +135,52 @@ impl Replica {
     pub async fn propose_as(&self, request: ClientRequest, action: Action) -> Result<Outcome, ProposeError> {
         let actions = std::slice::from_ref(&action);
         self.admit(actions)?;
-        let _room = self.rooms_for(actions, Some(RequestId::Client(request.id))).await?.remove(0)?;
+        let _reservation =
+            self.reserve_memory(actions, Some(RequestId::Client(request.id))).await?.remove(0)?;
 
         let command = request.name(&self.shared, action);
         let _traced = self.shared.traces.follow(&command, Trace::current());
         self.router.send(vec![command]).await.pop().unwrap_or(Err(ProposeError::Unknown))
     }
 
-    /// Returns the room in memory for each action, or its refusal. A retry of one that has run needs no room, and must get its outcome.
-    async fn rooms_for(
+    /// Reserves the memory that each action can add to the state. `id` is the request id, if the client chose one.
+    ///
+    /// A retry of an action that has run must get its outcome, even if the memory is full now. The whole call fails if this node
+    /// cannot find out whether a refused action is such a retry.
+    async fn reserve_memory(
         &self,
         actions: &[Action],
         id: Option<RequestId>,
-    ) -> Result<Vec<Result<Option<InFlight<'_>>, ProposeError>>, ProposeError> {
-        let check = || {
+    ) -> Result<Vec<Reservation<'_>>, ProposeError> {
+        let reserve_all = || {
             let state = self.local();
             let is_new = !id.is_some_and(|id| state.remembers(id));
-            let room_for = |action| is_new.then(|| self.shared.memory.admit(&state, action)).transpose();
-            Vec::from_iter(actions.iter().map(room_for))
+            let reserve = |action| is_new.then(|| self.shared.memory.admit(&state, action)).transpose();
+            Vec::from_iter(actions.iter().map(reserve))
         };
 
         // An order needs no request id to be a retry, because it has its key.
         let may_be_retry = |action: &Action| id.is_some() || matches!(action, Action::Order(_));
-        let rooms = check();
-        if !actions.iter().zip(&rooms).any(|(action, room)| room.is_err() && may_be_retry(action)) {
-            return Ok(rooms);
+        let reservations = reserve_all();
+        let may_refuse_retry = actions
+            .iter()
+            .zip(&reservations)
+            .any(|(action, reservation)| reservation.is_err() && may_be_retry(action));
+        if !may_refuse_retry {
+            return Ok(reservations);
         }
 
-        // This node may not have applied the first attempt yet.
-        drop(rooms);
+        // This node may not have applied the first attempt yet. After a linearizable read it has, so the second try is final.
+        drop(reservations);
         self.read().await.map_err(|_| ProposeError::NoQuorum)?;
-        Ok(check())
+        Ok(reserve_all())
     }
 
+    /// Refuses the whole batch if this node cannot propose it now. These checks cannot be part of `apply`, which must compute the
+    /// same result on every node.
     fn admit(&self, actions: &[Action]) -> Result<(), ProposeError> {
-        if actions.iter().map(Action::bytes).sum::<usize>() + 64 * actions.len() > BATCH_BYTES_MAX {
+        let variable_bytes: usize = actions.iter().map(Action::bytes).sum();
+        if variable_bytes + COMMAND_FIXED_BYTES * actions.len() > BATCH_BYTES_MAX {
             return Err(ProposeError::TooLarge);
         }
         if self.shared.space.is_short() && !actions.iter().all(Action::frees_space) {
@@ -150,12 +189,15 @@ impl Replica {
         if self.shared.out_of_service() {
             return Err(ProposeError::OutOfService);
         }
+
+        // A kill switch that has found no quorum forbids new orders at this node until the log has it.
         if self.shared.trading_stops.forbid(actions) {
-            // The log will have the kill switch as soon as there is a quorum.
             return Err(ProposeError::NoQuorum);
         }
         self.check_level(actions)?;
-        // A command that stops trading is worth the wait, if this node has a cluster to wait for.
+
+        // A node that reaches no leader refuses at once. Only commands that stop trading wait for one, if this node has a
+        // cluster to wait for.
         let is_worth_waiting = self.is_member() && actions.iter().all(Action::stops_trading);
         if self.is_cut_off() && !is_worth_waiting {
             self.shared.metrics.proposals_refused.add(actions.len() as u64);
@@ -174,7 +216,11 @@ impl Replica {
             self.shared.metrics.reads_failed.add(1);
             return Err(ReadError::NoQuorum);
         }
-        let round = self.reads.round(false).await?;
+
+        let for_peer = false;
+        let round = self.reads.round(for_peer).await?;
+
+        // The state here can lag behind the leader's, so the read waits for the entries that the round has covered.
         let index = if planted::is_active(Bug::ReadBeforeApplied) { 0 } else { round.index };
         if self.shared.applied.borrow().index < index {
             let mut withdrawal = self.shared.withdrawal.subscribe();
@@ -189,6 +235,7 @@ impl Replica {
                 _ = reach.wait_for(|seen| seen.is_cut_off) => return Err(ReadError::NoQuorum),
             }
         }
+
         // An entry applied during the wait may have shown that this node's state is wrong.
         if self.shared.out_of_service() {
             return Err(ReadError::OutOfService);
@@ -213,7 +260,7 @@ impl Replica {
         self.shared.node
     }
 
-    /// Returns the random id that the group got when it was founded; `None` before this node belongs to one.
+    /// Returns the random id that the group got when it was initialised; `None` before this node belongs to one.
     pub fn cluster_id(&self) -> Option<[u8; 16]> {
         self.shared.cluster_id.get().copied()
     }
@@ -246,7 +293,7 @@ impl Replica {
         self.shared.journal.take().await
     }
 
-    /// Returns a watch of the users and their rights, as this node has applied them.
+    /// Returns a watch of the users and their permissions, as this node has applied them.
     pub fn access(&self) -> tokio::sync::watch::Receiver<Arc<domain::Access>> {
         self.shared.access.subscribe()
     }
@@ -263,6 +310,7 @@ impl Replica {
         RoleWatch::new(&self.shared)
     }
 
+    /// Returns whether this node keeps out of elections, as before a planned stop.
     pub fn is_draining(&self) -> bool {
         self.shared.is_draining()
     }
@@ -301,8 +349,8 @@ impl Replica {
     /// here go on and are answered, through the new leader.
     pub async fn drain(&self) {
         self.shared.set_draining(true);
-        let leads = self.shared.leadership.borrow().leader == Some(self.shared.node);
-        if leads && self.members().iter().filter(|member| member.voter).count() > 1 {
+
+        if self.leads_other_voters() {
             let audit = Audit {
                 wall_ms: self.shared.environment.clock.wall_ms(),
                 actor: format!("node {}", self.shared.node),
@@ -326,18 +374,19 @@ impl Replica {
     /// the log.
     pub async fn shutdown(&self) {
         // A hand-over that was under way when this node began to drain may have made it the leader.
-        let leads = self.shared.leadership.borrow().leader == Some(self.shared.node);
-        if leads && self.members().iter().filter(|member| member.voter).count() > 1 {
+        if self.leads_other_voters() {
             let _ = self.admin.hand_over(None, None).await;
         }
+
         let answered = async {
             while self.router.waiting() > 0 {
-                sleep(Duration::from_millis(5)).await;
+                sleep(ANSWERS_POLL_INTERVAL).await;
             }
         };
         if timeout(OUTCOME_WAIT, answered).await.is_err() {
             tracing::warn!(commands = self.router.waiting(), "stopping with commands unanswered");
         }
+
         if let Some(materialiser) = &self.materialiser {
             materialiser.finish().await;
         }
@@ -347,5 +396,11 @@ impl Replica {
         if let Err(error) = self.wal.close().await {
             tracing::warn!(%error, "the log was not closed cleanly");
         }
+    }
+
+    /// Returns whether this node is the leader, and there is another voter to hand leadership to.
+    fn leads_other_voters(&self) -> bool {
+        let leads = self.shared.leadership.borrow().leader == Some(self.shared.node);
+        leads && self.members().iter().filter(|member| member.voter).count() > 1
     }
 }
