@@ -1,5 +1,9 @@
 //! The keeper while the program runs: passes each renewal on to the guard, and stops the program when it must end.
 //!
+//! The *keeper* is this process, which renews the lease. The *guard* is its child process: it runs the program (the *bot*), and
+//! ends it by its own clock if no renewal arrives. In a *hand-over* the keeper stops the bot and releases the lease, so that a
+//! standby can take it. A *quiet moment* is one at which a stop would leave no order that the bot's state files lack.
+//!
 //! A *planned* stop follows a signal or a hand-over. It waits for a quiet moment, and the lease is renewed until the program has
 //! ended. A lost lease or a hung bot is stopped at once, and killed after the grace period.
 
@@ -40,13 +44,17 @@ pub(crate) enum Cause {
     Exited,
     /// It ended after a forwarded signal.
     Signaled,
+    /// It was stopped for a hand-over, with this reason.
     HandedOver(&'static str),
+    /// The watchdog found it hung, for this reason.
     Hung(String),
+    /// The lease was lost, for this reason.
     Lost(String),
     /// The guard was killed.
     Unguarded,
 }
 
+/// The keeper's state while it holds the lease.
 pub(crate) struct Holder<'a> {
     lease: &'a LeaseGuard,
     terms: Terms,
@@ -62,7 +70,9 @@ pub(crate) struct Holder<'a> {
     kill_at: Option<BootTime>,
     /// Deadline for the guard's report that the program has ended. After it the keeper kills the program itself.
     exit_report_due_at: Option<BootTime>,
+    /// A signal to stop has arrived, so the next one kills.
     is_asked_to_stop: bool,
+    /// The guard was ordered to kill the program.
     is_killed: bool,
 }
 
@@ -95,11 +105,12 @@ impl<'a> Holder<'a> {
         Ok(self.end(report))
     }
 
+    /// The event loop: handles renewals, signals and the periodic check, and keeps one report on the bot pending at the cluster.
     /// Returns the guard's report on the end of the program, if it makes one.
     async fn watch(&mut self, client: &Client, stops: &mut StopSignals) -> Result<Option<ExitReport>> {
         let alarm = BootTimer::new()?;
-        let mut looks = interval(LOOK_INTERVAL);
-        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut checks = interval(LOOK_INTERVAL);
+        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
         let lease = self.lease;
         let mut report = Box::pin(Fuse::terminated());
@@ -143,7 +154,7 @@ impl<'a> Holder<'a> {
                     is_report_due = !answer.hand_over && reported_phase != v1::BotPhase::Hung;
                     self.on_answer(answer)
                 }
-                _ = looks.tick() => self.look(BootTime::now()),
+                _ = checks.tick() => self.check_bot(BootTime::now()),
             };
         }
     }
@@ -160,6 +171,7 @@ impl<'a> Holder<'a> {
         }
     }
 
+    /// Moves the deadlines at which the guard would stop and kill the program.
     fn on_renewal(&mut self, valid_until: BootTime) -> io::Result<()> {
         self.deadlines = self.terms.leash(valid_until);
         self.guard.tell(&GuardCommand::Hold(self.deadlines))
@@ -178,34 +190,48 @@ impl<'a> Holder<'a> {
         self.plan_stop(Cause::Signaled, signal)
     }
 
+    /// Handles the cluster's answer to a report on the bot. It lists the standbys, and can bring a request to hand over.
     fn on_answer(&mut self, answer: v1::ReportHolderResponse) -> io::Result<()> {
         self.progress.note_standbys(&answer.lease.unwrap_or_default().standbys, BootTime::now());
         if answer.hand_over { self.hand_over("an operator has asked for it") } else { Ok(()) }
     }
 
-    /// The periodic check: stops a hung program, enforces the deadline of a hand-over, and begins one if it
-    /// is due.
-    fn look(&mut self, now: BootTime) -> io::Result<()> {
-        let is_stopped_at_once = self.exit_report_due_at.is_some();
-        if let Some(why) = self.progress.look(now).filter(|_| !is_stopped_at_once) {
+    /// Checks whether the bot must be stopped, and takes the next step of a stop that has begun. Runs every
+    /// [`LOOK_INTERVAL`]. An error means that the guard no longer takes commands.
+    fn check_bot(&mut self, now: BootTime) -> io::Result<()> {
+        // A hung bot is stopped at once. If it is being forced to end already, the cause and the deadline of that stay.
+        let hang_reason = self.progress.look(now);
+        let is_forced_to_end = self.exit_report_due_at.is_some();
+        if !is_forced_to_end && let Some(why) = hang_reason {
             tracing::error!(target: LOG_TARGET, lease = self.lease.name(), why, "the program hangs; stopping it");
             return self.stop_at_once(now, Cause::Hung(why));
         }
 
-        if self.kill_at.take_if(|at| now >= *at).is_some() {
+        // The lease is still renewed during a hand-over, so a bot that ignores its signal would keep it for ever.
+        if self.kill_at.is_some_and(|at| now >= at) {
+            self.kill_at = None;
             return self.kill();
         }
+
+        // This machine has lost its route to the exchange, and a standby has one.
         if self.progress.should_give_way(now) {
             self.hand_over(CUT_OFF)?;
         }
+
+        // A kill switch or the exchange has closed a position, and the bot still believes that it is open. A restart
+        // makes it read its account.
         if self.progress.has_missed_close() {
             self.hand_over(
                 "a position was closed without the bot, which reads its positions at its next start",
             )?;
         }
+
+        // A planned stop, of this call or an earlier one, may have reached its quiet moment.
         self.send_pending_signal(now)
     }
 
+    /// Begins a planned stop with SIGTERM, and sets the time at which the program is killed if it still runs. Does nothing if
+    /// it is being stopped already.
     fn hand_over(&mut self, why: &'static str) -> io::Result<()> {
         if self.cause.is_some() {
             return Ok(());
@@ -229,19 +255,22 @@ impl<'a> Holder<'a> {
         let due = self.pending_signal.take_if(|(_, until)| now >= *until || self.progress.can_stop());
         let Some((signal, _)) = due else { return Ok(()) };
 
+        // The reported phase lets the cluster distinguish a lost route from other planned stops.
         let is_cut_off = matches!(self.cause, Some(Cause::HandedOver(CUT_OFF)));
         self.progress.note_stop(if is_cut_off { v1::BotPhase::CutOff } else { v1::BotPhase::Stopping });
         self.guard.tell(&GuardCommand::Signal(signal.as_raw()))
     }
 
+    /// Stops the program at once, because the lease is lost.
     fn lose(&mut self, now: BootTime, why: String) -> io::Result<()> {
         let (lease, token) = (self.lease.name(), self.lease.token());
         tracing::error!(target: LOG_TARGET, lease, token, why, "lost the lease; stopping the program");
         self.stop_at_once(now, Cause::Lost(why))
     }
 
+    /// Orders the guard to stop the program without waiting for a quiet moment. It replaces a planned stop and its cause.
     fn stop_at_once(&mut self, now: BootTime, cause: Cause) -> io::Result<()> {
-        // The end of a lost grant is in the log already, or its expiry will be.
+        // Only a hang needs a phase of its own. The cluster learns of a lost lease from its log.
         let phase = if matches!(cause, Cause::Hung(_)) { v1::BotPhase::Hung } else { self.progress.phase() };
 
         self.cause = Some(cause);
@@ -255,6 +284,7 @@ impl<'a> Holder<'a> {
         self.guard.tell(&GuardCommand::Stop)
     }
 
+    /// Orders the guard to kill the program. An earlier deadline for the guard's report stays.
     fn kill(&mut self) -> io::Result<()> {
         self.is_killed = true;
         self.exit_report_due_at.get_or_insert(BootTime::now() + KILLS_WITHIN);
