@@ -39,6 +39,7 @@ pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
     problems.extend(slow_leader(view));
     problems.extend(low_memory(view));
 
+    // A problem of a node can be the cause of a lost failure tolerance.
     let of_nodes: Vec<Problem> = view.nodes.iter().flat_map(|node| node_problems(node, is_serving)).collect();
     let of_voters = tolerance(view, &of_nodes);
     problems.into_iter().chain(of_nodes).chain(of_voters).collect()
@@ -53,6 +54,7 @@ fn outage(view: &v1::Diagnosis) -> Option<Problem> {
         ));
     }
 
+    // The leader reports a pause only when it has committed nothing for several seconds.
     let leader = leader(view)?;
     let seconds = leader.status.as_ref()?.commit_pause_ms? / 1000;
     Some(Code::NoCommits.critical(
@@ -90,6 +92,7 @@ fn low_memory(view: &v1::Diagnosis) -> Option<Problem> {
         return None;
     }
 
+    // In MiB.
     let [state, capacity, limit] =
         [memory.state_bytes, memory.capacity_bytes, memory.smallest_limit_bytes].map(|bytes| bytes >> 20);
     let node = memory.smallest_node;
@@ -117,6 +120,7 @@ fn tolerance(view: &v1::Diagnosis, of_nodes: &[Problem]) -> Option<Problem> {
         return None;
     }
 
+    // A node that is down or stuck explains it, so a table shows only that node's problem.
     let causes = [Code::NodeUnreachable, Code::DiskHangs, Code::NodeNotReplicating];
     let cause = causes.into_iter().find(|code| of_nodes.iter().any(|problem| problem.code == code.as_str()));
     let problem = Code::NoFailureTolerance.warning(
@@ -132,6 +136,7 @@ fn too_few_voters(view: &v1::Diagnosis, voters: usize) -> Option<Problem> {
         return None;
     }
 
+    // A learner is the quickest way back: it only needs its promotion.
     let next = match members(view).find(|member| !member.voter) {
         Some(learner) => {
             format!("start {} if it is down, then: tenure member promote {}", learner.name, learner.id)
@@ -265,6 +270,7 @@ pub(crate) fn outsider(answer: &v1::StatusResponse, view: &v1::Diagnosis) -> Pro
     let v1::Member { id, name, api, .. } = sender(answer).cloned().unwrap_or_default();
     let fault = answer.node.as_ref().map_or("", |node| &node.fault);
 
+    // A node without a cluster id has an empty data directory. The member list shows whether it has lost its data, or is new.
     let problem = if !fault.is_empty() {
         Code::NodeOutOfService.critical(
             format!("{name} at {api} is out of service: {fault}"),

@@ -14,6 +14,7 @@ pub(crate) fn confirmed(survey: &Survey, answer: &v1::StatusResponse) -> Vec<v1:
     answer.latent_faults.iter().filter(|fault| is_confirmed(survey, fault)).cloned().collect()
 }
 
+/// Returns whether a fault is real. A connection that failed only because its peer was not running is none.
 fn is_confirmed(survey: &Survey, fault: &v1::LatentFault) -> bool {
     // A refused TLS handshake always counts: the same certificate can keep that peer from answering the survey.
     if fault.tls {
@@ -28,6 +29,7 @@ fn is_confirmed(survey: &Survey, fault: &v1::LatentFault) -> bool {
 
 /// Returns the ids of a set of voters without which all others can connect to each other.
 pub(crate) fn unconnected(voters: &[&v1::DiagnosedNode]) -> BTreeSet<u64> {
+    // Each link is the id of a voter, and that of the voter to which it cannot connect.
     let mut broken_links = Vec::new();
     for node in voters {
         for peer in node.latent_faults.iter().filter_map(|fault| fault.peer) {
@@ -61,6 +63,7 @@ pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
     problems
 }
 
+/// Converts a fault of the node with this name into its problem.
 fn problem(node: &str, fault: &v1::LatentFault) -> Problem {
     let v1::LatentFault { what, peer, .. } = fault;
     match (fault.kind(), peer) {

@@ -23,7 +23,7 @@ impl From<Vec<v1::StatusResponse>> for Survey {
 }
 
 impl Survey {
-    /// Returns the members that the answers name, and that have given none.
+    /// Returns the members of the cluster that have not answered.
     pub fn silent_members(&self) -> impl Iterator<Item = &v1::Member> {
         self.members().iter().filter(|member| self.answer_of(member.id).is_none())
     }
@@ -56,6 +56,7 @@ impl Survey {
 
     /// Returns the id of the cluster to diagnose: the one with a confirmed leader, else the one with the most nodes.
     fn main_cluster(&self) -> &str {
+        // The rank of a cluster: whether it has a confirmed leader, then the number of its nodes that have answered.
         let mut ranks: BTreeMap<&str, (bool, usize)> = BTreeMap::new();
         for answer in &self.answers {
             let (has_leader, nodes) = ranks.entry(cluster_id(answer)).or_default();

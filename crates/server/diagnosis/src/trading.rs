@@ -14,6 +14,7 @@ use crate::limits::{EXCHANGE_CLOCK_DIFFERENCE_MAX_MS, SYMBOLS_NAMED_MAX};
 use crate::name;
 use crate::problem::{Code, about, caused_by};
 
+/// Returns all problems of trading, in the order in which the operator sees them.
 pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
     let causes = Causes::of(view);
     let mut problems = Vec::new();
@@ -190,10 +191,13 @@ pub(crate) fn named_symbols<'a>(symbols: impl Iterator<Item = &'a String>) -> St
     }
 }
 
+/// Returns the problem of a *finding*: a difference between the exchange and the log that an operator must settle. One with a
+/// symbol concerns a futures position, and any other a balance.
 fn finding_problem(finding: &v1::Finding) -> Problem {
     let v1::Finding { id, account, since_ms, what, .. } = finding;
     let Some(symbol) = &finding.symbol else { return balance_difference(finding) };
 
+    // The order of a finding is one that the exchange has forced: a liquidation, or auto-deleveraging.
     let code = if finding.order_id.is_some() { Code::PositionLiquidated } else { Code::PositionDiffers };
     let problem = code.warning(
         format!("account {account} takes only reducing orders in {symbol}: {what}"),
@@ -205,6 +209,7 @@ fn finding_problem(finding: &v1::Finding) -> Problem {
 /// Returns the problem of a balance that differs between the exchange and the log.
 fn balance_difference(finding: &v1::Finding) -> Problem {
     let v1::Finding { id, account, asset, expected, actual, since_ms, effect, .. } = finding;
+    // The effect is the account's setting `on_difference`. With `warn` it restricts nothing.
     let effect = if effect == "warn" { String::new() } else { format!("; the account is {effect}") };
 
     let problem = Code::BalanceDiffers.warning(
@@ -224,8 +229,9 @@ fn note_problem(note: &v1::TradingNote, causes: &Causes<'_>) -> Problem {
     let problem = Problem { code, severity: severity.into(), what, next, subject, ..Problem::default() };
 
     // A standby can announce itself only to a cluster that works.
-    let is_of_quorum = problem.code == Code::StandbysMissing.as_str() && causes.view.leader.is_none();
-    let cause = if is_of_quorum {
+    let is_due_to_lost_quorum =
+        problem.code == Code::StandbysMissing.as_str() && causes.view.leader.is_none();
+    let cause = if is_due_to_lost_quorum {
         Some(Code::NoQuorum)
     } else {
         account.and_then(|account| causes.of_account(&account))

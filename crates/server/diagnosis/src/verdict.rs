@@ -21,6 +21,7 @@ use crate::trading::{because, named_symbols};
 
 /// Returns the verdict of each account of the desk in a term.
 pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
+    // These are the same for all accounts: the subjects with a kill switch or a trading mode, and the exceeded loss limits.
     let switches = &state.trading().switches;
     let switched: BTreeSet<&Subject> = switches.kills.keys().chain(switches.modes.keys()).collect();
     let loss_limits: BTreeSet<&LimitKey> = state.exceeded_loss_limits().collect();
@@ -104,11 +105,15 @@ impl<'a> AccountDesk<'a> {
     /// Returns the obstacles that concern all orders of the account.
     fn whole_account(&self, term: u64) -> Vec<v1::Obstacle> {
         let obstacles = self.state.account_obstacles(self.account, term);
-        obstacles.iter().map(|obstacle| self.describe(obstacle)).chain(self.nothing_left()).collect()
+        obstacles
+            .iter()
+            .map(|obstacle| self.describe(obstacle))
+            .chain(self.all_strategies_stopped())
+            .collect()
     }
 
     /// Returns the obstacle of an account on which no strategy can trade any symbol, although no single stop covers them all.
-    fn nothing_left(&self) -> Option<v1::Obstacle> {
+    fn all_strategies_stopped(&self) -> Option<v1::Obstacle> {
         if self.strategies.is_empty() {
             return Some(stop(
                 Code::AccountClosed,
@@ -184,10 +189,12 @@ impl<'a> AccountDesk<'a> {
         let mut by_cause: BTreeMap<BlockCause, (TradingBlock, Vec<String>)> = BTreeMap::new();
         for symbol in trading.configuration.owned_symbols(&self.account.id) {
             if let Some(block) = trading.restriction(&self.account.id, symbol) {
-                by_cause.entry(block.cause).or_insert((block, Vec::new())).1.push(symbol.to_string());
+                let (_, symbols) = by_cause.entry(block.cause).or_insert((block, Vec::new()));
+                symbols.push(symbol.to_string());
             }
         }
 
+        // The block of the first symbol gives the text for all.
         let obstacle = |(first, symbols): (TradingBlock, Vec<String>)| {
             let described = self.describe(&Obstacle::Restriction(first));
             let what = format!("in {} {}", named_symbols(symbols.iter()), described.what);
@@ -234,7 +241,7 @@ impl<'a> AccountDesk<'a> {
 
     /// Converts an obstacle of the state machine into that of the API.
     fn describe(&self, obstacle: &Obstacle<'_>) -> v1::Obstacle {
-        let (code, what, next) = self.words(obstacle);
+        let (code, what, next) = self.explain(obstacle);
         let mut described = v1::Obstacle {
             stops: obstacle.stop_cause().is_some(),
             planned: obstacle.is_planned(),
@@ -261,7 +268,7 @@ impl<'a> AccountDesk<'a> {
     }
 
     /// Returns the code of an obstacle's problem, its cause, and the operator's next step.
-    fn words(&self, obstacle: &Obstacle<'_>) -> (Code, String, &'static str) {
+    fn explain(&self, obstacle: &Obstacle<'_>) -> (Code, String, &'static str) {
         match obstacle {
             Obstacle::KillSwitch(subject, note) => {
                 let what =

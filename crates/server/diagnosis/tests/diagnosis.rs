@@ -42,13 +42,13 @@ fn answer(id: u64) -> v1::StatusResponse {
 }
 
 /// Returns the diagnosis of three healthy nodes after a change of their answers. Node 1 has index 0.
-fn changed(change: impl FnOnce(&mut Vec<v1::StatusResponse>)) -> v1::Diagnosis {
+fn diagnose_with(change: impl FnOnce(&mut Vec<v1::StatusResponse>)) -> v1::Diagnosis {
     let mut answers = (1..=3).map(answer).collect();
     change(&mut answers);
     diagnose(answers.into(), 0)
 }
 
-fn node(answer: &mut v1::StatusResponse) -> &mut v1::NodeStatus {
+fn status_mut(answer: &mut v1::StatusResponse) -> &mut v1::NodeStatus {
     answer.node.get_or_insert_default()
 }
 
@@ -58,37 +58,38 @@ fn codes(diagnosis: &v1::Diagnosis) -> Vec<&str> {
 
 #[test]
 fn healthy_cluster_has_no_problems() {
-    let healthy = changed(|_| {});
+    let healthy = diagnose_with(|_| {});
     assert_eq!((healthy.leader, healthy.failure_tolerance, healthy.nodes.len()), (Some(1), 1, 3));
     assert_eq!(healthy.problems, []);
 }
 
 #[test]
 fn order_and_repetition_change_nothing() {
-    let draining = |answers: &mut Vec<_>| answers.iter_mut().for_each(|answer| node(answer).draining = true);
-    let shuffled = changed(|answers| {
+    let draining =
+        |answers: &mut Vec<_>| answers.iter_mut().for_each(|answer| status_mut(answer).draining = true);
+    let shuffled = diagnose_with(|answers| {
         *answers = [3, 1, 2, 3].map(answer).into();
         draining(answers);
     });
-    assert_eq!(shuffled, changed(draining));
+    assert_eq!(shuffled, diagnose_with(draining));
 }
 
 #[test]
 fn silent_node_costs_the_tolerance() {
-    let one_down = changed(|answers| answers.truncate(2));
+    let one_down = diagnose_with(|answers| answers.truncate(2));
     assert_eq!(codes(&one_down), ["node_unreachable", "no_failure_tolerance"]);
     assert_eq!(one_down.problems[0].what, "node3 does not answer at host3:7101");
 }
 
 #[test]
 fn node_that_stops_replicating_costs_tolerance() {
-    let not_replicating = changed(|answers| answers[0].up = vec![1, 2]);
+    let not_replicating = diagnose_with(|answers| answers[0].up = vec![1, 2]);
     assert_eq!(codes(&not_replicating), ["node_not_replicating", "no_failure_tolerance"]);
 }
 
 #[test]
 fn lone_node_reports_no_quorum() {
-    let alone = changed(|answers| {
+    let alone = diagnose_with(|answers| {
         *answers = vec![v1::StatusResponse {
             proven_leader: None,
             proven_active: None,
@@ -100,6 +101,7 @@ fn lone_node_reports_no_quorum() {
     assert_eq!((alone.leader, alone.problems[0].severity()), (None, Severity::Critical));
 }
 
+/// Node 3 is too old to give its status, and reports only its version.
 #[test]
 fn older_peer_counts_as_reachable() {
     let build =
@@ -108,24 +110,27 @@ fn older_peer_counts_as_reachable() {
     assert_eq!((codes(&mixed), mixed.failure_tolerance), (vec!["versions_differ"], 1));
 }
 
+/// All nodes can read a higher feature level than the cluster has. A node that does not answer may be too old for it.
 #[test]
 fn upgrade_waits_for_silent_node() {
     let unfinished =
-        |answers: &mut Vec<_>| answers.iter_mut().for_each(|answer| node(answer).level = LEVEL - 1);
-    assert_eq!(codes(&changed(unfinished)), ["upgrade_unfinished"]);
-    let one_down = changed(|answers| {
+        |answers: &mut Vec<_>| answers.iter_mut().for_each(|answer| status_mut(answer).level = LEVEL - 1);
+    assert_eq!(codes(&diagnose_with(unfinished)), ["upgrade_unfinished"]);
+    let one_down = diagnose_with(|answers| {
         answers.truncate(2);
         unfinished(answers);
     });
     assert!(!codes(&one_down).contains(&"upgrade_unfinished"), "{one_down:?}");
 }
 
+/// The third answer is from a node of another cluster, from node 3 with an empty data directory, or from a new node 4. In each
+/// case member 3 counts as unreachable.
 #[test]
 fn outsider_is_no_voter() {
     for (id, cluster, code) in
         [(3, "theirs", "node_of_other_cluster"), (3, "", "node_data_lost"), (4, "", "node_not_added")]
     {
-        let diagnosis = changed(|answers| {
+        let diagnosis = diagnose_with(|answers| {
             answers[2] = v1::StatusResponse { proven_term: None, ..answer(id) };
             answers[2].header.get_or_insert_default().cluster_id = cluster.into();
         });
@@ -133,20 +138,22 @@ fn outsider_is_no_voter() {
     }
 }
 
+/// Node 4 answers for this cluster, but the leader lists only nodes 1 to 3.
 #[test]
 fn running_removed_node_is_reported() {
-    let removed = changed(|answers| answers.push(answer(4)));
+    let removed = diagnose_with(|answers| answers.push(answer(4)));
     assert_eq!((codes(&removed), removed.failure_tolerance), (vec!["node_removed"], 1));
 }
 
+/// The lag of a follower and the clock difference from an exchange are no problem at their limits, and are one just above.
 #[test]
 fn thresholds_hold_at_their_values() {
     for (excess, expected) in [(0, vec![]), (1, vec!["node_lagging", "exchange_clock_skew"])] {
-        let diagnosis = changed(|answers| {
+        let diagnosis = diagnose_with(|answers| {
             // Node 3 stays at index 0, so it lags by the length of the others' logs.
             for answer in &mut answers[..2] {
-                node(answer).last_log = LAG_MAX + excess;
-                node(answer).applied = LAG_MAX + excess;
+                status_mut(answer).last_log = LAG_MAX + excess;
+                status_mut(answer).applied = LAG_MAX + excess;
             }
             let ahead_ms = -(EXCHANGE_CLOCK_DIFFERENCE_MAX_MS + excess).cast_signed();
             answers[1].exchange_clocks.push(v1::ExchangeClock { venue: "sim".into(), ahead_ms });
@@ -167,7 +174,7 @@ fn certificate_severity_grows_towards_expiry() {
         (i64::MIN, Some(Severity::Critical)),
     ] {
         let certificate = v1::Certificate { ends_unix_ms, ..Default::default() };
-        let diagnosis = changed(|answers| answers[1].certificates.push(certificate));
+        let diagnosis = diagnose_with(|answers| answers[1].certificates.push(certificate));
         assert_eq!(diagnosis.problems.first().map(v1::Problem::severity), expected, "{ends_unix_ms}");
     }
 }
@@ -185,9 +192,9 @@ fn closed_symbols_make_one_problem() {
             closed_symbols: (0..count).map(group).collect(),
             ..Default::default()
         };
-        let diagnosis = changed(|answers| {
+        let diagnosis = diagnose_with(|answers| {
             // The diagnosis takes the accounts from the node that has applied the most.
-            node(&mut answers[1]).applied = 1;
+            status_mut(&mut answers[1]).applied = 1;
             answers[1].accounts.push(account);
         });
         assert_eq!(codes(&diagnosis), ["symbols_closed"]);
@@ -195,12 +202,14 @@ fn closed_symbols_make_one_problem() {
     }
 }
 
+/// Each case has the applied index of the three nodes. A node's kill switch has that index as its serial, so the diagnosis shows
+/// whose state it has taken.
 #[test]
 fn dropping_older_trading_changes_nothing() {
     for applied in [[1, 1, 1], [2, 1, 1], [1, 2, 2]] {
         let mut survey = Survey::from(Vec::from_iter((1..=3).map(answer)));
         for (answer, applied) in survey.answers.iter_mut().zip(applied) {
-            node(answer).applied = applied;
+            status_mut(answer).applied = applied;
             answer.kill_switches.push(v1::Switch { serial: applied, ..Default::default() });
         }
         let whole = diagnose(survey.clone(), 0);
@@ -210,22 +219,23 @@ fn dropping_older_trading_changes_nothing() {
     }
 }
 
+/// Node 2 failed to connect to node 3 100 ms ago. That is a problem only if node 3 has run for longer.
 #[test]
 fn failed_connection_counts_once_peer_runs() {
     let failed = |uptime_ms| {
-        changed(|answers| {
+        diagnose_with(|answers| {
             let kind = v1::LatentFaultKind::Peer.into();
             answers[1].latent_faults =
                 vec![v1::LatentFault { kind, peer: Some(3), age_ms: 100, ..Default::default() }];
-            node(&mut answers[2]).uptime_ms = uptime_ms;
+            status_mut(&mut answers[2]).uptime_ms = uptime_ms;
         })
     };
     assert_eq!(codes(&failed(101)), ["no_failure_tolerance", "peer_connection_failed"]);
     assert_eq!(failed(100).problems, [], "node 3 was not running yet");
 }
 
-/// Returns the codes of the problems that a table shows.
-fn rows(diagnosis: &v1::Diagnosis) -> Vec<&str> {
+/// Returns the codes of the problems that follow from no other. A table shows only these.
+fn root_causes(diagnosis: &v1::Diagnosis) -> Vec<&str> {
     diagnosis
         .problems
         .iter()
@@ -235,21 +245,22 @@ fn rows(diagnosis: &v1::Diagnosis) -> Vec<&str> {
 }
 
 /// Adds the verdict that the account `main` can trade.
-fn trading_account(answer: &mut v1::StatusResponse) {
+fn add_trading_account(answer: &mut v1::StatusResponse) {
     let state = v1::TradingState::Trading.into();
     answer.verdicts =
         vec![v1::Verdict { account: "main".into(), venue: "sim".into(), state, obstacles: vec![] }];
 }
 
+/// No node has committed for 4 s, and the disk of node 2 hangs. The account would be trading by the log alone.
 #[test]
 fn cluster_without_commits_stops_accounts() {
-    let hung = changed(|answers| {
-        answers.iter_mut().for_each(trading_account);
-        answers.iter_mut().for_each(|answer| node(answer).commit_pause_ms = Some(4000));
-        node(&mut answers[1]).disk_stall_ms = Some(4000);
+    let hung = diagnose_with(|answers| {
+        answers.iter_mut().for_each(add_trading_account);
+        answers.iter_mut().for_each(|answer| status_mut(answer).commit_pause_ms = Some(4000));
+        status_mut(&mut answers[1]).disk_stall_ms = Some(4000);
         answers[0].up = vec![1, 3];
     });
-    assert_eq!(rows(&hung), ["no_commits", "disk_hangs"]);
+    assert_eq!(root_causes(&hung), ["no_commits", "disk_hangs"]);
     assert_eq!(hung.problems[0].severity(), Severity::Critical);
 
     let verdict = &hung.verdicts[0];
@@ -258,19 +269,21 @@ fn cluster_without_commits_stops_accounts() {
 
 #[test]
 fn stuck_node_is_named() {
-    let diagnosis = changed(|answers| node(&mut answers[2]).cut_off = true);
+    let diagnosis = diagnose_with(|answers| status_mut(&mut answers[2]).cut_off = true);
     assert_eq!(codes(&diagnosis), ["node_not_serving"]);
     assert!(diagnosis.problems[0].what.starts_with("node3 "));
 }
 
+/// The breaker is open, and the account is not reconciled and has unresolved orders. If no node reaches the exchange, that is the
+/// cause of the six other problems: those three, and the three routes. If only one node fails, the exchange is not blamed.
 #[test]
 fn exchange_outage_is_one_row() {
-    let with_faults = |nodes: usize| {
-        changed(|answers| {
+    let with_faults = |failing_nodes: usize| {
+        diagnose_with(|answers| {
             for (at, answer) in answers.iter_mut().enumerate() {
-                trading_account(answer);
+                add_trading_account(answer);
                 let (venue, state) = (String::from("sim"), v1::BreakerState::Open.into());
-                let fault = (at < nodes).then(|| "refused".into());
+                let fault = (at < failing_nodes).then(|| "refused".into());
                 answer.ways.push(v1::Way { venue: venue.clone(), fault, ..Default::default() });
                 answer.breakers.push(v1::StandingBreaker { venue, state, reason: String::new() });
                 answer.accounts.push(v1::GatewayAccount {
@@ -283,16 +296,17 @@ fn exchange_outage_is_one_row() {
     };
 
     let outage = with_faults(3);
-    assert_eq!((rows(&outage), outage.problems.len()), (vec!["exchange_down"], 7));
-    assert_eq!(rows(&with_faults(1)), ["breaker_open", "exchange_unreachable"]);
+    assert_eq!((root_causes(&outage), outage.problems.len()), (vec!["exchange_down"], 7));
+    assert_eq!(root_causes(&with_faults(1)), ["breaker_open", "exchange_unreachable"]);
 }
 
+/// Node 3 is only a learner, in a cluster that has had three voters. The next step must be its promotion.
 #[test]
 fn lost_voter_names_its_promotion() {
-    let diagnosis = changed(|answers| {
+    let diagnosis = diagnose_with(|answers| {
         for answer in answers {
             answer.members[2].voter = false;
-            node(answer).lacks_voters = true;
+            status_mut(answer).lacks_voters = true;
         }
     });
     assert_eq!(codes(&diagnosis), ["too_few_voters"]);
@@ -302,7 +316,7 @@ fn lost_voter_names_its_promotion() {
 #[test]
 fn note_of_follower_names_its_node() {
     let note = v1::TradingNote { what: "writes were refused".into(), ..Default::default() };
-    let diagnosis = changed(|answers| answers[2].node_notes.push(note));
+    let diagnosis = diagnose_with(|answers| answers[2].node_notes.push(note));
 
     assert_eq!(
         Vec::from_iter(diagnosis.notes.iter().map(|note| &*note.what)),
@@ -320,8 +334,9 @@ fn kind_of_finding_decides_its_code() {
         (v1::Finding { order_id: Some(5), ..of_symbol.clone() }, "position_liquidated"),
         (of_symbol, "position_differs"),
     ] {
-        let diagnosis =
-            changed(|answers| answers.iter_mut().for_each(|answer| answer.findings.push(finding.clone())));
+        let diagnosis = diagnose_with(|answers| {
+            answers.iter_mut().for_each(|answer| answer.findings.push(finding.clone()))
+        });
         let [problem] = &diagnosis.problems[..] else { panic!("{:?}", diagnosis.problems) };
         assert_eq!(problem.code, code);
         assert!(problem.next.contains("tenure reconcile accept 7"), "{problem:?}");
