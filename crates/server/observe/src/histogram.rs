@@ -12,6 +12,7 @@ const REQUEST_BOUNDS_US: &[u64] = &[
 #[derive(Debug)]
 pub struct Histogram {
     bounds_us: &'static [u64],
+    /// One count for each bound, and a last one for longer durations.
     buckets: Box<[AtomicU64]>,
     sum_us: AtomicU64,
 }
@@ -32,12 +33,15 @@ impl Histogram {
         Self { bounds_us, buckets, sum_us: AtomicU64::new(0) }
     }
 
+    /// Counts a duration in the lowest bucket whose bound it does not exceed.
     pub fn record(&self, took: Duration) {
         let took_us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        self.buckets[self.bounds_us.partition_point(|bound| *bound < took_us)].fetch_add(1, Relaxed);
+        let bucket = self.bounds_us.partition_point(|bound| *bound < took_us);
+        self.buckets[bucket].fetch_add(1, Relaxed);
         self.sum_us.fetch_add(took_us, Relaxed);
     }
 
+    /// Returns the present counts. The values are read one by one, so the sum can differ from the counts by concurrent records.
     pub fn read(&self) -> Distribution {
         let seconds = |us: u64| us as f64 / 1e6;
         Distribution {

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use crate::{Histogram, Span, Trace};
 
+/// The result of a request, as metrics and spans show it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Ok,
@@ -31,6 +32,7 @@ impl Outcome {
         }
     }
 
+    /// Returns the outcome that an HTTP status stands for.
     pub fn of_http(status: u16) -> Self {
         match status {
             // Binance answers 418 during a ban.
@@ -42,6 +44,7 @@ impl Outcome {
     }
 }
 
+/// The number of requests with each outcome, and their durations.
 #[derive(Debug, Default)]
 pub struct Requests {
     counts: [AtomicU64; Outcome::ALL.len()],
@@ -65,6 +68,7 @@ impl Requests {
         handle: impl Future<Output = T>,
         judge: impl FnOnce(&T) -> Outcome,
     ) -> T {
+        // If the client gives up, this future is dropped at the await, and the outcome stays `Failed`.
         let mut pending = Pending { requests: self, span, began: Instant::now(), outcome: Outcome::Failed };
         let answer = Trace::scope(pending.span.trace(), handle).await;
         pending.outcome = judge(&answer);
@@ -93,13 +97,18 @@ mod tests {
 
     use super::*;
 
+    /// One request is refused with HTTP 409 at once. Another never gets an answer, and is dropped after 2 s.
     #[tokio::test(start_paused = true)]
     async fn abandoned_request_counts_as_failed() {
         let requests = Requests::default();
-        requests.serve(Span::request(None, "answered"), async { 409 }, |it| Outcome::of_http(*it)).await;
+        requests
+            .serve(Span::request(None, "answered"), async { 409 }, |status| Outcome::of_http(*status))
+            .await;
         let silent = requests.serve(Span::request(None, "silent"), std::future::pending(), |()| Outcome::Ok);
         assert!(timeout(Duration::from_secs(2), silent).await.is_err());
-        assert_eq!(Outcome::ALL.map(|it| requests.count(it)), [0, 1, 0, 1]);
+
+        // Ok, refused, throttled, failed.
+        assert_eq!(Outcome::ALL.map(|outcome| requests.count(outcome)), [0, 1, 0, 1]);
         assert_eq!(requests.durations.read().sum, 2.0);
     }
 }

@@ -36,17 +36,30 @@ pub struct Trace {
 }
 
 impl Trace {
+    /// Parses the header `VERSION-TRACE_ID-PARENT_ID-FLAGS`, whose parts are lower-case hexadecimal numbers of fixed lengths.
+    /// Returns `None` if it is malformed.
     pub fn parse(traceparent: &str) -> Option<Self> {
         let mut parts = traceparent.trim().split('-');
-        let mut hex = |digits| {
-            let is_hex = |it: u8| matches!(it, b'0'..=b'9' | b'a'..=b'f');
+        let mut next_hex = |digits| {
+            let is_hex = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
             let part = parts.next().filter(|part| part.len() == digits && part.bytes().all(is_hex))?;
             u128::from_str_radix(part, 16).ok()
         };
-        let (version, id, parent, flags) = (hex(2)?, hex(32)?, hex(16)?, hex(2)?);
+        let version = next_hex(2)?;
+        let id = next_hex(32)?;
+        let parent = next_hex(16)?;
+        let flags = next_hex(2)?;
+
+        // The standard forbids the version ff, and ids of only zeros.
+        if version == 0xff || id == 0 || parent == 0 {
+            return None;
+        }
+
         // Only a later version can have more parts.
-        let is_valid = version != 0xff && id != 0 && parent != 0 && (version > 0 || parts.next().is_none());
-        is_valid.then(|| Self { id: id.into(), parent: (parent as u64).into(), is_sampled: flags & 1 == 1 })
+        if version == 0 && parts.next().is_some() {
+            return None;
+        }
+        Some(Self { id: id.into(), parent: (parent as u64).into(), is_sampled: flags & 1 == 1 })
     }
 
     /// Returns the trace of the request that this task handles.
@@ -63,6 +76,7 @@ impl Trace {
         self.id
     }
 
+    /// Returns this position as the remote parent of an OpenTelemetry span.
     fn context(self) -> Context {
         let flags = TraceFlags::default().with_sampled(self.is_sampled);
         let parent = SpanContext::new(self.id, self.parent, flags, true, TraceState::NONE);
@@ -78,7 +92,9 @@ impl fmt::Display for Trace {
 
 /// A step of a trace. It ends when it is dropped.
 pub struct Span {
+    /// `None` if there is no tracer, or it does not record this span.
     recording: Option<BoxedSpan>,
+    /// The position for the children of this span.
     trace: Option<Trace>,
 }
 
@@ -90,14 +106,21 @@ impl Span {
 
     /// Starts a span within a trace. Without a trace it records nothing.
     pub fn child(parent: Option<Trace>, name: &str, kind: SpanKind) -> Self {
-        parent.map_or(Self { recording: None, trace: None }, |_| Self::start(parent, name, kind))
+        if parent.is_none() {
+            return Self { recording: None, trace: None };
+        }
+        Self::start(parent, name, kind)
     }
 
     fn start(parent: Option<Trace>, name: &str, kind: SpanKind) -> Self {
+        // Without a tracer the client's trace is still passed on, so that log lines have its id.
         let Some(tracer) = TRACER.get() else { return Self { recording: None, trace: parent } };
+
         let context = parent.map_or_else(Context::new, Trace::context);
         let span =
             SpanBuilder::from_name(name.to_owned()).with_kind(kind).start_with_context(tracer, &context);
+
+        // This span is the parent of the next ones.
         let own = span.span_context();
         let trace = Trace { id: own.trace_id(), parent: own.span_id(), is_sampled: own.is_sampled() };
         Self { trace: Some(trace), recording: span.is_recording().then_some(span) }
@@ -108,12 +131,14 @@ impl Span {
         self.trace
     }
 
+    /// Sets an attribute. The value is formatted only if the span is recorded.
     pub fn set(&mut self, key: &'static str, value: impl fmt::Display) {
         if let Some(span) = &mut self.recording {
             span.set_attribute(KeyValue::new(key, value.to_string()));
         }
     }
 
+    /// Sets the attribute `tenure.result`. Only a failure also marks the span as an error.
     pub fn set_outcome(&mut self, outcome: Outcome) {
         self.set("tenure.result", outcome.name());
         if let (Some(span), Outcome::Failed) = (&mut self.recording, outcome) {
@@ -149,6 +174,8 @@ mod tests {
         ] {
             assert_eq!(Trace::parse(&header), None, "{header}");
         }
+
+        // Version 01 can have a further part.
         assert_eq!(Trace::parse(&format!("01{}-more", &HEADER[2..])), Trace::parse(HEADER));
     }
 }
