@@ -147,23 +147,23 @@ pub struct JobRecorded {
 }
 
 impl From<v1::AvailabilityResponse> for Availability {
-    fn from(outage: v1::AvailabilityResponse) -> Self {
+    fn from(reply: v1::AvailabilityResponse) -> Self {
         Self {
-            from: rfc3339(outage.from_unix_ms),
-            to: rfc3339(outage.to_unix_ms),
-            availability: outage.availability,
-            objective: outage.objective,
-            up_ms: outage.up_ms,
-            downtime_ms: outage.downtime_ms,
-            unknown_ms: outage.unknown_ms,
-            error_budget_ms: outage.error_budget_ms,
-            error_budget_left_ms: outage.error_budget_left_ms,
-            outages: outage.outages.into_iter().map(Into::into).collect(),
-            unknown: outage.unknown.into_iter().map(Into::into).collect(),
-            quorum: outage.quorum,
-            jobs: outage.jobs.into_iter().map(Into::into).collect(),
-            trading: outage.trading.into_iter().map(Into::into).collect(),
-            strategies: list(outage.strategies),
+            from: rfc3339(reply.from_unix_ms),
+            to: rfc3339(reply.to_unix_ms),
+            availability: reply.availability,
+            objective: reply.objective,
+            up_ms: reply.up_ms,
+            downtime_ms: reply.downtime_ms,
+            unknown_ms: reply.unknown_ms,
+            error_budget_ms: reply.error_budget_ms,
+            error_budget_left_ms: reply.error_budget_left_ms,
+            outages: list(reply.outages),
+            unknown: list(reply.unknown),
+            quorum: reply.quorum,
+            jobs: list(reply.jobs),
+            trading: list(reply.trading),
+            strategies: list(reply.strategies),
         }
     }
 }

@@ -48,15 +48,15 @@ pub struct LogPosition {
 }
 
 impl From<v1::DescribeBackupResponse> for BackupSource {
-    fn from(point: v1::DescribeBackupResponse) -> Self {
+    fn from(reply: v1::DescribeBackupResponse) -> Self {
         Self {
-            point: point.point.map(BackupPoint::from),
-            first_log_index: point.first_log_index,
-            snapshot: point.snapshot.map(|v1::SnapshotId { term, index }| LogPosition { term, index }),
-            replaced: point.replaced,
-            presumes_to_lead: point.leads,
-            out_of_service: point.out_of_service,
-            members: point.members.into_iter().map(MemberView::from).collect(),
+            point: reply.point.map(BackupPoint::from),
+            first_log_index: reply.first_log_index,
+            snapshot: reply.snapshot.map(|v1::SnapshotId { term, index }| LogPosition { term, index }),
+            replaced: reply.replaced,
+            presumes_to_lead: reply.leads,
+            out_of_service: reply.out_of_service,
+            members: reply.members.into_iter().map(MemberView::from).collect(),
         }
     }
 }

@@ -248,8 +248,8 @@ impl Instrument {
             quantity_max: rules.quantity_max.0,
             notional_min: rules.notional_min.0,
             order_types: order_types.collect(),
-            reference_price: digits(rules.reference_price),
-            contract_size: digits(rules.contract_size),
+            reference_price: decimal_text(rules.reference_price),
+            contract_size: decimal_text(rules.contract_size),
         }
     }
 
@@ -279,11 +279,15 @@ impl Account {
             Some(AccountMode::Gateway) => v1::AccountMode::Gateway,
             Some(AccountMode::Direct) => v1::AccountMode::Direct,
         };
+
+        // `warn` is the default, and has no value of its own in gRPC.
         let on_difference = match account.on_difference {
             None | Some(OnDifference::Warn) => v1::OnDifference::Unspecified,
             Some(OnDifference::ReduceOnly) => v1::OnDifference::ReduceOnly,
             Some(OnDifference::CancelOnly) => v1::OnDifference::CancelOnly,
         };
+
+        // The keys of futures stand directly in the account's table, and are one nested message in gRPC.
         let futures = FuturesKeys {
             position_mode: account.position_mode,
             leverage: account.leverage,
@@ -304,11 +308,12 @@ impl Account {
             close_on_unknown: account.close_on_unknown,
             on_difference: on_difference.into(),
             limits: Some(account.limits.into()),
-            symbol_limits: symbol_limits(account.symbol_limits),
+            symbol_limits: symbol_limits_to_wire(account.symbol_limits),
             futures: futures.into_wire(),
         }
     }
 
+    /// Returns the id of an account and its table in the desk file.
     fn from_wire(stored: v1::Account) -> (String, Self) {
         let mode = match stored.mode() {
             v1::AccountMode::Unspecified => None,
@@ -358,7 +363,8 @@ impl Strategy {
             limits,
             symbol_limits: by_symbol,
         } = strategy;
-        let (limits, symbol_limits) = (Some(limits.into()), symbol_limits(by_symbol));
+        let limits = Some(limits.into());
+        let symbol_limits = symbol_limits_to_wire(by_symbol);
         v1::Strategy {
             id,
             accounts,
@@ -374,6 +380,7 @@ impl Strategy {
         }
     }
 
+    /// Returns the id of a strategy and its table in the desk file.
     fn from_wire(strategy: v1::Strategy) -> (String, Self) {
         let v1::Strategy {
             id,
@@ -390,6 +397,8 @@ impl Strategy {
         } = strategy;
         let limits = limits.unwrap_or_default().into();
         let symbol_limits = symbol_limits_from_wire(symbol_limits);
+
+        // gRPC has 0 for a missing value, and the desk file leaves the key out.
         let standbys_min = Some(standbys_min).filter(|count| *count > 0);
         (
             id,
@@ -442,15 +451,15 @@ impl From<Limits> for v1::Limits {
     fn from(limits: Limits) -> Self {
         Self {
             price_collar_bps: limits.price_collar_bps,
-            quantity_max: digits(limits.quantity_max),
-            notional_max: digits(limits.notional_max),
-            position_max: digits(limits.position_max),
+            quantity_max: decimal_text(limits.quantity_max),
+            notional_max: decimal_text(limits.notional_max),
+            position_max: decimal_text(limits.position_max),
             open_orders_max: limits.open_orders_max,
             message_rate: limits
                 .message_rate
                 .map(|MessageRate { count, per_ms }| v1::MessageRate { count, per_ms }),
-            daily_notional_max: digits(limits.daily_notional_max),
-            daily_loss_max: digits(limits.daily_loss_max),
+            daily_notional_max: decimal_text(limits.daily_notional_max),
+            daily_loss_max: decimal_text(limits.daily_loss_max),
             limit_exits: limits.limit_exits,
             long_only: limits.long_only,
             duplicate_window_ms: limits.duplicate_window_ms,
@@ -478,11 +487,11 @@ impl From<v1::Limits> for Limits {
     }
 }
 
-fn digits(number: Option<Number>) -> Option<String> {
+fn decimal_text(number: Option<Number>) -> Option<String> {
     number.map(|Number(digits)| digits)
 }
 
-fn symbol_limits(by_symbol: RecordsByName<Limits>) -> Vec<v1::SymbolLimits> {
+fn symbol_limits_to_wire(by_symbol: RecordsByName<Limits>) -> Vec<v1::SymbolLimits> {
     by_symbol.into_wire(|symbol, limits| v1::SymbolLimits { symbol, limits: Some(limits.into()) })
 }
 

@@ -144,9 +144,10 @@ pub struct NodeCertificate {
 
 impl From<v1::Diagnosis> for Diagnosis {
     fn from(answer: v1::Diagnosis) -> Self {
+        // In gRPC each node has its own rows of these kinds. JSON has one list of each, whose rows name their node.
         let clock = |node, v1::ExchangeClock { venue, ahead_ms }| NodeClock { venue, node, ahead_ms };
         let key_fault = |node, v1::KeyFault { account, fault }| NodeKeyFault { node, account, fault };
-        let way = |node, v1::Way { venue, address, fault, weight_used, weight_per_minute, .. }| NodeWay {
+        let route = |node, v1::Way { venue, address, fault, weight_used, weight_per_minute, .. }| NodeWay {
             node,
             venue,
             address,
@@ -155,9 +156,11 @@ impl From<v1::Diagnosis> for Diagnosis {
             weight_per_minute,
         };
         let certificate = |node, v1::Certificate { file, subject, ends_unix_ms }| {
-            let (ends_at, days_left) = (rfc3339(ends_unix_ms), days_left(ends_unix_ms, answer.at_unix_ms));
+            let ends_at = rfc3339(ends_unix_ms);
+            let days_left = days_left(ends_unix_ms, answer.at_unix_ms);
             NodeCertificate { node, file, subject, ends_at, days_left }
         };
+
         Self {
             cluster_id: Some(answer.cluster_id).filter(|id| !id.is_empty()),
             cluster_name: Some(answer.cluster_name).filter(|name| !name.is_empty()),
@@ -174,18 +177,19 @@ impl From<v1::Diagnosis> for Diagnosis {
             breakers: list(answer.breakers),
             kill_switches: list(answer.kill_switches),
             modes: list(answer.modes),
-            exchange_clocks: of_all(&answer.nodes, |node| &node.exchange_clocks, clock),
-            key_faults: of_all(&answer.nodes, |node| &node.key_faults, key_fault),
-            ways: of_all(&answer.nodes, |node| &node.ways, way),
+            exchange_clocks: rows_of_all_nodes(&answer.nodes, |node| &node.exchange_clocks, clock),
+            key_faults: rows_of_all_nodes(&answer.nodes, |node| &node.key_faults, key_fault),
+            ways: rows_of_all_nodes(&answer.nodes, |node| &node.ways, route),
+            // The warnings are among the problems already.
             notes: answer.notes.into_iter().filter(|note| !note.is_warning).map(Into::into).collect(),
-            certificates: of_all(&answer.nodes, |node| &node.certificates, certificate),
+            certificates: rows_of_all_nodes(&answer.nodes, |node| &node.certificates, certificate),
             nodes: list(answer.nodes),
         }
     }
 }
 
-/// Returns one list of the rows of all nodes, each with the name of its node.
-fn of_all<W: Clone, T>(
+/// Returns one list of the rows of all nodes. `rows` selects those of a node, and `view` converts one, with the name of its node.
+fn rows_of_all_nodes<W: Clone, T>(
     nodes: &[v1::DiagnosedNode],
     rows: fn(&v1::DiagnosedNode) -> &Vec<W>,
     view: impl Fn(String, W) -> T,
@@ -221,6 +225,7 @@ impl From<v1::DiagnosedNode> for Node {
             id,
             name,
             role: status.map(|status| lower_case(status.role().as_str_name(), "ROLE_")),
+            // Every node that answers reports its version, even one that is too old to give its status.
             reachable: node.version.is_some(),
             voter,
             member: !node.removed,

@@ -134,6 +134,7 @@ impl View {
 }
 
 impl From<v1::Lease> for View {
+    /// Creates the full view of a lease that was read or listed: with its standbys, its holder's report and the age of its state.
     fn from(mut lease: v1::Lease) -> Self {
         let standbys = std::mem::take(&mut lease.standbys).into_iter();
         let standbys = standbys.map(|v1::Standby { holder, unfit, .. }| Standby { holder, unfit }).collect();

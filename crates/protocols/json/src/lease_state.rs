@@ -1,4 +1,4 @@
-//! The state of a lease, and the requests that change it.
+//! The state of a lease, and the requests that change it. The *state* is a set of named values that each holder leaves to the next.
 
 use std::collections::BTreeMap;
 
@@ -59,6 +59,7 @@ pub struct StateWritten {
 
 impl From<v1::StateValue> for StateValue {
     fn from(v1::StateValue { key, value, revision, age_ms }: v1::StateValue) -> Self {
+        // A value counts as text if it is UTF-8 without a NUL. Any other is shown in Base64.
         let text = str::from_utf8(&value).ok().filter(|text| !text.contains('\0'));
         let value_base64 = text.is_none().then(|| BASE64_STANDARD.encode(&value));
         Self { key, value: text.map(str::to_owned), value_base64, revision, age_ms }
@@ -81,6 +82,7 @@ impl StateValue {
 }
 
 impl WriteState {
+    /// Returns the gRPC request for the lease with this name.
     pub fn into_wire(self, name: String) -> Result<v1::WriteStateRequest, InvalidRequest> {
         let Self { token, values, guard, request_id } = self;
         Ok(v1::WriteStateRequest {
@@ -94,6 +96,7 @@ impl WriteState {
     }
 }
 
+/// Converts new values by key into the entries of a write. An entry without a value deletes its key.
 pub(crate) fn entries(values: BTreeMap<String, Option<String>>) -> Vec<v1::StateEntry> {
     values.into_iter().map(|(key, value)| v1::StateEntry { key, value: value.map(Into::into) }).collect()
 }

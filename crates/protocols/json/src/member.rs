@@ -126,6 +126,7 @@ impl ClusterChange {
 }
 
 impl MemberChange {
+    /// Returns the member with this id, and the actor and reason for the audit history, as the fields of a gRPC request.
     pub fn into_wire(self, id: u64) -> (Option<v1::Member>, Option<v1::Reason>) {
         let Self { name, peer, api, redis, sentinel, http, actor, reason } = self;
         let member = v1::Member { id, name, peer, api, redis, sentinel, http, voter: false };

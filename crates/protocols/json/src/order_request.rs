@@ -216,18 +216,23 @@ struct Fill {
 }
 
 impl NewOrder {
+    /// Returns the gRPC order and its request id, which is empty if the client gave none. Fails for a malformed request id, or an
+    /// unknown value of an enum.
     pub fn into_wire(self) -> Result<(v1::NewOrder, Bytes), InvalidRequest> {
         let request_id = parse_request_id(self.request_id.as_deref())?;
-        let side = word("side", &self.side, |word| v1::Side::from_str_name(&format!("SIDE_{word}")))?;
+        let side = parse_enum("side", &self.side, |word| v1::Side::from_str_name(&format!("SIDE_{word}")))?;
         let order_type = order_type(&self.r#type)?;
         let time_in_force = time_in_force(&self.time_in_force)?;
-        let self_trade_prevention = word("self_trade_prevention", &self.self_trade_prevention, |word| {
-            v1::SelfTradePrevention::from_str_name(&format!("SELF_TRADE_PREVENTION_{word}"))
-        })?;
+        let self_trade_prevention =
+            parse_enum("self_trade_prevention", &self.self_trade_prevention, |word| {
+                v1::SelfTradePrevention::from_str_name(&format!("SELF_TRADE_PREVENTION_{word}"))
+            })?;
         let position_side = position_side(&self.position_side)?;
-        let working_type = word("working_type", &self.working_type, |word| {
+        let working_type = parse_enum("working_type", &self.working_type, |word| {
             v1::WorkingType::from_str_name(&format!("WORKING_TYPE_{word}"))
         })?;
+
+        // The pattern has no `..`, so a new field does not compile until it is passed on. Those with `_` were parsed above.
         let Self {
             key,
             account,
@@ -325,6 +330,7 @@ impl Batch {
                 "request_id: set it once for the whole batch, next to `orders`".into(),
             ));
         }
+
         let orders = orders.into_iter().map(|order| order.into_wire().map(|(order, _)| order));
         Ok(v1::SubmitBatchRequest { orders: orders.collect::<Result<_, _>>()?, request_id })
     }
@@ -345,18 +351,20 @@ impl Report {
         if self.order_id.is_some() && self.client_order_id.is_some() {
             return Err(InvalidRequest("set either order_id or client_order_id, not both".into()));
         }
-        let client = self.client_order_id.map(Which::ClientOrderId);
-        let ended = word("ended", &self.ended, |word| {
+        let which = self.order_id.map(Which::OrderId).or(self.client_order_id.map(Which::ClientOrderId));
+
+        let ended = parse_enum("ended", &self.ended, |word| {
             v1::OrderStatus::from_str_name(&format!("ORDER_STATUS_{word}"))
         })?;
-        let unknown = word("unknown", &self.unknown, |word| {
+        let unknown = parse_enum("unknown", &self.unknown, |word| {
             v1::UnknownCause::from_str_name(&format!("UNKNOWN_CAUSE_{word}"))
         })?;
-        let cancel = word("cancel", &self.cancel, |word| {
+        let cancel = parse_enum("cancel", &self.cancel, |word| {
             v1::CancelOutcome::from_str_name(&format!("CANCEL_OUTCOME_{word}"))
         })?;
+
         Ok(v1::OrderReport {
-            which: self.order_id.map(Which::OrderId).or(client),
+            which,
             acknowledged: self.acknowledged,
             venue_order_id: self.venue_order_id,
             cumulative_quantity: self.cumulative_quantity,
@@ -424,7 +432,7 @@ impl ToSchema for StringOrNumber {}
 
 /// Parses a venue's id or code from a string or a number. Most venues use numbers, and bots may forward them unchanged.
 fn string_or_number<'de, D: Deserializer<'de>>(input: D) -> Result<Option<String>, D::Error> {
-    Ok(Option::<StringOrNumber>::deserialize(input)?.map(|said| match said {
+    Ok(Option::<StringOrNumber>::deserialize(input)?.map(|value| match value {
         StringOrNumber::Text(text) => text,
         StringOrNumber::Positive(number) => number.to_string(),
         StringOrNumber::Negative(number) => number.to_string(),
@@ -432,27 +440,30 @@ fn string_or_number<'de, D: Deserializer<'de>>(input: D) -> Result<Option<String
 }
 
 fn order_type(text: &str) -> Result<i32, InvalidRequest> {
-    word("type", text, |word| v1::OrderType::from_str_name(&format!("ORDER_TYPE_{word}")))
+    parse_enum("type", text, |word| v1::OrderType::from_str_name(&format!("ORDER_TYPE_{word}")))
 }
 
 fn time_in_force(text: &str) -> Result<i32, InvalidRequest> {
-    word("time_in_force", text, |word| v1::TimeInForce::from_str_name(&format!("TIME_IN_FORCE_{word}")))
+    parse_enum("time_in_force", text, |word| v1::TimeInForce::from_str_name(&format!("TIME_IN_FORCE_{word}")))
 }
 
 pub(crate) fn position_side(text: &str) -> Result<i32, InvalidRequest> {
-    word("position_side", text, |word| v1::PositionSide::from_str_name(&format!("POSITION_SIDE_{word}")))
+    parse_enum("position_side", text, |word| {
+        v1::PositionSide::from_str_name(&format!("POSITION_SIDE_{word}"))
+    })
 }
 
-/// Parses a word of an enum in upper or lower case. Returns 0 for an empty one.
-fn word<E: Into<i32>>(
+/// Parses a value of a protobuf enum in upper or lower case, and returns its number: 0, the unspecified value, for an empty text.
+/// `variant_of` looks the upper-case word up, and `field` names it in the error.
+fn parse_enum<E: Into<i32>>(
     field: &str,
     text: &str,
-    named: impl FnOnce(String) -> Option<E>,
+    variant_of: impl FnOnce(String) -> Option<E>,
 ) -> Result<i32, InvalidRequest> {
     if text.is_empty() {
         return Ok(0);
     }
-    named(text.to_ascii_uppercase())
+    variant_of(text.to_ascii_uppercase())
         .map(E::into)
         .ok_or_else(|| InvalidRequest(format!("{field}: unknown value {text:?}")))
 }

@@ -145,18 +145,20 @@ impl From<v1::OverviewResponse> for Overview {
 impl From<v1::SeriesResponse> for Series {
     fn from(reply: v1::SeriesResponse) -> Self {
         let v1::SeriesResponse { header: _, range, from_unix_ms, step_ms, steps, assets, points } = reply;
+
+        // gRPC lists only the steps that have a point. A chart needs one item for every step, with null for a gap.
         let by_step: BTreeMap<_, _> = points.iter().map(|point| (point.step, point)).collect();
-        let all = Vec::from_iter((0..steps).map(|step| by_step.get(&step).copied()));
+        let slots = Vec::from_iter((0..steps).map(|step| by_step.get(&step).copied()));
 
         let of_asset = |asset: String| AssetSeries {
-            profit: column(&all, |point| Some(row_of(point, &asset)?.profit.clone())),
-            exposure: column(&all, |point| Some(row_of(point, &asset)?.exposure.clone())),
+            profit: column(&slots, |point| Some(row_of(point, &asset)?.profit.clone())),
+            exposure: column(&slots, |point| Some(row_of(point, &asset)?.exposure.clone())),
             asset,
         };
         let latency = LatencySeries {
-            orders: column(&all, |point| Some(point.orders)),
-            median_ms: column(&all, |point| point.median_ms),
-            p99_ms: column(&all, |point| point.p99_ms),
+            orders: column(&slots, |point| Some(point.orders)),
+            median_ms: column(&slots, |point| point.median_ms),
+            p99_ms: column(&slots, |point| point.p99_ms),
         };
 
         Self {
@@ -170,7 +172,7 @@ impl From<v1::SeriesResponse> for Series {
     }
 }
 
-/// Returns one value of each step.
+/// Returns one value for each step: `None` if the step has no point, or its point has no such value.
 fn column<T>(
     steps: &[Option<&v1::SeriesPoint>],
     value: impl Fn(&v1::SeriesPoint) -> Option<T>,
@@ -178,6 +180,7 @@ fn column<T>(
     steps.iter().map(|point| point.and_then(&value)).collect()
 }
 
+/// Returns the figures of one quote asset at a point.
 fn row_of<'a>(point: &'a v1::SeriesPoint, asset: &str) -> Option<&'a v1::AssetPoint> {
     point.assets.iter().find(|row| row.asset == asset)
 }

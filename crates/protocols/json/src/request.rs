@@ -26,6 +26,7 @@ pub struct ChangeReason {
 }
 
 impl ChangeReason {
+    /// Returns the fields `reason` and `request_id` of a gRPC request. Fails if the request id is malformed.
     pub fn into_wire(self) -> Result<(Option<v1::Reason>, Bytes), InvalidRequest> {
         let Self { actor, reason, request_id } = self;
         Ok((Some(v1::Reason { actor, text: reason }), parse_request_id(request_id.as_deref())?))
@@ -35,13 +36,17 @@ impl ChangeReason {
 /// Parses a request id: 32 hexadecimal digits, with or without the hyphens of a UUID. Returns an empty one for none.
 pub fn parse_request_id(text: Option<&str>) -> Result<Bytes, InvalidRequest> {
     let Some(text) = text else { return Ok(Bytes::new()) };
+
+    // A UUID has groups of 8, 4, 4, 4 and 12 digits.
     let hyphens: Vec<usize> = text.match_indices('-').map(|(at, _)| at).collect();
-    let digits = text.replace('-', "");
-    let shaped = hyphens.is_empty() || hyphens == [8, 13, 18, 23];
+    let has_valid_hyphens = hyphens.is_empty() || hyphens == [8, 13, 18, 23];
+
     // Check each digit: the parser below would also accept a sign.
-    let hexadecimal = digits.len() == 32 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+    let digits = text.replace('-', "");
+    let has_valid_digits = digits.len() == 32 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+
     match u128::from_str_radix(&digits, 16) {
-        Ok(id) if shaped && hexadecimal => Ok(Bytes::copy_from_slice(&id.to_be_bytes())),
+        Ok(id) if has_valid_hyphens && has_valid_digits => Ok(Bytes::copy_from_slice(&id.to_be_bytes())),
         _ => Err(InvalidRequest("request_id: must be a UUID, or 32 hexadecimal digits".into())),
     }
 }

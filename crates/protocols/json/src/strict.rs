@@ -30,10 +30,12 @@ impl<T> RecordsByName<T> {
         self.0.is_empty()
     }
 
+    /// Returns a list of gRPC messages, sorted by name. `record` makes one from a name and its record.
     pub(crate) fn into_wire<W>(self, record: impl Fn(String, T) -> W) -> Vec<W> {
         self.0.into_iter().map(|(name, value)| record(name, value)).collect()
     }
 
+    /// Collects a list of gRPC messages. `record` splits one into its name and its record.
     pub(crate) fn from_wire<W>(records: Vec<W>, record: impl Fn(W) -> (String, T)) -> Self {
         Self(records.into_iter().map(record).collect())
     }

@@ -153,6 +153,7 @@ impl KillSwitch {
         switches.kill_switches.into_iter().map(Self::from).collect()
     }
 
+    /// Returns the view of a kill switch that is not engaged. The cluster lists only engaged ones.
     pub fn released(scope: String) -> Self {
         Self { scope, engaged: false, note: Note::default(), mass_cancel: None }
     }
@@ -185,6 +186,7 @@ impl TradingMode {
         switches.modes.into_iter().map(Self::from).collect()
     }
 
+    /// Returns the view of a scope in the normal mode. The cluster lists only other modes.
     pub fn normal(scope: String) -> Self {
         Self { scope, mode: Mode(v1::TradingMode::Normal).to_string(), note: Note::default() }
     }
@@ -205,6 +207,7 @@ pub struct Breaker {
 impl Breaker {
     /// Returns the breakers of all venues, and of removed venues that would be stopped if they were added again.
     pub fn all(configuration: v1::Configuration, switches: v1::SwitchesResponse) -> Vec<Self> {
+        // A venue whose breaker has never changed has no record, and counts as closed.
         let untouched = |venue: String| Self {
             venue,
             state: breaker_word(v1::BreakerState::Closed),
@@ -213,12 +216,13 @@ impl Breaker {
         };
         let venues = configuration.venues.into_iter().map(|venue| (venue.id.clone(), untouched(venue.id)));
         let mut all: BTreeMap<String, Self> = venues.collect();
-        let turned = switches.turned_breakers.into_iter().map(|breaker| {
+
+        // The leader sets the automatic states. An operator's forced opening comes later in the chain, so it overrides them.
+        let automatic = switches.turned_breakers.into_iter().map(|breaker| {
             (breaker.turn.clone().unwrap_or_default(), breaker.state(), breaker.retry_after_ms)
         });
         let forced = switches.breakers.into_iter().map(|switch| (switch, v1::BreakerState::ForcedOpen, None));
-        // A forced opening overrides the automatic state.
-        for (switch, state, retry_after_ms) in turned.chain(forced) {
+        for (switch, state, retry_after_ms) in automatic.chain(forced) {
             let venue = switch.subject.clone().unwrap_or_default().name;
             all.insert(
                 venue.clone(),
@@ -245,19 +249,22 @@ pub struct SwitchedKillSwitch {
 }
 
 impl SwitchedKillSwitch {
-    /// Warns if orders were to be canceled, and the nodes have only engaged the switch.
+    /// Combines a request with its response. Adds a warning if orders were to be canceled, and the nodes have only engaged the switch.
     pub fn new(
         scope: &Scope,
         request: &v1::SetKillSwitchRequest,
         response: v1::SetKillSwitchResponse,
     ) -> Self {
         let v1::SetKillSwitchResponse { header: _, changed, mut warning, mass_cancel } = response;
+
+        // A node that is too old for these fields skips them, and reports no mass cancel.
         if (request.cancel || request.cancel_except_stops) && mass_cancel.is_none() {
             let version = if request.cancel_except_stops { "0.4.0" } else { "0.3.0" };
             warning = format!(
                 "no order is canceled: that needs version {version} on all nodes, and `tenure upgrade finish`"
             );
         }
+
         let mass_cancel = mass_cancel.map(MassCancel::from);
         Self { scope: scope.to_string(), engaged: request.engaged, changed, warning, mass_cancel }
     }

@@ -94,12 +94,15 @@ impl From<v1::Verdict> for Verdict {
 impl From<v1::GatewayAccount> for GatewayAccount {
     fn from(gateway: v1::GatewayAccount) -> Self {
         let v1::GatewayAccount { account, reconciled, unresolved, closure, closed_symbols } = gateway;
+
+        // gRPC groups the closed symbols by their cause. JSON has one row for each symbol.
         let closed_symbols = closed_symbols.into_iter().flat_map(|v1::ClosedSymbols { closure, symbols }| {
             let closure = Closure::from(closure.unwrap_or_default());
             symbols.into_iter().map(move |symbol| ClosedSymbol { symbol, closure: closure.clone() })
         });
-        let (closed, closed_symbols) = (closure.map(Closure::from), closed_symbols.collect());
-        Self { account, reconciled, unresolved, closed, closed_symbols }
+
+        let closed = closure.map(Closure::from);
+        Self { account, reconciled, unresolved, closed, closed_symbols: closed_symbols.collect() }
     }
 }
 

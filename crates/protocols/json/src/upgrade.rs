@@ -63,8 +63,11 @@ impl From<v1::UpgradeStatusResponse> for Upgrade {
 
 impl From<consensus::Upgrade> for Upgrade {
     fn from(upgrade: consensus::Upgrade) -> Self {
-        let (newest_level, blocked) = (upgrade.newest_level().0, upgrade.blocked());
+        let newest_level = upgrade.newest_level().0;
+        let blocked = upgrade.blocked();
         let next = upgrade.next().map(str::to_owned);
+
+        // A member that does not answer has no build.
         let member = |(member, build): (Member, Option<Build>)| {
             let (version, newest_level) = build.map(|build| (build.version, build.newest_level.0)).unzip();
             MemberBuild { id: member.id.0, name: member.name, version, newest_level }

@@ -7,6 +7,8 @@ use utoipa::openapi::{RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
 use wire::v1;
 
+/// Declares one type without values for each enum of `v1` with the same name. A line has the prefix of the enum's values, which
+/// JSON leaves out, and the description for the OpenAPI document.
 macro_rules! words {
     ($($name:ident = $prefix:literal, $about:literal;)+) => {$(
         #[doc = $about]
@@ -51,6 +53,7 @@ impl PositionSide {
     }
 }
 
+/// Returns the schema of a string that must be one of these words.
 fn schema(about: &str, words: Vec<&str>) -> RefOr<Schema> {
     Object::builder().schema_type(Type::String).description(Some(about)).enum_values(Some(words)).into()
 }
