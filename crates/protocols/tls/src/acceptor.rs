@@ -1,7 +1,7 @@
 //! Handshakes with clients and other nodes, for one listener.
 //!
 //! `node` passes every accepted connection through it. A client that fails is disconnected, and the log says why: at most once a
-//! minute for the same reason. A silent client delays nobody: it has no turn among the [`Handshakes`] yet.
+//! minute for the same reason. A silent client delays no other: it counts towards the limit of [`Handshakes`] only from its first byte.
 
 use std::io;
 use std::net::SocketAddr;
@@ -60,7 +60,7 @@ pub struct Accepted {
     pub stream: crate::Stream,
     pub peer: SocketAddr,
     pub local: SocketAddr,
-    /// Owner of the client's certificate, which an authority of this node has signed.
+    /// Owner of the client's certificate, which a CA of this node has signed.
     pub owner: Option<Owner>,
 }
 
@@ -74,6 +74,7 @@ impl Accepted {
 #[derive(Clone)]
 pub struct Acceptor(pub(crate) Option<Arc<Secured>>);
 
+/// The state of a listener with TLS.
 pub(crate) struct Secured {
     listener: &'static str,
     pub(crate) protocol: Protocol,
@@ -132,16 +133,21 @@ impl Acceptor {
 }
 
 impl Secured {
+    /// Returns the stream, and the owner of the client's certificate if it has shown one. An error is the reason for the log.
     pub(crate) async fn accept(&self, socket: TcpStream) -> Result<(crate::Stream, Option<Owner>), String> {
+        // The first byte shows whether the client speaks TLS. If TLS is optional, any other client is served without it.
         let first = first_byte(&socket).await;
         if self.is_optional && !matches!(first, Ok(HANDSHAKE_RECORD)) {
             return Ok((Either::Left(socket), None));
         }
         first?;
+
         let acceptor = TlsAcceptor::from(self.keyring.server(self.protocol));
         let stream = self.handshakes.complete(acceptor, socket).await?;
-        let certificates = stream.get_ref().1.peer_certificates();
-        let owner = certificates.and_then(|chain| owner(chain.first()?));
+        let (_, session) = stream.get_ref();
+        let owner = session.peer_certificates().and_then(|chain| owner(chain.first()?));
+
+        // The same CA signs the certificates of users, and a user must not pass for a member of the cluster.
         if self.protocol == Protocol::Peer && !matches!(owner, Some(Owner::Node(_))) {
             let owner = owner.map_or("nobody".into(), |owner| owner.to_string());
             return Err(format!("the certificate belongs to {owner}, not to a node"));

@@ -1,6 +1,6 @@
-//! An authority for clusters that have none: it signs the certificates of nodes and users.
+//! A certificate authority (CA) for clusters that have none: it signs the certificates of nodes and users.
 //!
-//! `tenure cert init|issue` uses it on an operator's machine, and `tenure dev --tls` for its nodes. The key of the authority never
+//! `tenure cert init|issue` uses it on an operator's machine, and `tenure dev --tls` for its nodes. The key of the CA never
 //! lies on a node: its owner can pass for any node and any user.
 
 use std::net::IpAddr;
@@ -47,15 +47,16 @@ pub enum Error {
     Signing(#[source] rcgen::Error),
 }
 
-/// Creates an authority.
+/// Creates a CA.
 pub fn create(name: &str, now: SystemTime, valid_for: Duration) -> Result<Pair, Error> {
     let key = new_key()?;
     Ok(Pair { certificate: self_sign(&key, name, now, valid_for)?, key })
 }
 
-/// Returns the certificate of an authority with this key.
+/// Returns the certificate of a CA with this key.
 pub fn self_sign(key: &str, name: &str, now: SystemTime, valid_for: Duration) -> Result<String, Error> {
     let mut params = params(name, now, valid_for);
+    // A path length of 0: it signs nodes and users, and no intermediate certificates.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     let key = KeyPair::from_pem(key).map_err(Error::Key)?;
@@ -75,16 +76,20 @@ pub fn certify(authority: &Pair, key: &str, request: &Request<'_>) -> Result<Str
         Owner::Node(id) => format!("node-{id}"),
         Owner::User(name) => name.clone(),
     };
+
     let mut params = params(&name, request.now, request.valid_for);
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+
+    // A node is a server too. Clients check its hosts, and peers the name with its id.
     if let Owner::Node(id) = request.owner {
         params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
         params.subject_alt_names =
             request.hosts.iter().map(|host| host_name(host)).collect::<Result<_, _>>()?;
         params.subject_alt_names.push(host_name(&node_name(*id))?);
     }
+
     let key = KeyPair::from_pem(key).map_err(Error::Key)?;
     Ok(params.signed_by(&key, &issuer).map_err(Error::Signing)?.pem())
 }
@@ -94,7 +99,7 @@ pub fn new_key() -> Result<String, Error> {
     Ok(KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(Error::Signing)?.serialize_pem())
 }
 
-/// Checks that an authority can sign: its key belongs to the first certificate of its file.
+/// Checks that a CA can sign: its key belongs to the first certificate of its file.
 pub fn check(authority: &Pair) -> Result<(), Error> {
     let key = KeyPair::from_pem(&authority.key).map_err(Error::Authority)?;
     let (_, first) = parse_x509_pem(authority.certificate.as_bytes()).map_err(|_| Error::Mismatch)?;
@@ -108,6 +113,7 @@ fn issuer(authority: &Pair) -> Result<Issuer<'static, KeyPair>, Error> {
     Issuer::from_ca_cert_pem(&authority.certificate, key).map_err(Error::Authority)
 }
 
+/// Returns the common name and the period of validity that every new certificate has.
 fn params(name: &str, now: SystemTime, valid_for: Duration) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
@@ -117,10 +123,12 @@ fn params(name: &str, now: SystemTime, valid_for: Duration) -> CertificateParams
     params
 }
 
+/// Returns the subject alternative name for an IP address or a host name. Wildcards are refused.
 fn host_name(host: &str) -> Result<SanType, Error> {
     if let Ok(address) = host.parse::<IpAddr>() {
         return Ok(SanType::IpAddress(address));
     }
+
     let is_name =
         !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'));
     let name = is_name.then(|| host.try_into().ok()).flatten();

@@ -1,4 +1,4 @@
-//! Certificate, private key and authorities, read from PEM files and checked against each other.
+//! Certificate, private key and CAs, read from PEM files and checked against each other.
 //!
 //! A node loads them at its start and at each reload; the operator's commands load them once. Every error names the file and says
 //! what to do. A key never appears in an error or a log.
@@ -24,14 +24,16 @@ pub struct Files {
     /// Certificate, followed by intermediate ones if there are any.
     pub certificate: PathBuf,
     pub key: PathBuf,
-    /// Authorities whose certificates are accepted. Several of them, while one replaces another.
+    /// CAs whose certificates are accepted. Several of them, while one replaces another.
     pub authority: PathBuf,
 }
 
 /// Credentials that fit together.
 pub struct Credentials {
+    /// The own chain of certificates with its private key.
     pub(crate) certified: Arc<CertifiedKey>,
     pub(crate) authorities: Arc<RootCertStore>,
+    /// The own certificate, the intermediate ones, then the CAs.
     pub(crate) certificates: Vec<CertificateInfo>,
 }
 
@@ -71,10 +73,13 @@ impl Credentials {
         let (mut certificates, chain) = read_certificates(&files.certificate)?;
         let (authorities, roots) = read_authorities(&files.authority)?;
         certificates.extend(authorities);
+
         let key = read_key(&files.key)?;
         let key = any_supported_type(&key).map_err(|_| {
             wrong(&files.key, "the key must be RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519")
         })?;
+
+        // `Unknown` means that rustls cannot compare this kind of key, which proves no mismatch.
         let certified = CertifiedKey::new(chain, key);
         match certified.keys_match() {
             Ok(()) | Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::Unknown)) => {}
@@ -89,6 +94,7 @@ impl Credentials {
         Ok(Self { certified: Arc::new(certified), authorities: Arc::new(roots), certificates })
     }
 
+    /// Returns whether both have the same certificates. The keys need no comparison: each belongs to its certificate.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         self.certified.cert == other.certified.cert
             && self.authorities.roots == other.authorities.roots
@@ -96,7 +102,7 @@ impl Credentials {
     }
 }
 
-/// Reads certificates in PEM. There is at least one.
+/// Reads the certificates of a PEM file, and returns their descriptions and their bytes. Fails if there is none.
 fn read_certificates(file: &Path) -> Result<(Vec<CertificateInfo>, Vec<CertificateDer<'static>>), Error> {
     let text = read(file)?;
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
@@ -108,7 +114,7 @@ fn read_certificates(file: &Path) -> Result<(Vec<CertificateInfo>, Vec<Certifica
     Ok((described, chain))
 }
 
-/// Reads the authorities whose certificates are accepted.
+/// Reads the CAs whose certificates are accepted.
 pub(crate) fn read_authorities(file: &Path) -> Result<(Vec<CertificateInfo>, RootCertStore), Error> {
     let (described, certificates) = read_certificates(file)?;
     let mut roots = RootCertStore::empty();
@@ -119,22 +125,27 @@ pub(crate) fn read_authorities(file: &Path) -> Result<(Vec<CertificateInfo>, Roo
 }
 
 fn read_key(file: &Path) -> Result<PrivateKeyDer<'static>, Error> {
-    // The text of this error can contain a part of the file.
+    // The parser's error is dropped, because its text can contain a part of the key.
     PrivateKeyDer::from_pem_slice(&read(file)?)
         .map_err(|_| wrong(file, "no private key in it; it must hold an unencrypted key in PEM"))
 }
 
-/// Reads a PEM file. It can be joined from files that begin with a byte order mark, or end without a line break.
+/// Reads a PEM file, and returns its text in a form that the parser accepts.
 fn read(file: &Path) -> Result<Vec<u8>, Error> {
     let unreadable = |source| Error::Unreadable { file: file.to_owned(), source };
+
+    // One byte beyond the limit shows that the file is too large.
     let mut bytes = Vec::new();
     let opened = std::fs::File::open(file).map_err(unreadable)?;
     opened.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(wrong(file, format!("larger than {FILE_BYTES_MAX} bytes")));
     }
+
     // Comments between the blocks can have any encoding.
     let pem = text::file::read_from(&bytes[..]).unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into());
+
+    // The file can be joined from files that begin with a byte order mark, or end without a line break.
     Ok(pem.replace(text::file::MARK, "").replace("-----BEGIN", "\n-----BEGIN").into())
 }
 
@@ -142,7 +153,8 @@ fn describe(file: &Path, certificate: &CertificateDer<'_>) -> Result<Certificate
     let (_, parsed) = X509Certificate::from_der(certificate).map_err(|error| wrong(file, error))?;
     let subject = common_name(&parsed).map(str::to_owned);
     let subject = subject.or_else(|| Some(Owner::of(&parsed)?.to_string())).unwrap_or_default();
-    // The last second of its validity belongs to it.
+
+    // In X.509 `not_after` is the last valid second, and `ends_at` is the first invalid one.
     let end_s = u64::try_from(parsed.validity().not_after.timestamp().saturating_add(1)).unwrap_or(0);
     Ok(CertificateInfo { file: file.to_owned(), subject, ends_at: UNIX_EPOCH + Duration::from_secs(end_s) })
 }

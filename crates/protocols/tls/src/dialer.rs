@@ -50,12 +50,14 @@ impl Dialer {
         self.secure(open(address).await?, node, address).await
     }
 
-    /// Opens a new connection to a node, waits until that node has accepted it, and closes it. A node that takes the connection and
-    /// then hangs is no error: it has neither a wrong certificate nor a firewall before it.
+    /// Tests whether a new connection to a node works: opens one, waits until that node has accepted it, and closes it.
+    ///
+    /// The test looks for wrong certificates and firewalls. So a node that takes the connection and then hangs is no error.
     pub async fn probe(&self, node: u64, address: &str) -> io::Result<()> {
         let socket = timeout(HANDSHAKE_TIMEOUT, open(address)).await??;
         let accepted = async {
             let mut stream = self.secure(socket, node, address).await?;
+
             // With TLS 1.3 the client's handshake ends before the server has verified its certificate.
             // A refusal can make the write fail; the read then returns its cause.
             let _ = stream.write_all(HTTP2_PREFACE).await;
@@ -64,6 +66,7 @@ impl Dialer {
         timeout(HANDSHAKE_TIMEOUT, accepted).await.unwrap_or(Ok(()))
     }
 
+    /// Makes the handshake on an open socket, unless TLS is off. The peer must show the certificate of the node with this id.
     async fn secure(&self, socket: TcpStream, node: u64, address: &str) -> io::Result<Stream> {
         let Some(keyring) = &self.keyring else { return Ok(Either::Left(socket)) };
         let name = ServerName::try_from(node_name(node)).expect("a DNS name");
@@ -71,10 +74,13 @@ impl Dialer {
             Ok(stream) => return Ok(stream),
             Err(error) => error,
         };
+
         if self.failures.is_new(&format!("{node} {error}")) {
             let without = self.is_optional;
             tracing::warn!(peer = node, address, why = %error, without, "TLS to another node failed");
         }
+
+        // The failed handshake has used the socket up, so the fallback without TLS needs a new one.
         if self.is_optional { open(address).await.map(Either::Left) } else { Err(error) }
     }
 }
@@ -84,7 +90,7 @@ impl Dialer {
 pub struct Client(pub(crate) Arc<ClientConfig>);
 
 impl Client {
-    /// Reads the authority, and the own certificate with its key if there is one.
+    /// Reads the CA, and the own certificate with its key if there is one.
     pub fn load(authority: &Path, own: Option<(&Path, &Path)>) -> Result<Self, Error> {
         let config = match own {
             Some((certificate, key)) => {
@@ -101,7 +107,8 @@ impl Client {
         Ok(Self(Arc::new(config)))
     }
 
-    /// Uses the authorities of a node, and its certificate if its own listeners require one. That can be valid only for servers.
+    /// Returns a client for the listeners of a node, with that node's CAs. It shows the node's certificate only if they
+    /// require one, because the certificate may be valid only for servers.
     pub fn of(keyring: &Keyring) -> Self {
         Self(keyring.client_of_listeners())
     }
@@ -110,6 +117,8 @@ impl Client {
     pub async fn connect(&self, protocol: Protocol, address: &str) -> io::Result<Stream> {
         let mut config = ClientConfig::clone(&self.0);
         config.alpn_protocols = protocol.alpn();
+
+        // An IPv6 address has brackets in HOST:PORT, and none in a certificate.
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let name =
             ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)?;

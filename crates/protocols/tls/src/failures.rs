@@ -1,4 +1,4 @@
-//! Reasons of failed handshakes, in words that tell an operator what to change, and a limit on how often they are logged.
+//! Reasons of failed handshakes, in words that show an operator what to change, and a limit on how often they are logged.
 //!
 //! A client with a wrong certificate tries again many times a second.
 
@@ -10,15 +10,17 @@ use tokio_rustls::rustls::{AlertDescription, CertificateError, Error, InvalidMes
 
 use crate::limits::{FAILURES_MAX, HANDSHAKE_TIMEOUT, REPEATED_AFTER};
 
-/// Failures that were logged lately.
+/// The failures that were logged lately, each with the time of its log line.
 #[derive(Default)]
 pub(crate) struct Failures(Mutex<Vec<(String, Instant)>>);
 
 impl Failures {
-    /// Returns whether to log this failure now.
+    /// Returns whether to log this failure now, and if so notes it as logged. The same reason is logged once in
+    /// [`REPEATED_AFTER`], and at most [`FAILURES_MAX`] different ones are.
     pub(crate) fn is_new(&self, why: &str) -> bool {
         let mut logged = self.0.lock();
         logged.retain(|(_, at)| at.elapsed() < REPEATED_AFTER);
+
         let is_new = logged.len() < FAILURES_MAX && !logged.iter().any(|(known, _)| known == why);
         if is_new {
             logged.push((why.to_owned(), Instant::now()));
@@ -42,6 +44,8 @@ pub(crate) fn reason(error: &io::Error) -> String {
             _ => error.to_string(),
         };
     };
+
+    // An alert is the other end's objection to this node. `InvalidCertificate` is this node's objection to the other end.
     match tls {
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
             "the other end does not speak TLS".into()
@@ -65,6 +69,7 @@ pub(crate) fn reason(error: &io::Error) -> String {
     }
 }
 
+/// Returns the reason why this node has refused the certificate of the other end.
 fn certificate_reason(why: &CertificateError) -> String {
     match why {
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
@@ -76,7 +81,7 @@ fn certificate_reason(why: &CertificateError) -> String {
         CertificateError::UnknownIssuer => {
             "the certificate of the other end is not signed by an authority in tls.authority".into()
         }
-        // A self-signed certificate is usually that of an authority.
+        // For example `CaUsedAsEndEntity`: a self-signed certificate is usually that of a CA.
         CertificateError::Other(why) => format!("the certificate of the other end cannot be used: {why}"),
         other => format!("the certificate of the other end cannot be used: {other}"),
     }

@@ -25,9 +25,12 @@ pub struct Keyring {
     current: RwLock<Arc<Current>>,
 }
 
+/// One set of credentials, with the configurations of rustls that are made from it.
 struct Current {
     credentials: Credentials,
+    /// One for each [`Protocol`], in the order of its variants.
     servers: [Arc<ServerConfig>; Protocol::ALL.len()],
+    /// For the connections to other nodes.
     client: Arc<ClientConfig>,
 }
 
@@ -48,26 +51,34 @@ impl Keyring {
         }
     }
 
-    /// Loads the files again, and returns whether they have changed. After an error the old credentials stay in use. A fault that
-    /// those have as well is no error, so that they can be renewed.
+    /// Loads the files again, and returns whether they have changed. After an error the old credentials stay in use.
     pub fn reload(&self, now: SystemTime) -> Result<bool, Error> {
-        let (new, current) = (Credentials::load(&self.files)?, self.current());
+        let new = Credentials::load(&self.files)?;
+        let current = self.current();
         if new.is_same(&current.credentials) {
             return Ok(false);
         }
-        // An expiry hides the other faults, so those of an expired certificate are taken from its last second.
-        let chain = current.credentials.certificates.iter().filter(|it| it.file == self.files.certificate);
-        let last_valid = chain.map(|it| it.ends_at - Duration::from_secs(1)).fold(now, SystemTime::min);
-        let (faults, known) =
-            (self.purpose.faults(&new, now), self.purpose.faults(&current.credentials, last_valid));
-        if faults.iter().any(|fault| is_of_dates(fault) || !known.contains(fault)) {
+
+        // An expiry hides the other faults. So if the chain in use has expired, it is verified at its last valid second.
+        let mut last_valid = now;
+        for certificate in &current.credentials.certificates {
+            if certificate.file == self.files.certificate {
+                last_valid = last_valid.min(certificate.ends_at - Duration::from_secs(1));
+            }
+        }
+
+        // A fault that the old credentials have as well is accepted, or they could never be renewed. Wrong dates never are.
+        let faults = self.purpose.faults(&new, now);
+        let old_faults = self.purpose.faults(&current.credentials, last_valid);
+        if faults.iter().any(|fault| is_of_dates(fault) || !old_faults.contains(fault)) {
             return Err(Error::Refused { file: self.files.certificate.clone(), faults });
         }
+
         *self.current.write() = Arc::new(Current::new(new, &self.purpose));
         Ok(true)
     }
 
-    /// Returns the own certificate, the intermediate ones, then the authorities.
+    /// Returns the own certificate, the intermediate ones, then the CAs.
     pub fn certificates(&self) -> Vec<CertificateInfo> {
         self.current.read().credentials.certificates.clone()
     }
@@ -80,12 +91,14 @@ impl Keyring {
         self.current.read().servers[protocol as usize].clone()
     }
 
+    /// Returns the configuration of a client of this node's listeners. It has the own certificate only if they require one.
     pub(crate) fn client_of_listeners(&self) -> Arc<ClientConfig> {
         let Credentials { certified, authorities, .. } = &self.current().credentials;
         let own = self.purpose.needs_client_certificates.then(|| certified.clone());
         Arc::new(client_config(authorities.clone(), own))
     }
 
+    /// Returns the configuration for connections to other nodes.
     pub(crate) fn client(&self) -> Arc<ClientConfig> {
         self.current.read().client.clone()
     }
@@ -95,9 +108,11 @@ impl Current {
     fn new(credentials: Credentials, purpose: &Purpose) -> Self {
         let Credentials { certified, authorities, .. } = &credentials;
         let servers = Protocol::ALL.map(|protocol| {
+            // A peer must always show a certificate.
             let is_optional = protocol != Protocol::Peer && !purpose.needs_client_certificates;
             Arc::new(server_config(protocol, certified, authorities, is_optional))
         });
+
         let mut client = client_config(authorities.clone(), Some(certified.clone()));
         client.alpn_protocols = Protocol::Peer.alpn();
         // A resumed session verifies no certificate, and would hide one that has expired.
@@ -106,6 +121,7 @@ impl Current {
     }
 }
 
+/// Returns the configuration of a listener. With `is_optional` it also accepts clients that show no certificate.
 fn server_config(
     protocol: Protocol,
     certified: &Arc<CertifiedKey>,
@@ -115,6 +131,7 @@ fn server_config(
     let verifier = WebPkiClientVerifier::builder_with_provider(authorities.clone(), provider());
     let verifier = if is_optional { verifier.allow_unauthenticated() } else { verifier };
     let verifier = verifier.build().expect("there is an authority, and no revocation list");
+
     let config = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let config = config.expect("ring supports the default versions").with_client_cert_verifier(verifier);
     let mut config = config.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified.clone())));
@@ -122,7 +139,7 @@ fn server_config(
     config
 }
 
-/// Returns the configuration of a client that accepts these authorities.
+/// Returns the configuration of a client that accepts these CAs.
 pub(crate) fn client_config(authorities: Arc<RootCertStore>, own: Option<Arc<CertifiedKey>>) -> ClientConfig {
     let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let config = config.expect("ring supports the default versions").with_root_certificates(authorities);

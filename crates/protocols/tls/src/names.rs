@@ -18,8 +18,8 @@ use crate::limits::NAMES_MAX;
 static SYSTEM: LazyLock<Resolver> =
     LazyLock::new(|| Resolver::new(|address| Ok(address.to_socket_addrs()?.collect())));
 
-/// Returns the IP addresses of HOST:PORT. If the name was resolved before, a look-up that takes longer than `wait` or fails gives
-/// way to the previous answer.
+/// Returns the IP addresses of HOST:PORT. If the name was resolved before, and its look-up fails or takes longer than `wait`, it
+/// returns the previous answer.
 pub async fn resolve(address: &str, wait: Duration) -> io::Result<Vec<SocketAddr>> {
     SYSTEM.resolve(address, wait).await
 }
@@ -31,6 +31,7 @@ struct Resolver {
     names: Mutex<BTreeMap<String, watch::Sender<Name>>>,
 }
 
+/// The cached state of one HOST:PORT.
 #[derive(Default)]
 struct Name {
     /// Answer of the last look-up that succeeded.
@@ -54,6 +55,8 @@ impl Resolver {
         let (mut name, started) = self.start_look_up(address)?;
         let is_known = !name.borrow().addresses.is_empty();
         let answered = async { drop(name.wait_for(|name| name.running_since != Some(started)).await) };
+
+        // The wait counts from the start of the look-up, so one that hangs does not delay each later connection again.
         if is_known {
             let _ = timeout_at(started + wait, answered).await;
         } else {
@@ -67,7 +70,7 @@ impl Resolver {
         Ok(name.addresses.clone())
     }
 
-    /// Starts a look-up unless one is running. Returns the name, and the start of its look-up.
+    /// Starts a look-up unless one is running. Returns a watch of the name's state, and the start of its look-up.
     fn start_look_up(&self, address: &str) -> io::Result<(watch::Receiver<Name>, Instant)> {
         let mut names = self.names.lock();
         if names.len() >= NAMES_MAX && !names.contains_key(address) {
@@ -83,23 +86,31 @@ impl Resolver {
         let started = Instant::now();
         name.send_modify(|name| name.running_since = Some(started));
 
-        // The runtime would wait for one of its own threads when the node stops.
-        let (look_up, address, result) = (self.look_up.clone(), address.to_owned(), name.clone());
+        // The look-up blocks, and gets a thread of its own. With `spawn_blocking` a stopping node would wait for it.
+        let look_up = self.look_up.clone();
+        let address = address.to_owned();
+        let result = name.clone();
         let thread = std::thread::Builder::new().name("look-up".into()).spawn(move || {
             let answer = look_up(&address);
             result.send_modify(|name| name.record(&address, answer));
         });
+
+        // If the thread cannot start, no later call must wait for its answer.
         thread.inspect_err(|_| name.send_modify(|name| name.running_since = None))?;
         Ok((name.subscribe(), started))
     }
 }
 
 impl Name {
+    /// Stores the answer of a look-up. A failure keeps the last addresses, and only the first failure in a row is logged.
     fn record(&mut self, address: &str, answer: io::Result<Vec<SocketAddr>>) {
         self.running_since = None;
 
         match answer {
-            Ok(addresses) => (self.addresses, self.error) = (addresses, None),
+            Ok(addresses) => {
+                self.addresses = addresses;
+                self.error = None;
+            }
             Err(error) => {
                 if self.error.is_none() && !self.addresses.is_empty() {
                     tracing::warn!(address, %error, "cannot resolve a host name; using its last addresses");
@@ -140,8 +151,10 @@ mod tests {
         answer.send(Ok(addresses(1))).unwrap();
         assert_eq!(resolver.resolve(HOST, Duration::ZERO).await?, addresses(1));
 
+        // The second look-up has no answer yet, so the first one's is returned.
         assert_eq!(resolver.resolve(HOST, Duration::ZERO).await?, addresses(1));
 
+        // A call that can wait joins that look-up, and gets the new address. `biased` lets it begin to wait first.
         let late = async { answer.send(Ok(addresses(2))).unwrap() };
         let (resolved, ()) = tokio::join!(biased; resolver.resolve(HOST, LONG), late);
         assert_eq!(resolved?, addresses(2));
@@ -160,6 +173,7 @@ mod tests {
         Ok(())
     }
 
+    /// The first caller gives up before the answer. The next one must get the answer of that same look-up.
     #[tokio::test]
     async fn look_up_outlasts_its_connection_attempt() -> io::Result<()> {
         let (resolver, answer) = resolver();

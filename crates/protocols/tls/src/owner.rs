@@ -42,6 +42,7 @@ pub fn node_name(id: u64) -> String {
     format!("{NODE}{id}{DOMAIN}")
 }
 
+/// Returns the id in the DNS name of a node, or `None` for any other name.
 fn node_of(name: &str) -> Option<u64> {
     let id = name.strip_suffix(DOMAIN)?.strip_prefix(NODE)?;
     // Only the exact name: "node-03" would be a second name of node 3.

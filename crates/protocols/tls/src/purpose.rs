@@ -30,7 +30,8 @@ const EXPIRED: &str = "the certificate or an intermediate one has expired; renew
 const NOT_YET_VALID: &str = "the certificate or an intermediate one is not valid yet; compare the clocks";
 
 impl Purpose {
-    /// Returns the causes for which a peer or a client refuses the certificate at this time.
+    /// Returns the causes for which a peer or a client refuses the certificate at this time, as messages for the operator. Empty if
+    /// all accept it.
     pub(crate) fn faults(&self, credentials: &Credentials, now: SystemTime) -> Vec<String> {
         let (own, intermediates) =
             credentials.certified.cert.split_first().expect("a file without one is refused");
@@ -39,74 +40,96 @@ impl Purpose {
             Ok(parsed) => parsed,
             Err(error) => return vec![cause(&error, "server")],
         };
+
+        // Peers and clients verify it as the certificate of a server.
         let algorithms = provider().signature_verification_algorithms.all;
         let as_server = |roots: &RootCertStore| {
             verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, algorithms)
         };
         let mut verified = as_server(&credentials.authorities);
-        // Clients can trust another authority than the one that signs their own certificates.
+
+        // Clients can trust another CA than the one that signs their own certificates, such as a public one. Peers cannot.
         if self.node.is_none() && verified == Err(CertificateError::UnknownIssuer.into()) {
             verified = as_server(&roots_of_machine());
         }
         let mut faults = Vec::from_iter(verified.err().map(|error| cause(&error, "server")));
+
         if let Some(node) = self.node {
+            // A node that dials a peer shows the same certificate as a client. Both checks can find the same fault.
             let verifier =
                 WebPkiClientVerifier::builder_with_provider(Arc::clone(&credentials.authorities), provider());
             let verifier = verifier.build().expect("there is an authority, and no revocation list");
-            faults.extend(
-                verifier.verify_client_cert(own, intermediates, now).err().map(|it| cause(&it, "client")),
-            );
+            if let Err(error) = verifier.verify_client_cert(own, intermediates, now) {
+                faults.push(cause(&error, "client"));
+            }
             faults.dedup();
+
+            // Peers accept only the certificate of the node that they have dialed.
             let owner = owner(own);
             if owner != Some(Owner::Node(node)) {
-                let (owner, name) = (owner.map_or("nobody".into(), |it| it.to_string()), node_name(node));
+                let owner = owner.map_or("nobody".into(), |owner| owner.to_string());
+                let name = node_name(node);
                 faults.push(format!(
                     "it belongs to {owner}, not to node {node}; it needs {name} as its only name of a node"
                 ));
             }
         }
+
+        // Clients can use OpenSSL, which checks more than rustls does.
         if !self.hosts.is_empty() {
             faults.extend(key_usage_fault(own, intermediates));
         }
+
+        // A client checks the host at which it has connected.
         let covers = |host: &str| {
             ServerName::try_from(host).is_ok_and(|name| verify_server_name(&parsed, &name).is_ok())
         };
-        let uncovered = self.hosts.iter().filter(|host| !covers(host));
-        faults.extend(
-            uncovered.map(|host| format!("it lacks the name {host}, which the node advertises to clients")),
-        );
+        for host in &self.hosts {
+            if !covers(host) {
+                faults.push(format!("it lacks the name {host}, which the node advertises to clients"));
+            }
+        }
         faults
     }
 }
 
-/// Whether the fault is one of the dates. Other faults can hide behind it.
+/// Returns whether the fault is that a certificate has expired or is not valid yet. Other faults can hide behind it.
 pub(crate) fn is_of_dates(fault: &str) -> bool {
     [EXPIRED, NOT_YET_VALID].contains(&fault)
 }
 
 /// Checks the plain key usages, which OpenSSL reads and rustls does not.
 fn key_usage_fault(own: &[u8], intermediates: &[CertificateDer<'_>]) -> Option<String> {
-    let usage = |certificate: &[u8]| {
+    // Returns the key usages, and whether it is a CA's certificate. `None` if it lists none, which allows all.
+    let usage_of = |certificate: &[u8]| {
         let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
         Some((*parsed.key_usage().ok()??.value, parsed.is_ca()))
     };
-    if usage(own)
-        .is_some_and(|(it, _)| !(it.digital_signature() || it.key_encipherment() || it.key_agreement()))
-    {
-        return Some("it lacks the key usage digitalSignature".into());
+
+    if let Some((usage, _)) = usage_of(own) {
+        let serves_tls = usage.digital_signature() || usage.key_encipherment() || usage.key_agreement();
+        if !serves_tls {
+            return Some("it lacks the key usage digitalSignature".into());
+        }
     }
-    let cannot_sign =
-        intermediates.iter().filter_map(|it| usage(it)).any(|(it, is_ca)| is_ca && !it.key_cert_sign());
-    cannot_sign.then(|| "an intermediate certificate lacks the key usage keyCertSign".into())
+
+    for intermediate in intermediates {
+        let Some((usage, is_ca)) = usage_of(intermediate) else { continue };
+        if is_ca && !usage.key_cert_sign() {
+            return Some("an intermediate certificate lacks the key usage keyCertSign".into());
+        }
+    }
+    None
 }
 
+/// Returns the CAs that the operating system trusts.
 fn roots_of_machine() -> RootCertStore {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     roots
 }
 
-/// Describes the error of a verification for a key usage.
+/// Returns the message for a failed verification. `usage` is the role in which it was verified: `server` or `client`.
 fn cause(error: &Error, usage: &str) -> String {
     use CertificateError::*;
     match error {

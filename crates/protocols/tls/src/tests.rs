@@ -28,7 +28,7 @@ use crate::{
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// An authority with a directory for the files of nodes and clients.
+/// A CA with a directory for the files of nodes and clients.
 struct Authority {
     pair: Pair,
     directory: TempDir,
@@ -53,6 +53,7 @@ impl Authority {
         self.issue_at(owner, SystemTime::now())
     }
 
+    /// Writes a certificate, its key and the PEM of the trusted CA to new files.
     fn write(&self, name: &str, pair: &Pair, authority: &str) -> Files {
         // Two certificates of one owner have different files.
         let number = self.issued.replace(self.issued.get() + 1);
@@ -73,6 +74,7 @@ fn user() -> Owner {
     Owner::User("alice".into())
 }
 
+/// Returns a keyring whose listeners require a client certificate.
 fn keyring(files: &Files) -> Arc<Keyring> {
     Arc::new(
         Keyring::open(files.clone(), Purpose { needs_client_certificates: true, ..Purpose::default() })
@@ -80,6 +82,7 @@ fn keyring(files: &Files) -> Arc<Keyring> {
     )
 }
 
+/// Returns the server side of a listener with TLS.
 fn secured(protocol: Protocol, mode: Mode, keyring: Arc<Keyring>) -> Arc<Secured> {
     Acceptor::new("test", protocol, mode, keyring, None).0.unwrap()
 }
@@ -91,8 +94,8 @@ async fn connection() -> (TcpStream, TcpStream) {
     (client, listener.accept().await.unwrap().0)
 }
 
-/// Lets a client with these files connect, and returns what the server found: the owner of the certificate, or why not.
-async fn found(server: &Secured, own: Option<&Files>, trusted: &Path) -> String {
+/// Lets a client with these files connect, and returns the server's result: the owner of the certificate, or the reason of its refusal.
+async fn handshake_result(server: &Secured, own: Option<&Files>, trusted: &Path) -> String {
     let client = Client::load(trusted, own.map(|files| (files.certificate.as_path(), files.key.as_path())));
     let (ours, theirs) = connection().await;
     let name = "127.0.0.1".try_into().unwrap();
@@ -111,13 +114,15 @@ async fn wrong_certificate_is_refused_with_reason() {
     let (ours, other) = (Authority::new("ours"), Authority::new("other"));
     let server = keyring(&ours.issue(Owner::Node(1)));
     let trusted = &ours.issue(Owner::Node(1)).authority;
-    let yesterday = SystemTime::now() - 2 * DAY;
+    let two_days_ago = SystemTime::now() - 2 * DAY;
     let (node, alice) = (ours.issue(Owner::Node(2)), ours.issue(user()));
-    let expired = ours.issue_at(Owner::Node(3), yesterday);
+    let expired = ours.issue_at(Owner::Node(3), two_days_ago);
     let self_signed = authority::create("node-4", SystemTime::now(), DAY).unwrap();
     let self_signed = ours.write("self-signed", &self_signed, &ours.pair.certificate);
     let foreign = other.issue(Owner::Node(2));
     let unknown = "the certificate of the other end is not signed by an authority in tls.authority";
+
+    // Each row: the client's certificate, and the owner that the server finds or the reason of its refusal.
     for protocol in Protocol::ALL {
         let server = secured(protocol, Mode::Required, server.clone());
         let of_user = match protocol {
@@ -132,20 +137,21 @@ async fn wrong_certificate_is_refused_with_reason() {
             (Some(&foreign), unknown),
             (None, "the other end has shown no certificate"),
         ] {
-            assert_eq!(found(&server, own, trusted).await, expected, "{protocol:?}");
+            assert_eq!(handshake_result(&server, own, trusted).await, expected, "{protocol:?}");
         }
     }
 }
 
+/// Node 1 dials node 2. Each row has the certificate of the server that answers, and a part of the error if it must be refused.
 #[tokio::test]
 async fn node_accepts_only_the_node_it_dials() {
     let (ours, other) = (Authority::new("ours"), Authority::new("other"));
     let dialer = Dialer::new(Mode::Required, keyring(&ours.issue(Owner::Node(1))));
-    let yesterday = SystemTime::now() - 2 * DAY;
+    let two_days_ago = SystemTime::now() - 2 * DAY;
     for (files, expected) in [
         (ours.issue(Owner::Node(2)), None),
         (ours.issue(Owner::Node(3)), Some("not valid for")),
-        (ours.issue_at(Owner::Node(2), yesterday), Some("has expired")),
+        (ours.issue_at(Owner::Node(2), two_days_ago), Some("has expired")),
         (other.issue(Owner::Node(2)), Some("not signed by an authority")),
     ] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -161,7 +167,7 @@ async fn node_accepts_only_the_node_it_dials() {
     }
 }
 
-/// Accepts connections and repeats the first byte of each.
+/// Starts a server that repeats the first byte of each connection, and returns its address.
 async fn echo(acceptor: Acceptor) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -178,7 +184,8 @@ async fn echo(acceptor: Acceptor) -> String {
     address
 }
 
-async fn answers(mut stream: crate::Stream) -> bool {
+/// Returns whether a byte comes back from an `echo` server.
+async fn is_echoed(mut stream: crate::Stream) -> bool {
     stream.write_u8(b'*').await.is_ok() && stream.read_u8().await.is_ok_and(|byte| byte == b'*')
 }
 
@@ -188,8 +195,9 @@ async fn optional_tls_serves_both_kinds_of_clients() {
     let (server, client) = (keyring(&ours.issue(Owner::Node(2))), keyring(&ours.issue(Owner::Node(1))));
     let address = echo(Acceptor::new("test", Protocol::Peer, Mode::Optional, server, None)).await;
     for dialer in [Dialer::plain(), Dialer::new(Mode::Optional, client.clone())] {
-        assert!(answers(dialer.connect(2, &address).await.unwrap()).await);
+        assert!(is_echoed(dialer.connect(2, &address).await.unwrap()).await);
     }
+
     // A node whose peers do not know TLS yet.
     let old = echo(Acceptor::plain()).await;
     let dialer = Dialer::new(Mode::Optional, client.clone());
@@ -208,6 +216,8 @@ async fn silent_client_is_disconnected() {
     assert_eq!(begun.elapsed().as_secs(), HANDSHAKE_TIMEOUT.as_secs());
 }
 
+/// Clients that send one byte and then nothing take all turns of the listener. A proper client must connect long before they
+/// time out.
 #[tokio::test]
 async fn stalled_clients_let_others_connect() {
     let ours = Authority::new("ours");
@@ -217,11 +227,12 @@ async fn stalled_clients_let_others_connect() {
     let mut stalled = Vec::new();
     for _ in 0..HANDSHAKES_MAX {
         let mut socket = TcpStream::connect(&address).await.unwrap();
+        // The first byte of a TLS handshake.
         socket.write_u8(22).await.unwrap();
         stalled.push(socket);
     }
     let begun = Instant::now();
-    assert!(answers(Dialer::new(Mode::Required, client).connect(2, &address).await.unwrap()).await);
+    assert!(is_echoed(Dialer::new(Mode::Required, client).connect(2, &address).await.unwrap()).await);
     assert!(begun.elapsed() < HANDSHAKE_TIMEOUT / 2, "{:?}", begun.elapsed());
 }
 
@@ -234,6 +245,7 @@ async fn replaced_files_take_effect_once_they_fit_together() {
     let (now, first) = (SystemTime::now(), shown());
     assert!(!keyring.reload(now).unwrap(), "nothing has changed");
 
+    // In the middle of a renewal the certificate is new, and the key still old.
     let renewed = Authority { pair: Pair { ..ours.pair }, ..Authority::new("unused") };
     let new = renewed.issue(Owner::Node(1));
     fs::copy(&new.certificate, &files.certificate).unwrap();
@@ -243,6 +255,7 @@ async fn replaced_files_take_effect_once_they_fit_together() {
     fs::copy(&new.key, &files.key).unwrap();
     assert!(keyring.reload(now).unwrap() && !Arc::ptr_eq(&first, &shown()));
 
+    // Files that fit together are refused all the same if the certificate has expired.
     let expired = renewed.issue_at(Owner::Node(1), now - 2 * DAY);
     fs::copy(&expired.certificate, &files.certificate).unwrap();
     fs::copy(&expired.key, &files.key).unwrap();
@@ -262,21 +275,25 @@ fn wrong_file_is_named() {
     assert!(refused(&missing).contains("/no/such/file"));
 }
 
+/// Copies a new certificate and its key over the files in use.
 fn install(new: &Files, files: &Files) {
     fs::copy(&new.certificate, &files.certificate).unwrap();
     fs::copy(&new.key, &files.key).unwrap();
 }
 
-fn of_node_1(files: &Files, host: &str) -> Keyring {
+/// Opens the files for node 1, which advertises `host` to clients.
+fn keyring_of_node_1(files: &Files, host: &str) -> Keyring {
     Keyring::open(files.clone(), Purpose { node: Some(1), hosts: vec![host.into()], ..Purpose::default() })
         .unwrap()
 }
 
+/// Each row has a new certificate for node 1 that peers or clients would refuse, and a part of the message. The old one must stay
+/// in use. `namesake` is another CA with the same name.
 #[test]
 fn renewal_that_others_refuse_is_refused() {
     let (ours, other, now) = (Authority::new("ours"), Authority::new("other"), SystemTime::now());
     let (files, namesake) = (ours.issue(Owner::Node(1)), Authority::new("ours"));
-    let keyring = of_node_1(&files, "127.0.0.1");
+    let keyring = keyring_of_node_1(&files, "127.0.0.1");
     let first = keyring.client();
     let nameless = Request { owner: &Owner::Node(1), hosts: &[], now, valid_for: DAY };
     let nameless = ours.write("nameless", &authority::issue(&ours.pair, &nameless).unwrap(), "");
@@ -291,11 +308,13 @@ fn renewal_that_others_refuse_is_refused() {
         install(&new, &files);
         let refused = keyring.reload(now).unwrap_err().to_string();
         assert!(refused.contains(cause) && Arc::ptr_eq(&first, &keyring.client()), "{cause}: {refused}");
-        let started = of_node_1(&files, "127.0.0.1").verify(now).unwrap_err().to_string();
+        let started = keyring_of_node_1(&files, "127.0.0.1").verify(now).unwrap_err().to_string();
         assert_eq!(started, refused, "a node starts with it, and reports the same");
     }
 }
 
+/// The certificate in use has expired, is from an untrusted CA, and lacks the node's host. Its renewal still has the last
+/// two faults, and must be loaded all the same.
 #[test]
 fn known_fault_does_not_block_renewal() {
     let (ours, now) = (Authority::new("ours"), SystemTime::now());
@@ -304,21 +323,24 @@ fn known_fault_does_not_block_renewal() {
         authority: authority.issue(user()).authority,
         ..ours.issue_at(Owner::Node(1), now - 2 * DAY)
     };
-    let keyring = of_node_1(&files, "10.0.0.1");
+    let keyring = keyring_of_node_1(&files, "10.0.0.1");
     install(&ours.issue(Owner::Node(1)), &files);
     assert!(keyring.reload(now).unwrap() && keyring.verify(now).is_err());
 }
 
+/// Two files are concatenated, each with a byte order mark, CRLF and no last line break.
 #[test]
 fn joined_files_keep_every_certificate() {
     let (old, new) = (Authority::new("old"), Authority::new("new"));
     let [first, second] =
-        [&old, &new].map(|it| format!("\u{feff}{}", it.pair.certificate.trim().replace('\n', "\r\n")));
+        [&old, &new].map(|ca| format!("\u{feff}{}", ca.pair.certificate.trim().replace('\n', "\r\n")));
     let joined = old.write("joined", &old.pair, &(first + &second)).authority;
-    let subjects = CertificateInfo::read(&joined).unwrap().into_iter().map(|it| it.subject);
+    let subjects = CertificateInfo::read(&joined).unwrap().into_iter().map(|certificate| certificate.subject);
     assert_eq!(Vec::from_iter(subjects), ["old", "new"]);
 }
 
+/// The second dialer trusts the server, but its own certificate is from another CA. With TLS 1.3 its handshake succeeds,
+/// and only the probe's read shows the refusal.
 #[tokio::test]
 async fn probe_notices_refusal_of_own_certificate() {
     let (ours, other) = (Authority::new("ours"), Authority::new("other"));
@@ -330,7 +352,8 @@ async fn probe_notices_refusal_of_own_certificate() {
     assert!(refused.to_string().contains("the other end"), "{refused}");
 }
 
-/// Opens a chain for node 1, after a change of its intermediate and its own certificate.
+/// Returns the keyring of node 1 with a chain of root, intermediate and own certificate. `change` gets the last two before they
+/// are signed. The intermediate one is valid for a day.
 fn with_intermediate(change: fn(&mut CertificateParams, &mut CertificateParams)) -> Keyring {
     let root = Authority::new("root");
     let issuer = Issuer::from_ca_cert_pem(&root.pair.certificate, KeyPair::from_pem(&root.pair.key).unwrap());
@@ -343,7 +366,7 @@ fn with_intermediate(change: fn(&mut CertificateParams, &mut CertificateParams))
     let middle_pem = middle.signed_by(&middle_key, &issuer.unwrap()).unwrap().pem();
     let own = own.signed_by(&key, &Issuer::new(middle, middle_key)).unwrap().pem();
     let pair = Pair { certificate: own + &middle_pem, key: key.serialize_pem() };
-    of_node_1(&root.write("chain", &pair, &root.pair.certificate), "127.0.0.1")
+    keyring_of_node_1(&root.write("chain", &pair, &root.pair.certificate), "127.0.0.1")
 }
 
 #[test]
@@ -351,7 +374,7 @@ fn whole_chain_and_usage_are_verified() {
     let (sound, now) = (with_intermediate(|_, _| {}), SystemTime::now());
     sound.verify(now).unwrap();
     assert!(
-        sound.certificates().iter().any(|it| it.ends_at < now + 2 * DAY),
+        sound.certificates().iter().any(|certificate| certificate.ends_at < now + 2 * DAY),
         "the intermediate one expires first"
     );
     for (keyring, cause) in [
