@@ -54,18 +54,21 @@ impl TlsFlags {
 
     /// Reads the certificates. Returns none for connections without TLS.
     pub fn client(&self) -> Result<Option<tls::Client>, Failure> {
-        let own = match (&self.tls_certificate, &self.tls_key) {
+        let identity = match (&self.tls_certificate, &self.tls_key) {
             (Some(certificate), Some(key)) => Some((certificate.as_path(), key.as_path())),
             (None, None) => None,
             _ => return Err(Failure::usage("--tls-certificate and --tls-key need each other".into())),
         };
+
+        // The CA switches TLS on. Without it a client certificate would be ignored silently.
         let Some(authority) = &self.tls_authority else {
-            return match own {
+            return match identity {
                 Some(_) => Err(Failure::usage("--tls-certificate needs --tls-authority".into())),
                 None => Ok(None),
             };
         };
-        let client = tls::Client::load(authority, own).map_err(|error| {
+
+        let client = tls::Client::load(authority, identity).map_err(|error| {
             let message = format!("{:#}", anyhow::Error::from(error));
             Failure::new(Exit::Usage, "CERTIFICATE", message, "tenure cert status FILE")
         })?;

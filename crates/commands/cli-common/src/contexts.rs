@@ -61,9 +61,9 @@ pub fn check_name(name: &str) -> Result<(), Failure> {
         return Err(Failure::usage(format!("the name {NONE:?} means no context; choose another one")));
     }
 
-    let begins_well = name.starts_with(|first: char| first.is_ascii_alphanumeric());
+    let begins_alphanumeric = name.starts_with(|first: char| first.is_ascii_alphanumeric());
     let is_plain = name.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter));
-    if begins_well && is_plain && name.len() <= NAME_BYTES_MAX {
+    if begins_alphanumeric && is_plain && name.len() <= NAME_BYTES_MAX {
         return Ok(());
     }
     Err(Failure::usage(format!(
@@ -137,11 +137,14 @@ impl Store {
                 "check the owner of its directory, or set XDG_CONFIG_HOME",
             )
         };
+
+        // The lock covers the read too, so that no concurrent change is lost.
         let directory = self.lock().map_err(unwritable)?;
 
         let mut contexts = self.read()?;
         let result = change(&mut contexts)?;
 
+        // The rename is durable only once the directory is synced.
         self.write(&contexts).and_then(|()| directory.sync_all()).map_err(unwritable)?;
         Ok(result)
     }
@@ -154,10 +157,12 @@ impl Store {
         Ok(directory)
     }
 
+    /// Replaces the file atomically, through a temporary one. The caller must hold the lock.
     fn write(&self, contexts: &Contexts) -> io::Result<()> {
         let text = toml::to_string(contexts).map_err(io::Error::other)?;
 
-        // The lock makes one name enough. Whatever has that name is removed and never followed: it can be a link, and root may write.
+        // The lock allows a fixed temporary name. An existing file of that name is removed and never opened: it can be a symbolic
+        // link, and this process can run as root.
         let temporary = self.directory.join(format!("{FILE}.tmp"));
         let _ = std::fs::remove_file(&temporary);
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;

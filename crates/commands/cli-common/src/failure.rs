@@ -39,8 +39,10 @@ pub enum Exit {
 #[error("{message}")]
 pub struct Failure {
     pub exit: Exit,
+    /// The reason code for programs, such as `FENCED`.
     pub reason: String,
     pub message: String,
+    /// The command or the action to try next.
     pub next: String,
     /// All reasons of a refusal that has several: the reason code for programs and the message for people.
     pub reasons: Vec<(String, String)>,
@@ -70,20 +72,29 @@ struct ReasonView<'a> {
 
 impl Failure {
     pub fn new(exit: Exit, reason: &str, message: impl Into<String>, next: &str) -> Self {
-        let (reason, message, next) = (reason.into(), message.into(), next.into());
-        Self { exit, reason, message, next, reasons: Vec::new(), retry_after: None }
+        Self {
+            exit,
+            reason: reason.into(),
+            message: message.into(),
+            next: next.into(),
+            reasons: Vec::new(),
+            retry_after: None,
+        }
     }
 
     pub fn usage(message: String) -> Self {
         Self::new(Exit::Usage, "USAGE", message, "tenure --help")
     }
 
+    /// Returns the failure of a request that timed out, and so may have been executed.
     pub fn deadline() -> Self {
         let message = "timeout: it is unknown whether the request was executed";
         Self::new(Exit::Unknown, "OUTCOME_UNKNOWN", message, "tenure status")
     }
 
+    /// Returns the failure of a call that no node has taken. `status` is the last error, and `address` its endpoint.
     pub fn unreachable(address: &str, status: &Status) -> Self {
+        // A node that demands a login is reachable, and the operator needs other advice.
         if reason_of(status) == Some(Reason::LoginRequired) {
             return Self::from_status(status.clone());
         }
@@ -96,6 +107,9 @@ impl Failure {
         )
     }
 
+    /// Converts a gRPC error. Its reason code, or else its gRPC code, decides the exit code and the next command.
+    ///
+    /// `cargo xtask reference` reads the exit codes for `docs/reasons.md` from the arms of this function.
     pub fn from_status(status: Status) -> Self {
         let reason = reason_of(&status);
         let (exit, next) = match reason {
@@ -145,15 +159,21 @@ impl Failure {
                 _ => (Exit::Error, "tenure status"),
             },
         };
-        let reason =
-            reason.map_or_else(|| format!("{:?}", status.code()).to_uppercase(), |r| r.name().into());
-        let (reasons, retry_after) = (all_reasons(&status), retry_after(&status));
-        // It can quote the name of a holder, or the reason of an operator.
+
+        let reason: String = match reason {
+            Some(reason) => reason.name().into(),
+            None => format!("{:?}", status.code()).to_uppercase(),
+        };
+        let reasons = all_reasons(&status);
+        let retry_after = retry_after(&status);
+
+        // The message can quote text of other users, such as the name of a holder, so control characters are escaped.
         let message = text::printable(status.message()).into();
         Self { exit, reason, message, next: next.into(), reasons, retry_after }
     }
 
-    /// Like `from`, but an unreachable node is reported by its status, as any other failure of the connection.
+    /// Converts an error of the client by its gRPC status alone. Unlike `from`, it never reports that no node is reachable, so it
+    /// suits a call to one particular node.
     pub fn from_status_of(error: Error) -> Self {
         error.status().cloned().map_or_else(|| error.into(), Self::from_status)
     }
@@ -165,8 +185,10 @@ impl Failure {
 
     /// Writes the failure to standard error, as JSON or as text.
     pub fn print(&self, json: bool) {
+        // Both texts can name commands, which must address the same cluster as this one.
         let message = &hint::for_target(&self.message);
         let next = &hint::for_target(&self.next);
+
         if json {
             let Self { exit, reason, reasons, retry_after, .. } = self;
             let reasons = reasons.iter().map(|(reason, message)| ReasonView { reason, message }).collect();
@@ -174,6 +196,7 @@ impl Failure {
             let json = Json { code: *exit as i32, reason, message, next, reasons, retry_after_ms };
             eprintln!("{}", serde_json::to_string(&json).expect("strings and a number"));
         } else {
+            // The line breaks of the message stay. All other control characters are escaped.
             let lines: Vec<_> = message.lines().map(text::printable).collect();
             eprintln!("tenure: {}\n  next: {}", lines.join("\n"), text::printable(next));
         }
@@ -210,6 +233,8 @@ mod tests {
                 format!("| `{}` | {} | {code} | {http} | {exit} | ", reason.name(), reason.meaning())
             })
             .collect();
+
+        // The table of reasons is the first one on the page. Each row must begin as expected, and have a last cell.
         let rows: Vec<&str> =
             PAGE.lines().filter(|line| line.starts_with("| `")).take(expected.len()).collect();
         assert_eq!(rows.len(), expected.len());

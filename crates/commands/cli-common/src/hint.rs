@@ -22,6 +22,7 @@ impl Hints {
         OF_PROCESS.get_or_init(|| self);
     }
 
+    /// Inserts the flags after each `tenure` that begins a command: `tenure status` becomes `tenure --context desk status`.
     fn rewrite(&self, text: &str) -> String {
         let mut rewritten = String::new();
         let mut rest = text;
@@ -39,9 +40,11 @@ impl Hints {
 
     /// Whether the text after the name of the program is a command that names no cluster itself.
     fn needs_flags(&self, text: &str) -> bool {
+        // The flags of a later command in the same hint must not count.
         let line = text.split(['`', ';', '\n']).next().unwrap_or_default();
-        let word = line.split(|letter: char| !letter.is_ascii_lowercase() && letter != '-').next();
-        let is_command = self.commands.iter().any(|command| Some(command.as_str()) == word);
+
+        let first_word = line.split(|letter: char| !letter.is_ascii_lowercase() && letter != '-').next();
+        let is_command = self.commands.iter().any(|command| Some(command.as_str()) == first_word);
         is_command && !line.contains("--endpoints") && !line.contains("--context")
     }
 }

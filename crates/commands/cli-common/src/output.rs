@@ -58,6 +58,7 @@ pub fn print_text(text: &str) -> io::Result<()> {
     out.flush()
 }
 
+/// Prints a finished table or document.
 fn write(text: &str) -> io::Result<()> {
     match print_text(text) {
         // The reader, such as `head`, has closed the pipe: no error.
@@ -85,23 +86,26 @@ impl Table {
     pub fn row<S: Into<String>>(&mut self, cells: impl IntoIterator<Item = S>) {
         self.rows.push(cells.into_iter().map(|cell| text::printable(&cell.into()).into()).collect());
     }
+
+    /// Returns the width of each column in characters: that of its widest cell, among those within [`COLUMN_WIDTH_MAX`].
+    fn column_widths(&self) -> Vec<usize> {
+        let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
+        let mut widths = vec![0_usize; columns];
+        for row in &self.rows {
+            for (width, cell) in widths.iter_mut().zip(row) {
+                let cell_width = cell.chars().count();
+                if cell_width <= COLUMN_WIDTH_MAX {
+                    *width = cell_width.max(*width);
+                }
+            }
+        }
+        widths
+    }
 }
 
 impl Display for Table {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
-        let cell_width =
-            |row: &Vec<String>, column: usize| row.get(column).map_or(0, |cell| cell.chars().count());
-        let widths: Vec<usize> = (0..columns)
-            .map(|column| {
-                self.rows
-                    .iter()
-                    .map(|row| cell_width(row, column))
-                    .filter(|width| *width <= COLUMN_WIDTH_MAX)
-                    .max()
-                    .unwrap_or(0)
-            })
-            .collect();
+        let widths = self.column_widths();
         for row in &self.rows {
             let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
             let line = cells.collect::<Vec<_>>().join("  ");
@@ -116,10 +120,10 @@ pub fn or_dash<T: ToString>(cell: Option<T>) -> String {
     cell.map_or_else(|| "-".into(), |cell| cell.to_string())
 }
 
-/// The last time that has a text: the end of the year 9999.
+/// The last time that RFC 3339 can express: the end of the year 9999.
 const UNIX_MS_MAX: i64 = 253_402_300_799_999;
 
-/// Formats a wall-clock time in UTC, to the millisecond. A time without a text becomes the nearest that has one.
+/// Formats a wall-clock time in UTC, to the millisecond. A time before 1970 or after 9999 is clamped.
 pub fn rfc3339(unix_ms: i64) -> String {
     let since = Duration::from_millis(unix_ms.clamp(0, UNIX_MS_MAX).unsigned_abs());
     humantime::format_rfc3339_millis(std::time::UNIX_EPOCH + since).to_string()
@@ -141,6 +145,7 @@ pub fn say(line: &str) {
 mod tests {
     use super::*;
 
+    /// `format!` panics at a width above `u16::MAX`, so such a cell must not set the width of its column.
     #[test]
     fn table_takes_very_wide_cell() {
         let wide = "x".repeat(usize::from(u16::MAX) + 1);

@@ -7,7 +7,9 @@ use wire::v1;
 
 use crate::failure::{Exit, Failure};
 
-/// Creates the cluster from the nodes that answered, through the first of them.
+/// Initialises a cluster whose voters are the nodes of these statuses. The request goes to the one with the lowest id.
+///
+/// `tokens_above` is the greatest fencing token of a lost cluster that this one replaces. All new tokens are greater.
 pub async fn create_cluster(
     client: &Client,
     statuses: &[&v1::StatusResponse],
@@ -19,24 +21,27 @@ pub async fn create_cluster(
         .map(|member| v1::Member { voter: true, ..member })
         .collect();
     members.sort_by_key(|member| member.id);
+
     let Some(first) = members.first() else { return Err(Failure::usage("no node answers".into())) };
     let request = v1::InitRequest { members: members.clone(), tokens_above };
     let node = client.at(vec![first.api.clone()])?;
-    let created = node.call(async |c| Client::cluster(c).init(request.clone()).await).await;
+    let created = node.call(async |channel| Client::cluster(channel).init(request.clone()).await).await;
     created.map(drop).map_err(Failure::from_status_of)
 }
 
 /// Returns the configuration of the desk with its revision, from any node that answers.
 pub async fn show_desk(client: &Client) -> Result<v1::ShowResponse, Failure> {
-    Ok(client.call_any(|c| async { Client::config(c).show(v1::ShowRequest {}).await }).await?)
+    Ok(client.call_any(|channel| async { Client::config(channel).show(v1::ShowRequest {}).await }).await?)
 }
 
-/// Replaces the cause of a missing quorum if `init` was skipped, and names that command. Returns any other failure unchanged.
+/// Rewords a failure for lack of a quorum if the cluster was never initialised, and names the command `init` as the next step.
+/// Returns any other failure unchanged.
 pub async fn explain_skipped_init(client: &Client, failure: Failure, init: &str) -> Failure {
     if failure.exit != Exit::NoQuorum {
         return failure;
     }
 
+    // That is certain only if every node answers, and none knows any members.
     let mut answers = client.statuses(Duration::ZERO).await.into_iter();
     if !answers.all(|(_, answer)| answer.is_ok_and(|status| status.members.is_empty())) {
         return failure;

@@ -1,4 +1,4 @@
-//! Lets serde read the words of a closed list in any case.
+//! Lets serde read the words of a closed list, the variants of an enum, in upper or lower case.
 
 use std::marker::PhantomData;
 
@@ -27,7 +27,7 @@ macro_rules! any_case {
     )+};
 }
 
-/// A word that stands for the variant of an enum with the same letters.
+/// A deserializer of one word. It selects the variant of an enum whose name equals the word, ignoring case.
 pub struct Word<'a, E>(&'a str, PhantomData<E>);
 
 impl<'a, E> From<&'a str> for Word<'a, E> {
@@ -50,6 +50,8 @@ impl<'de, E: Error> Deserializer<'de> for Word<'_, E> {
         visitor: V,
     ) -> Result<V::Value, E> {
         let variant = variants.iter().copied().find(|variant| variant.eq_ignore_ascii_case(self.0));
+
+        // An unknown word is passed on as it is, so that serde's error quotes it and lists the variants.
         visitor.visit_enum(variant.unwrap_or(self.0).into_deserializer())
     }
 

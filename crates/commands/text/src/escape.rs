@@ -18,7 +18,8 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     escaped.into()
 }
 
-/// Includes the separators of lines, and the characters that reverse the direction of text.
+/// Returns whether a character must be escaped: a control character, a Unicode separator of lines or paragraphs, or one that
+/// changes the direction of text.
 fn is_control(character: char) -> bool {
     character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }

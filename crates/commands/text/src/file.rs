@@ -15,10 +15,14 @@ pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
 pub fn read_from(mut input: impl Read) -> io::Result<String> {
     let mut bytes = Vec::new();
     input.read_to_end(&mut bytes)?;
+
+    // Returns `None` for an odd number of bytes, or an unpaired surrogate.
     let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| match bytes.as_chunks() {
         (pairs, []) => char::decode_utf16(pairs.iter().copied().map(unit)).map(Result::ok).collect(),
         _ => None,
     };
+
+    // The byte order mark of UTF-16 shows its endianness. Anything else must be UTF-8.
     let text = match &bytes[..] {
         [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
@@ -47,6 +51,7 @@ mod tests {
         }
     }
 
+    /// The cases: Latin-1, UTF-16 with an odd number of bytes, and UTF-16 with an unpaired surrogate.
     #[test]
     fn other_bytes_are_refused() {
         for bytes in [&b"p\xe4"[..], b"\xff\xfea", b"\xff\xfe\x00\xd8"] {

@@ -2,18 +2,24 @@
 
 use std::time::{Duration, SystemTime};
 
-const DATE: usize = "2026-12-01".len();
+const DATE_BYTES: usize = "2026-12-01".len();
 
 /// Parses a date, or a date and a time with an optional offset: `2026-12-01T08:00:00+02:00`. Seconds are optional, and the default
 /// offset is UTC.
 pub fn parse_time(text: &str) -> Option<SystemTime> {
     let text = text.to_ascii_uppercase();
-    let (date, rest) = text.split_at_checked(DATE)?;
+
+    // A date alone means its midnight.
+    let (date, rest) = text.split_at_checked(DATE_BYTES)?;
     let rest = if rest.is_empty() { "00:00" } else { rest.strip_prefix(['T', ' '])? };
     let (clock, offset) = rest.split_at(rest.find(['Z', '+', '-']).unwrap_or(rest.len()));
+
+    // `humantime` needs the seconds and takes the time for UTC, so it gets the time without its offset.
     let clock = clock.trim_end();
     let seconds = if clock.len() == "08:00".len() { ":00" } else { "" };
     let local = humantime::parse_rfc3339_weak(&format!("{date}T{clock}{seconds}")).ok()?;
+
+    // A zone with a positive offset is ahead of UTC: 08:00+02:00 is 06:00 UTC.
     match offset.split_at_checked(1) {
         None | Some(("Z", "")) => Some(local),
         Some(("+", offset)) => local.checked_sub(parse_offset(offset)?),
@@ -26,6 +32,8 @@ pub fn parse_time(text: &str) -> Option<SystemTime> {
 fn parse_offset(text: &str) -> Option<Duration> {
     let (hours, minutes) = text.split_at_checked(2)?;
     let minutes = if minutes.is_empty() { "00" } else { minutes.strip_prefix(':').unwrap_or(minutes) };
+
+    // Parses exactly two digits, with a value below `end`. `parse` alone would also accept a sign.
     let number = |digits: &str, end: u64| {
         let is_two_digits = digits.len() == 2 && digits.bytes().all(|byte| byte.is_ascii_digit());
         digits.parse::<u64>().ok().filter(|number| is_two_digits && *number < end)

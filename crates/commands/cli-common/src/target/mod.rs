@@ -1,5 +1,7 @@
 //! The cluster that a command addresses, and its login: from flags, variables and contexts.
 //!
+//! A *context* is a saved name for a cluster, with its endpoints, its CA and a login. The *variables* are those of the environment.
+//!
 //! The first source with a value wins: a flag, the context of `--context`, a variable, the context of `TENURE_CONTEXT` or else the
 //! selected one. The token and the client certificate of a context are one value.
 //!
@@ -87,7 +89,10 @@ impl TargetFlags {
     pub fn for_hints(&self) -> Option<String> {
         let variable = Variables::of_process().context.filter(|name| name != NONE);
         let context = self.context.clone().or(variable);
-        if context.is_none() && (self.endpoints.is_empty() || !matches!(implicit_context(), Ok(Some(_)))) {
+
+        // Without a named context, a hint needs flags only if `--endpoints` has overruled a selected one.
+        let overrules_selection = || !self.endpoints.is_empty() && matches!(implicit_context(), Ok(Some(_)));
+        if context.is_none() && !overrules_selection() {
             return None;
         }
 
@@ -105,28 +110,37 @@ impl TargetFlags {
         Some(Vec::from_iter(given).join(" "))
     }
 
+    /// Applies the precedence of the module's header. `read` returns the user's contexts, and is called only if one can apply.
     fn resolve_from(
         &self,
         variables: &Variables,
         read: impl FnOnce() -> Result<Contexts, Failure>,
     ) -> Result<Target, Failure> {
-        let plain = self.merge(variables, &Context::default());
+        let without_context = self.merge(variables, &Context::default());
+
+        // A context that is only selected must not lend its login to endpoints from a flag or a variable.
         let has_endpoints = !self.endpoints.is_empty() || variables.endpoints.is_some();
         let named = self.context.as_ref().or(variables.context.as_ref());
-        if named.map_or(has_endpoints, |name| name == NONE) {
-            return Ok(plain);
+        let skips_contexts = match named {
+            Some(name) => name == NONE,
+            None => has_endpoints,
+        };
+        if skips_contexts {
+            return Ok(without_context);
         }
 
         let contexts = read()?;
-        let Some(name) = named.or(contexts.selected.as_ref()) else { return Ok(plain) };
+        let Some(name) = named.or(contexts.selected.as_ref()) else { return Ok(without_context) };
         let context = contexts.get(name, Exit::Usage)?;
 
+        // The flag `--context` ranks above the variables.
         if self.context.is_some() {
             let (variables, ignored) = variables.overruled_by(context);
             return Ok(Target { context: Some(name.clone()), ignored, ..self.merge(&variables, context) });
         }
 
-        // A variable outlives the command for which it was set, so either side of this contradiction can be stale.
+        // Otherwise all endpoints must belong to the context. A variable outlives the command for which it was set, so either
+        // the context or a foreign endpoint can be stale, and the user must choose.
         let target = Target { context: Some(name.clone()), ..self.merge(variables, context) };
         match target.endpoints.iter().find(|endpoint| !context.endpoints.contains(endpoint)) {
             None => Ok(target),
@@ -144,9 +158,9 @@ impl TargetFlags {
 
     /// Takes each value from the flags, else from the variables, else from the context.
     fn merge(&self, variables: &Variables, context: &Context) -> Target {
-        let endpoints =
+        let sources =
             [&self.endpoints[..], variables.endpoints.as_deref().unwrap_or_default(), &context.endpoints];
-        let endpoints = match endpoints.into_iter().find(|endpoints| !endpoints.is_empty()) {
+        let endpoints = match sources.into_iter().find(|endpoints| !endpoints.is_empty()) {
             Some(endpoints) => endpoints.to_vec(),
             None => DEFAULT_ENDPOINTS.map(String::from).into(),
         };
@@ -156,7 +170,8 @@ impl TargetFlags {
         let mut token =
             self.token_file.clone().map(Token::File).or(variables.has_token.then_some(Token::Variables));
 
-        // A node tries the token, and then the certificate. Half of another login could so become that of the context.
+        // The context's login is taken whole or not at all. A node tries the token and then the certificate, so a mixed login
+        // could act as the context's user although another was given.
         if token.is_none() && !tls.has_login() {
             token = context.token_file.clone().map(Token::File);
             tls.tls_certificate.clone_from(&context.tls_certificate);
@@ -182,16 +197,17 @@ impl Variables {
         }
     }
 
-    /// Returns the variables that still count beside `--context`, and the names of the others that matter.
+    /// Returns the variables that still count beside `--context`, and the names of those whose endpoints or login it ignores.
     fn overruled_by(&self, context: &Context) -> (Self, Vec<&'static str>) {
         let mut ignored = Vec::new();
         if self.endpoints.as_ref().is_some_and(|endpoints| *endpoints != context.endpoints) {
             ignored.push(ENDPOINTS);
         }
 
-        // A context without a login is one whose user keeps the token elsewhere. But a shell with other endpoints has the login of
-        // another cluster.
-        if context.token_file.is_none() && context.tls_certificate.is_none() && ignored.is_empty() {
+        // The user of a context without a login keeps the token elsewhere, so the login of the variables stays. But if they name
+        // other endpoints, their login is that of another cluster.
+        let context_has_login = context.token_file.is_some() || context.tls_certificate.is_some();
+        if !context_has_login && ignored.is_empty() {
             let tls = TlsFlags { tls_authority: None, ..self.tls.clone() };
             return (Self { tls, has_token: self.has_token, ..Self::default() }, ignored);
         }
