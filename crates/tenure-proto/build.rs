@@ -10,10 +10,13 @@ const PACKAGE: &str = "proto/tenure/v1";
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={PACKAGE}");
+
     let mut files =
         fs::read_dir(PACKAGE)?.map(|file| Ok(file?.path())).collect::<std::io::Result<Vec<_>>>()?;
     files.retain(|file| file.extension().is_some_and(|extension| extension == "proto"));
     files.sort();
+
+    // Fields of the type `bytes` become `Bytes` in all packages, and the stubs use the codec of this crate.
     let generator = tonic_prost_build::configure().bytes(".").codec_path("crate::codec::SmallBuffers");
     generator.compile_fds(protox::compile(files, [ROOT])?)?;
     Ok(())

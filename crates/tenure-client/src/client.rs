@@ -65,6 +65,7 @@ impl Client {
         Self::open(&endpoints, self.options.clone(), true).expect("the endpoints were valid before")
     }
 
+    /// Creates both sets of connections. Those for leases always have keepalives, and the others only with `keepalive`.
     fn open(endpoints: &[String], options: ConnectOptions, keepalive: bool) -> Result<Self, Error> {
         let nodes = Arc::new(Nodes::open(endpoints, &options, keepalive)?);
         let lease_nodes = Arc::new(Nodes::open(endpoints, &options, true)?);
@@ -115,6 +116,8 @@ impl Client {
         self.call_hedged(Hedge::AnyNode { pause: HEDGE_AFTER }, call).await
     }
 
+    /// Sends a call to one node, and copies of it to others while that one is silent. Returns the first answer, or an unknown
+    /// outcome after [`CALL_TIMEOUT`].
     pub(crate) async fn call_hedged<T, F, Fut>(&self, hedge: Hedge, call: F) -> Result<T, Error>
     where
         F: Fn(Channel) -> Fut,
@@ -149,7 +152,8 @@ impl Client {
         self.nodes.channels.iter()
     }
 
-    /// Asks every node for its status. Each makes a quorum round of at most `quorum_wait`.
+    /// Asks all nodes for their status at once, and returns each endpoint with its answer. A node waits at most `quorum_wait` for
+    /// a majority to confirm the leader.
     pub async fn statuses(&self, quorum_wait: Duration) -> Vec<(String, Result<v1::StatusResponse, Status>)> {
         let quorum_wait_ms = u32::try_from(quorum_wait.as_millis()).unwrap_or(u32::MAX);
         let ask = |(address, channel): (String, Channel)| async move {
@@ -203,10 +207,13 @@ pub fn request_id() -> Bytes {
     Bytes::copy_from_slice(uuid::Uuid::now_v7().as_bytes())
 }
 
-/// Whether the node was unreachable, refuses all calls now, or does not serve this one.
+/// Returns whether the node has certainly not executed the call, and another one may: it was unreachable, refuses all calls now,
+/// or does not serve this one.
 fn did_nothing(error: &Error) -> bool {
-    matches!(
+    let is_not_serving = matches!(
         error.reason(),
         Some(Reason::OutOfService | Reason::Draining | Reason::DiskLow | Reason::NotLeader)
-    ) || error.status().is_some_and(|status| is_unreachable(status) || status.code() == Code::Unimplemented)
+    );
+    is_not_serving
+        || error.status().is_some_and(|status| is_unreachable(status) || status.code() == Code::Unimplemented)
 }

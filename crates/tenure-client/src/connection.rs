@@ -44,6 +44,7 @@ pub struct ConnectOptions {
 /// Some editors begin a file with it.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
+/// Opens a connection to an address.
 type Connector = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> + Send + Sync>;
 
 trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -89,10 +90,12 @@ impl ConnectOptions {
 
     /// Returns a channel to HOST:PORT or unix:PATH. With `keepalive` it closes when the node stops answering.
     pub(crate) fn open(&self, address: &str, keepalive: bool) -> Result<Channel, Error> {
+        // tonic needs a URI for a Unix socket too, so that gets a placeholder as its host. It never uses the caller's connector.
         let (host, target, connector) = match address.strip_prefix(UNIX) {
             Some(path) => ("localhost", path, Some(boxed(UnixStream::connect))),
             None => (address, address, self.connector.clone()),
         };
+
         let endpoint = Endpoint::from_shared(format!("http://{host}"))
             .map_err(|_| Error::Config(format!("{address:?} is neither HOST:PORT nor unix:PATH")))?;
         let mut endpoint = endpoint.connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true);
@@ -100,6 +103,7 @@ impl ConnectOptions {
             endpoint = endpoint.http2_keep_alive_interval(KEEPALIVE_INTERVAL);
             endpoint = endpoint.keep_alive_timeout(KEEPALIVE_TIMEOUT).keep_alive_while_idle(true);
         }
+
         let target = target.to_owned();
         let channel = match connector {
             None => endpoint.connect_lazy(),
@@ -112,6 +116,7 @@ impl ConnectOptions {
     }
 }
 
+/// Erases the types of a function that connects, so that options can store any.
 fn boxed<S, Fut>(connect: impl Fn(String) -> Fut + Send + Sync + 'static) -> Connector
 where
     S: Socket + 'static,
@@ -123,29 +128,34 @@ where
     })
 }
 
+/// Returns the settings of [`ConnectOptions::with_tls`], from its arguments in PEM.
 #[expect(deprecated, reason = "the provider with post-quantum algorithms takes minutes to build")]
 fn tls_config(authority: &[u8], identity: Option<(&[u8], &[u8])>) -> Result<ClientConfig, Error> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates("authority", authority)? {
         roots.add(certificate).map_err(|error| Error::Config(format!("TLS authority: {error}")))?;
     }
+
     let config = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()));
     let config = config.with_safe_default_protocol_versions().expect("ring supports the default versions");
     let config = config.with_root_certificates(roots);
     let mut config = match identity {
         None => config.with_no_client_auth(),
         Some((certificate, key)) => {
-            // The text of this error can contain a part of the key.
+            // The parser's error is dropped, because its text can contain a part of the key.
             let key = PrivateKeyDer::from_pem_slice(&plain_pem(key))
                 .map_err(|_| Error::Config("TLS key: not an unencrypted private key in PEM".into()))?;
             let config = config.with_client_auth_cert(certificates("certificate", certificate)?, key);
             config.map_err(|error| Error::Config(format!("TLS certificate and key: {error}")))?
         }
     };
+
+    // gRPC runs on HTTP/2.
     config.alpn_protocols = vec![b"h2".to_vec()];
     Ok(config)
 }
 
+/// Parses all certificates in PEM, and fails if there is none. `name` says in the error which setting it is.
 fn certificates(name: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Error> {
     let chain = CertificateDer::pem_slice_iter(&plain_pem(pem)).collect::<Result<Vec<_>, _>>().ok();
     chain
@@ -153,14 +163,18 @@ fn certificates(name: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, 
         .ok_or_else(|| Error::Config(format!("TLS {name}: not a certificate in PEM")))
 }
 
-/// PEM can be joined from files that begin with a byte order mark, or end without a line break.
+/// Returns PEM in a form that the parser accepts. It can be joined from files that begin with a byte order mark, or end without a
+/// line break.
 fn plain_pem(pem: &[u8]) -> Vec<u8> {
     String::from_utf8_lossy(pem).replace(BYTE_ORDER_MARK, "").replace("-----BEGIN", "\n-----BEGIN").into()
 }
 
+/// Connects to HOST:PORT with TLS. The server's certificate must cover the host.
 async fn handshake(tls: TlsConnector, address: String) -> io::Result<impl Socket> {
+    // An IPv6 address has brackets in HOST:PORT, and none in a certificate.
     let host = address.rsplit_once(':').map_or(address.as_str(), |(host, _)| host);
     let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)?;
+
     let socket = TcpStream::connect(&address).await?;
     socket.set_nodelay(true)?;
     tls.connect(name, socket).await

@@ -12,7 +12,7 @@ use tonic::{Code, ConnectError, Status};
 pub enum Error {
     /// The request was certainly not executed: no node was reachable, there is no quorum, or the nodes do not serve now. A retry
     /// is safe.
-    #[error("not executed: {}{}", at(unreachable.as_deref()), status.message())]
+    #[error("not executed: {}{}", unreachable_prefix(unreachable.as_deref()), status.message())]
     NotExecuted {
         status: Status,
         /// The endpoint that the status is from, if no node took the call.
@@ -30,7 +30,8 @@ pub enum Error {
     Config(String),
 }
 
-fn at(unreachable: Option<&str>) -> String {
+/// Returns the part of a message that names the unreachable endpoint. Empty if a node has answered.
+fn unreachable_prefix(unreachable: Option<&str>) -> String {
     unreachable
         .map(|endpoint| format!("no node is reachable; last error from {endpoint}: "))
         .unwrap_or_default()
@@ -72,10 +73,11 @@ impl Error {
         matches!(self.reason(), Some(Reason::Expired | Reason::Fenced | Reason::NotHolder))
     }
 
-    /// Whether the request is malformed, or its user has no right to it. Waiting does not help.
+    /// Whether the request is malformed, or its user has no permission for it. Waiting does not help.
     pub fn is_permanent(&self) -> bool {
         match self.reason() {
             Some(reason) => matches!(reason, Reason::Invalid | Reason::LoginRequired | Reason::AccessDenied),
+            // An error without a status is one of the configuration.
             None => self
                 .status()
                 .is_none_or(|status| matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated)),
@@ -84,16 +86,19 @@ impl Error {
 
     /// Classifies the failure of a call to an endpoint.
     pub(crate) fn from_endpoint(endpoint: &str, status: Status) -> Self {
-        match is_unreachable(&status) {
-            true => Self::NotExecuted { status, unreachable: Some(endpoint.to_owned()) },
-            false => status.into(),
+        if is_unreachable(&status) {
+            Self::NotExecuted { status, unreachable: Some(endpoint.to_owned()) }
+        } else {
+            status.into()
         }
     }
 
+    /// Returns the unknown outcome of a request that was sent and not answered in time.
     pub(crate) fn timeout() -> Self {
         Reason::OutcomeUnknown.status("timeout: it is unknown whether the request was executed").into()
     }
 
+    /// Returns the error of a request that was never sent, because no node answered its probe.
     pub(crate) fn no_node_answers() -> Self {
         Reason::NoQuorum.status("timeout: no node answers, so the request was not sent").into()
     }
@@ -102,7 +107,8 @@ impl Error {
         Self::Config("no endpoints: name at least one node".into())
     }
 
-    /// Returns the more important error: an unknown outcome before a node's answer, and that before an unreachable node.
+    /// Returns the error to report for a call that has failed at several nodes. An unknown outcome ranks first, because the request
+    /// may have run; then a node's answer; then an unreachable node. Among equals the earlier one stays.
     pub(crate) fn or_worse(self, earlier: Option<Self>) -> Self {
         let severity = |error: &Self| match error {
             Self::Unknown { .. } => 2,
@@ -114,6 +120,7 @@ impl Error {
 }
 
 impl From<Status> for Error {
+    /// Classifies a status by what it proves. Without proof that the request has not run, its outcome is unknown.
     fn from(status: Status) -> Self {
         use Reason::{
             DiskLow, Draining, HistoryIncomplete, NoQuorum, NotLeader, OutOfService, OutcomeUnknown,
@@ -148,11 +155,14 @@ mod tests {
 
     #[test]
     fn only_certain_refusal_loses_lease() {
-        let with = |is: fn(&Error) -> bool| -> Vec<Reason> {
-            Reason::ALL.into_iter().filter(|reason| is(&reason.status("why").into())).collect()
+        let reasons_with = |has_property: fn(&Error) -> bool| -> Vec<Reason> {
+            Reason::ALL.into_iter().filter(|reason| has_property(&reason.status("why").into())).collect()
         };
-        assert_eq!(with(Error::is_lease_lost), [Reason::Expired, Reason::Fenced, Reason::NotHolder]);
-        assert_eq!(with(Error::is_permanent), [Reason::Invalid, Reason::LoginRequired, Reason::AccessDenied]);
+        assert_eq!(reasons_with(Error::is_lease_lost), [Reason::Expired, Reason::Fenced, Reason::NotHolder]);
+        assert_eq!(
+            reasons_with(Error::is_permanent),
+            [Reason::Invalid, Reason::LoginRequired, Reason::AccessDenied]
+        );
         assert!(Error::from(Status::unauthenticated("no password")).is_permanent());
     }
 

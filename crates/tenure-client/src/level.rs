@@ -1,5 +1,7 @@
 //! The feature level of the cluster, and the refusal of order fields that it cannot take yet.
 //!
+//! The *feature level* is a number that an operator raises once all nodes are upgraded. New behaviour waits for it.
+//!
 //! A node of 0.3.0 skips fields that it does not know, and would place another order. Such a field must never be sent before a node
 //! has shown the level that it needs. A level never falls, so one answer is enough.
 
@@ -52,7 +54,8 @@ impl Client {
     }
 }
 
-/// A question without an answer has changed nothing, and the order that waited for it was never sent.
+/// Turns an unknown outcome of the status request into "not executed". That request changes nothing, and the order that waited
+/// for it was never sent.
 fn not_executed(error: Error) -> Error {
     let Error::Unknown { status } = error else { return error };
     Reason::NoQuorum.status(format!("no node has shown the feature level: {}", status.message())).into()

@@ -50,6 +50,7 @@ impl Client {
         self.call_hedged(Hedge::Order, call).await
     }
 
+    /// Refuses an OCO list if the cluster's feature level is too low for lists, or for a field of its stop leg.
     async fn check_list_support(&self, list: &v1::OcoRequest) -> Result<(), Error> {
         self.require_level(&[OCO_LIST]).await?;
         match &list.stop {
@@ -129,6 +130,9 @@ impl Client {
 
         let request = &v1::SetKillSwitchRequest { request_id: or_new(request.request_id), ..request };
         let call = |node| async move { Self::config(node).set_kill_switch(request.clone()).await };
+
+        // A late copy of a plain engagement only stops trading. That of a flatten or a release could do harm, so each goes to one
+        // node, and only the flatten moves on after a broken connection.
         match (request.engaged, request.flatten) {
             (true, false) => self.call_any(call).await,
             (true, true) => self.call_repeatable(call).await,
@@ -166,6 +170,7 @@ impl Client {
     }
 }
 
+/// Returns the caller's request id, or a new one if it is empty.
 fn or_new(id: Bytes) -> Bytes {
     if id.is_empty() { request_id() } else { id }
 }

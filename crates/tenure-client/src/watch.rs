@@ -37,6 +37,7 @@ impl Client {
         self.open_order_watch(request, after).await
     }
 
+    /// Opens a watch of the changes after the sequence number `after`, or else after the cluster's present one.
     async fn open_order_watch(
         &self,
         request: v1::WatchOrdersRequest,
@@ -75,9 +76,11 @@ impl OrderWatch {
     pub async fn message(&mut self) -> Result<v1::Order, Error> {
         loop {
             let v1::WatchOrdersResponse { header: _, order, resume_after } = self.stream.message().await?;
+
+            // A reopened stream repeats the changes after its resume point. `insert` is false for those that were returned before.
             let new_change = order.filter(|order| self.returned.insert((order.serial, order.order_id)));
 
-            // A progress message has no order. It keeps a quiet watch from falling too far behind to resume.
+            // Every message moves the resume point, even a progress message without an order. That keeps a quiet watch from falling too far behind to resume.
             let after = self.stream.request.after_serial.max(resume_after);
             self.stream.request.after_serial = after;
             self.returned.retain(|(serial, _)| *serial > after);
@@ -169,14 +172,17 @@ impl<R: Watched> Resuming<R> {
         Ok(stream)
     }
 
+    /// Waits for the next message, and reopens the stream as often as needed. Fails only if a node refuses the request itself.
     async fn message(&mut self) -> Result<R::Message, Error> {
-        let (mut is_reported, mut breaks) = (false, 0);
+        let mut is_outage_reported = false;
+        let mut breaks = 0;
         loop {
             let Some((stream, index)) = &mut self.open else {
                 match self.reopen().await {
                     Ok(()) => {}
                     Err(error @ Error::NotExecuted { unreachable: Some(_), .. }) => {
-                        if !std::mem::replace(&mut is_reported, true) {
+                        if !is_outage_reported {
+                            is_outage_reported = true;
                             (self.on_outage)(&error);
                         }
                         sleep(ROUND_PAUSE).await;
@@ -185,15 +191,20 @@ impl<R: Watched> Resuming<R> {
                 }
                 continue;
             };
-            let ended = match stream.message().await {
+
+            let failure = match stream.message().await {
                 Ok(Some(message)) => return Ok(message),
-                ended => ended.err(),
+                Ok(None) => None,
+                Err(status) => Some(status),
             };
+
+            // The stream has ended, with or without an error. It is reopened at another node, if that can help.
             self.nodes.avoid(*index);
             self.open = None;
-            if let Some(status) = ended.filter(|status| !is_transient(status)) {
+            if let Some(status) = failure.filter(|status| !is_transient(status)) {
                 return Err(status.into());
             }
+
             // Nodes that accept the watch and end it at once must not cause a busy loop.
             breaks += 1;
             if breaks > self.nodes.channels.len() {
@@ -202,12 +213,13 @@ impl<R: Watched> Resuming<R> {
         }
     }
 
-    /// Opens the stream at the first node that accepts it.
+    /// Opens the stream at the first node that accepts it. If none does, the error has the last one's endpoint in `unreachable`.
     async fn reopen(&mut self) -> Result<(), Error> {
-        let mut last = Error::no_endpoints();
+        let mut last_error = Error::no_endpoints();
         let mut unasked: Vec<usize> = self.nodes.turns().collect();
         while let Some(&first) = unasked.first() {
-            // A caller that cancels the wait must not meet the same silent node again, at the probe or at the watch.
+            // The caller can cancel this future at either await. So each node is marked as failed before it is asked, and the
+            // next call does not begin at the same silent one.
             self.nodes.avoid(first);
             let index = self.nodes.first_to_answer(&unasked).await.unwrap_or(first);
             self.nodes.avoid(index);
@@ -224,9 +236,9 @@ impl<R: Watched> Resuming<R> {
                 Ok(Err(status)) => status,
                 Err(_) => Status::deadline_exceeded("timeout: no answer"),
             };
-            last = Error::NotExecuted { status, unreachable: Some(address) };
+            last_error = Error::NotExecuted { status, unreachable: Some(address) };
         }
-        Err(last)
+        Err(last_error)
     }
 }
 

@@ -189,16 +189,17 @@ pub const FIELDS: &str = "fields";
 
 /// Returns all reasons of a refused order, each with its limit or its field. A node before 0.4.0 names neither.
 pub fn denials(status: &Status) -> Vec<crate::v1::Denial> {
+    // The lists in the metadata have one item for each reason, in the same order.
     let metadata = status.get_details_error_info().map(|info| info.metadata).unwrap_or_default();
-    let name = |key: &str, index| {
+    let name_at = |key: &str, index| {
         metadata.get(key).and_then(|names| names.split(',').nth(index)).unwrap_or_default()
     };
 
     let denial = |(index, (reason, message))| crate::v1::Denial {
         reason,
         message,
-        limit: name(LIMITS, index).to_owned(),
-        field: name(FIELDS, index).to_owned(),
+        limit: name_at(LIMITS, index).to_owned(),
+        field: name_at(FIELDS, index).to_owned(),
     };
     all_reasons(status).into_iter().enumerate().map(denial).collect()
 }

@@ -42,7 +42,8 @@ impl Nodes {
         Ok(response)
     }
 
-    /// Does the same with these nodes, and also returns the one that has answered.
+    /// Sends a hedged call to the nodes with the indices in `unasked`, each at most once. Returns the index of the node that has
+    /// answered first, and its answer.
     pub(super) async fn hedged_among<T, F, Fut>(
         &self,
         mut unasked: Vec<usize>,
@@ -55,6 +56,8 @@ impl Nodes {
     {
         let mut copies = FuturesUnordered::new();
         let mut failed: Option<Error> = None;
+
+        // The first node gets the request at once.
         let mut next = NextCopy { pause: Duration::ZERO, needs_quorum: false };
 
         loop {
@@ -67,9 +70,10 @@ impl Nodes {
                     };
 
                     if hedge.ends_with(&error) {
-                        // Every copy of an order meets a lost lease. Any other obstacle can be gone when a late copy is executed.
+                        // A lost lease refuses every copy of an order. Any other obstacle, such as a kill switch, can be gone
+                        // when a late copy is executed.
                         let may_pass_later = matches!(hedge, Hedge::Order) && !error.is_lease_lost();
-                        return if may_pass_later { confirm(error, copies, failed).await } else { Err(error) };
+                        return if may_pass_later { confirm_refusal(error, copies, failed).await } else { Err(error) };
                     }
 
                     next = hedge.after_failure(&error);
@@ -80,6 +84,7 @@ impl Nodes {
                         unasked.retain(|other| *other != index);
                         copies.push(self.ask(index, &call).map(move |answer| (index, answer)));
                     } else if copies.is_empty() {
+                        // No node has a quorum, and no answer is left to wait for.
                         break;
                     }
                     next = hedge.after_silence();
@@ -102,6 +107,7 @@ impl Nodes {
 }
 
 impl Hedge {
+    /// Returns the rule for the next copy while the last one has no answer.
     fn after_silence(self) -> NextCopy {
         match self {
             Self::AnyNode { pause } => NextCopy { pause, needs_quorum: false },
@@ -109,8 +115,10 @@ impl Hedge {
         }
     }
 
+    /// Returns the rule for the next copy after a node has failed. It is due at once.
     fn after_failure(self, error: &Error) -> NextCopy {
-        // After the failure of one node the next gets the call itself: it waits longer for an election than a search does.
+        // Only an error that suggests a lost quorum starts a search for a node with one. After any other the next node gets the
+        // call directly: a call waits longer for an election than the search does.
         let doubts_quorum = matches!(error.reason(), Some(Reason::NoQuorum | Reason::OutcomeUnknown));
         NextCopy { pause: Duration::ZERO, needs_quorum: doubts_quorum && self.after_silence().needs_quorum }
     }
@@ -124,13 +132,17 @@ impl Hedge {
     }
 }
 
-/// Returns the refusal of an order if no other copy can be executed, and otherwise an unknown outcome: the key of a refused order
-/// stays free. The open copies get a moment, because after a slow write all nodes answer at once.
-async fn confirm<T>(
+/// Decides the result of an order that one node has refused, while other nodes may have `copies` of it. `failed` is the worst
+/// earlier error.
+///
+/// A refusal does not use up the order's key, so a late copy could still place it. The result is a copy's success, the refusal if
+/// all copies have certainly failed, and otherwise an unknown outcome.
+async fn confirm_refusal<T>(
     refusal: Error,
     mut copies: impl Stream<Item = (usize, Result<T, Error>)> + Unpin,
     mut failed: Option<Error>,
 ) -> Result<(usize, T), Error> {
+    // The pending copies get a moment, because after a slow write all nodes answer at once.
     let deadline = Instant::now() + HEDGE_AFTER;
     while !matches!(failed, Some(Error::Unknown { .. })) {
         failed = match timeout_at(deadline, copies.next()).await {

@@ -20,7 +20,7 @@ impl Nodes {
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
         let mut unasked: Vec<usize> = self.turns().collect();
-        let mut failed = None;
+        let mut failed: Option<Error> = None;
         let mut next = self.first_to_answer(&unasked).await;
 
         while let Some(index) = next {
@@ -29,6 +29,7 @@ impl Nodes {
                 Ok(Ok(response)) => return Ok(response),
                 Ok(Err(error)) => error,
                 Err(_) => {
+                    // The silent node may still execute the call, so no other node must get it.
                     self.avoid(index);
                     return Err(Error::timeout());
                 }
@@ -41,11 +42,12 @@ impl Nodes {
             } else {
                 None
             };
-            failed = Some(match next {
-                // The refusal of this node says nothing about a request whose connection broke at the node before.
-                None if !tries_next(&error) && !matches!(failed, Some(Error::Unknown { .. })) => error,
-                _ => error.or_worse(failed),
-            });
+
+            // An error that ends the call is its result, unless the request may have run at an earlier node whose connection
+            // broke. This node's refusal proves nothing about that.
+            let ends_call = next.is_none() && !tries_next(&error);
+            let may_have_run = matches!(failed, Some(Error::Unknown { .. }));
+            failed = Some(if ends_call && !may_have_run { error } else { error.or_worse(failed) });
         }
         Err(failed.unwrap_or_else(Error::no_node_answers))
     }
@@ -66,7 +68,7 @@ impl Nodes {
     }
 }
 
-/// Succeeds if the node runs. It needs neither a quorum nor a right, and a refusal is a sign of life too.
+/// Succeeds if the node runs. It needs neither a quorum nor a permission, and a refusal is a sign of life too.
 async fn probe(node: Channel) -> Result<Response<()>, Status> {
     match Client::access(node).who_am_i(v1::WhoAmIRequest {}).await {
         Err(status) if is_of_the_connection(&status) => Err(status),

@@ -45,7 +45,8 @@ impl Nodes {
 
     /// Returns the index of every node, in the order in which they are asked.
     pub(crate) fn turns(&self) -> impl ExactSizeIterator<Item = usize> + Clone + use<> {
-        let (first, count) = (self.first.load(Ordering::Relaxed), self.channels.len());
+        let first = self.first.load(Ordering::Relaxed);
+        let count = self.channels.len();
         (first..first + count).map(move |turn| turn % count)
     }
 
@@ -61,7 +62,7 @@ impl Nodes {
         }
     }
 
-    /// Sends a call to one node, without a timeout.
+    /// Sends a call to one node, without a timeout. Its result decides at which node later calls begin.
     pub(crate) async fn ask<T, Fut>(
         &self,
         index: usize,
@@ -73,7 +74,8 @@ impl Nodes {
         let (address, channel) = &self.channels[index];
         let answer = call(channel.clone()).await.map_err(|status| Error::from_endpoint(address, status));
 
-        // A node that is cut off from its peers must not get every retry.
+        // A refusal shows that the node works. One that fails, for example because it is cut off from its peers, must not get
+        // every retry.
         match answer {
             Ok(_) | Err(Error::Refused { .. }) => self.prefer(index),
             Err(_) => self.avoid(index),
@@ -81,7 +83,8 @@ impl Nodes {
         answer.map(Response::into_inner)
     }
 
-    /// Returns the candidate that confirms a quorum first. Each would take seconds to refuse a call without one.
+    /// Asks all candidates at once, and returns the first that confirms a quorum; `None` if none does within [`QUORUM_SEARCH`].
+    /// That is faster than trying the call at each: a node without a quorum takes seconds to refuse it.
     async fn first_with_quorum(&self, candidates: &[usize]) -> Option<usize> {
         let quorum_wait_ms = u32::try_from(QUORUM_SEARCH.as_millis()).unwrap_or(u32::MAX);
         let mut answers = FuturesUnordered::new();
@@ -89,6 +92,8 @@ impl Nodes {
             let mut node = Client::cluster(self.channels[index].1.clone());
             answers.push(async move {
                 let status = timeout(QUORUM_SEARCH, node.status(v1::StatusRequest { quorum_wait_ms })).await;
+
+                // A status has a proven term only if a majority has confirmed the leader.
                 status.ok()?.ok()?.into_inner().proven_term.map(|_| index)
             });
         }

@@ -46,6 +46,7 @@ pub enum LeaseLost {
     Refused(Status),
 }
 
+/// One grant of a lease, shared by the guard and its background task.
 struct Grant {
     nodes: Arc<Nodes>,
     options: LeaseOptions,
@@ -56,6 +57,7 @@ struct Grant {
     given_up: OnceLock<bool>,
 }
 
+/// The validity of the lease, as the task publishes it to the guard.
 struct State {
     valid_until: BootTime,
     /// The loss to report from `valid_until` on.
@@ -149,8 +151,11 @@ impl LeaseGuard {
         self.free(true).await
     }
 
+    /// Stops the renewals and releases the lease. `failed` marks the release as a failure of the bot.
     async fn free(self, failed: bool) -> Result<(), Error> {
         self.task.abort();
+
+        // If the guard has given the lease up already, the cause of that decides.
         self.grant.release(self.grant.given_up.get().copied().unwrap_or(failed)).await
     }
 }
@@ -174,23 +179,28 @@ impl fmt::Debug for LeaseGuard {
 }
 
 impl State {
+    /// Returns whether the cluster has refused a renewal, or the guard has given the lease up.
     fn is_refused(&self) -> bool {
         matches!(self.loss, LeaseLost::Refused(_))
     }
 
+    /// Returns the end of the validity, or the loss if that has passed.
     fn check(&self) -> Result<BootTime, LeaseLost> {
         if BootTime::now() < self.valid_until { Ok(self.valid_until) } else { Err(self.loss.clone()) }
     }
 }
 
 impl Grant {
-    /// Keeps the lease until it is lost. If the guard has given it up, releases it.
+    /// The background task: renews the lease until it is lost. If the guard has given it up, releases it. `granted` is the time at
+    /// which the request for the lease was sent.
     async fn hold(self: Arc<Self>, granted: BootTime) {
-        let Some(watchdog) = &self.watchdog else { return self.keep(granted).await };
+        let Some(watchdog) = &self.watchdog else { return self.renew_until_lost(granted).await };
 
+        // With a watchdog the task also reports on the bot. It ends early if the bot is silent for too long, or if `alive` has
+        // given the lease up for a hand-over.
         let mut state = self.state.subscribe();
         let silence = tokio::select! {
-            () = self.keep(granted) => None,
+            () = self.renew_until_lost(granted) => None,
             never = self.report(watchdog) => match never {},
             timeout = watchdog.expired() => Some(timeout),
             _ = state.wait_for(State::is_refused) => None,
@@ -217,7 +227,7 @@ impl Grant {
             if answer.is_ok_and(|answer| answer.hand_over) {
                 watchdog.ask_to_give_way();
 
-                // A node answers at once from now on.
+                // A node usually holds its answer back, which paces this loop. From now on it answers at once.
                 sleep(REPORT_INTERVAL).await;
             }
         }
@@ -232,6 +242,8 @@ impl Grant {
                 .await;
     }
 
+    /// Marks the lease as lost by the guard's own decision, so that the task releases it. `has_failed` is true for a hung bot, and
+    /// false for a hand-over.
     fn give_up(&self, why: &str, has_failed: bool) {
         self.given_up.get_or_init(|| has_failed);
         self.lose(Reason::Expired.status(format!("the lease was given up: {why}")));
@@ -249,6 +261,7 @@ impl Grant {
         });
     }
 
+    /// Asks the cluster to free the lease. A late copy is harmless, because it names this grant's token.
     async fn release(&self, failed: bool) -> Result<(), Error> {
         let Self { nodes, options, token, .. } = self;
         let (name, holder) = (options.name.clone(), options.holder.clone());
@@ -259,12 +272,14 @@ impl Grant {
         timeout(CALL_TIMEOUT, asking).await.map_err(|_| no_answer())?.map(drop)
     }
 
-    /// Renews the lease until it is lost.
-    async fn keep(&self, granted: BootTime) {
+    /// Renews the lease until it is lost. While a renewal has no answer, the next node gets one too, so several can be in flight.
+    async fn renew_until_lost(&self, granted: BootTime) {
         let mut renewals = Renewals::new(&self.options, granted);
         let mut attempts = FuturesUnordered::new();
         let mut turns = self.nodes.turns().cycle();
+
         loop {
+            // Each attempt keeps the time of its sending, from which its validity would count.
             let now = BootTime::now();
             let until = match renewals.next(now) {
                 Next::Lost => return,
@@ -276,13 +291,16 @@ impl Grant {
                     continue;
                 }
             };
+
             let (sent, answer) = tokio::select! {
                 biased;
                 Some(answer) = attempts.next() => answer,
                 () = until.reached() => continue,
             };
+
             match answer {
                 Ok(()) => {
+                    // The clock is read under the lock of the state, so a lease that the guard has seen as lost stays lost.
                     let is_extended = self.state.send_if_modified(|state| {
                         let extends = !state.is_refused() && renewals.has_succeeded(sent, BootTime::now());
                         if extends {
@@ -290,6 +308,8 @@ impl Grant {
                         }
                         extends
                     });
+
+                    // The other attempts are no longer needed. The next renewal begins at the node that has answered.
                     if is_extended {
                         attempts.clear();
                         turns = self.nodes.turns().cycle();
@@ -298,6 +318,7 @@ impl Grant {
                 Err(ref error @ Error::Refused { ref status }) if error.is_lease_lost() => {
                     return self.lose(status.clone());
                 }
+                // Any other error proves nothing. The schedule decides when to retry, and when the lease is lost.
                 Err(error) => {
                     let why = error.status().map(Status::message);
                     tracing::warn!(

@@ -60,6 +60,8 @@ impl Client {
     /// Requests the lease once, under one request id at all nodes. It times out after a third of the TTL, at most after 5 s.
     pub async fn try_acquire(&self, options: &LeaseOptions) -> Result<Acquisition, Error> {
         options.validate()?;
+
+        // The validity counts from here, because the cluster cannot have granted the lease earlier.
         let sent = BootTime::now();
         let request = &v1::AcquireRequest {
             name: options.name.clone(),
@@ -70,8 +72,10 @@ impl Client {
         };
         let call = |node| async move { Self::leases(node).acquire(request.clone()).await };
         let asking = self.lease_nodes.hedged(Hedge::AnyNode { pause: options.retry_after() }, call);
-        // A later grant would already be due for renewal.
+
+        // The timeout is short, because a later grant would already be due for renewal.
         let response = timeout(options.attempt_timeout(), asking).await.map_err(|_| no_answer())??;
+
         let lease = response.lease.unwrap_or_default();
         Ok(match lease.token {
             Some(token) if response.acquired => Acquisition::Granted(LeaseGuard::start(
@@ -95,6 +99,7 @@ impl Client {
     pub async fn stand_by_as(&self, held: &v1::Lease, mut describe: impl FnMut(&v1::Lease) -> v1::Standby) {
         let mut lease = held.clone();
         loop {
+            // The nodes list a standby only while it keeps announcing itself. Each answer has the present state of the lease.
             let v1::Standby { holder, unfit, reaches_exchange } = describe(&lease);
             let request = &v1::StandByRequest { name: held.name.clone(), holder, unfit, reaches_exchange };
             let call = |node| async move { Self::leases(node).stand_by(request.clone()).await };
@@ -105,6 +110,8 @@ impl Client {
                 Ok(Err(_)) => return self.wait_to_acquire(held).await,
                 Err(_) => return,
             };
+
+            // The wait is at most 2 s, so it also paces the announcements.
             if lease.holder.is_none() || self.wait_until_free(&lease).await {
                 return;
             }
@@ -123,6 +130,8 @@ impl Client {
             while watch.message().await?.holder.is_some() {}
             Ok::<(), Error>(())
         };
+
+        // If the watch fails, only the timer ends the wait: at the expiry of the lease, within the limits of the pause.
         let pause = held.remaining_ms.map_or(ACQUIRE_PAUSE_MAX, Duration::from_millis);
         tokio::select! {
             Ok(()) = freed => true,
@@ -137,6 +146,7 @@ impl Client {
     }
 }
 
+/// Returns the unknown outcome of a request that no node has answered in time.
 fn no_answer() -> Error {
     Status::deadline_exceeded("timeout: no node answered").into()
 }

@@ -15,6 +15,8 @@ const DRIFT_PER: u32 = 500;
 /// The lease is renewed after this fraction of its TTL. A third leaves as much again for retries, and an election takes a second
 /// or two.
 const RENEW_PER: u32 = 3;
+
+/// Longest timeout of one attempt to acquire or renew the lease.
 const ATTEMPT_MAX: Duration = Duration::from_secs(5);
 
 /// Fraction of the TTL after which the next node is asked. That gives about seven attempts in a third of the TTL.
@@ -71,6 +73,7 @@ impl LeaseOptions {
         (self.ttl() - self.ttl() / DRIFT_PER).saturating_sub(self.margin)
     }
 
+    /// Fails with [`Error::Config`] if the TTL, the margin or the watchdog is out of range.
     pub(super) fn validate(&self) -> Result<(), Error> {
         let (ttl, margin) = (self.ttl(), self.margin);
         if ttl < TTL_MIN {
@@ -87,6 +90,7 @@ impl LeaseOptions {
         Ok(())
     }
 
+    /// Returns the time from the sending of a successful request to the next renewal.
     pub(super) fn renew_after(&self) -> Duration {
         self.ttl() / RENEW_PER
     }

@@ -3,6 +3,7 @@
 use super::LeaseOptions;
 use crate::BootTime;
 
+/// Decides when a lease is renewed, and when it counts as lost.
 pub(super) struct Renewals<'a> {
     options: &'a LeaseOptions,
     /// Time at which the last successful request was sent.
@@ -32,10 +33,13 @@ impl<'a> Renewals<'a> {
         self.renewed + self.options.validity()
     }
 
+    /// Returns the action that is due at `now`. A wait never lasts beyond the end of the validity.
     pub(super) fn next(&self, now: BootTime) -> Next {
         if now >= self.valid_until() {
             return Next::Lost;
         }
+
+        // After a success the next renewal is due in a third of the TTL. One without a success is retried much sooner.
         let due = match self.tried {
             None => self.renewed + self.options.renew_after(),
             Some(tried) => tried + self.options.retry_after(),
@@ -43,6 +47,7 @@ impl<'a> Renewals<'a> {
         if now >= due { Next::Renew } else { Next::Wait { until: due.min(self.valid_until()) } }
     }
 
+    /// Records that a renewal was sent.
     pub(super) fn has_sent(&mut self, at: BootTime) {
         self.tried = Some(at);
     }
@@ -82,6 +87,7 @@ mod tests {
         assert_eq!(renewals.next(start + ms(3000)), Next::Renew);
     }
 
+    /// No renewal is answered. The first is sent after 3.33 s and then one every 0.5 s, so eight fit into the validity of 6.98 s.
     #[test]
     fn renewal_retries_until_deadline() {
         let (options, start) = lease();
@@ -116,6 +122,7 @@ mod tests {
         assert_eq!(renewals.next(start + ms(6900)), Next::Wait { until: start + ms(3900) + ms(10_000) / 3 });
     }
 
+    /// The answer takes 3.5 s. That is more than a third of the TTL, so the next renewal is due at once.
     #[test]
     fn late_renewal_is_followed_by_another() {
         let (options, start) = lease();
@@ -125,6 +132,7 @@ mod tests {
         assert_eq!(renewals.next(start + ms(6900)), Next::Renew);
     }
 
+    /// The success of a renewal is seen only at the end of the validity, as after a suspend. It must not revive the lease.
     #[test]
     fn suspended_holder_stays_lost() {
         let (options, start) = lease();

@@ -21,6 +21,8 @@ impl Client {
     }
 }
 
+/// Sends one report, and returns the answer. A node holds that back for [`REPORT_INTERVAL`], unless a hand-over is requested or
+/// the bot hangs.
 pub(super) async fn send(
     nodes: &Nodes,
     lease: &str,
@@ -34,6 +36,7 @@ pub(super) async fn send(
     let asking = nodes.hedged(Hedge::AnyNode { pause: REPORT_HEDGE_AFTER }, call);
     let answer = timeout(REPORT_TIMEOUT, asking).await.unwrap_or_else(|_| Err(no_answer()));
 
+    // A failure can return at once, and callers report in a loop without a pause.
     if answer.is_err() {
         sleep_until(next_at).await;
     }

@@ -12,7 +12,7 @@ const STATE: &str = "the state of a lease";
 impl Client {
     /// Returns a value of a lease's state. Linearizable.
     pub async fn state(&self, lease: &str, key: &str) -> Result<Option<Bytes>, Error> {
-        // A key sorts before all others that begin with it.
+        // The API reads only by prefix. A key sorts before all others that begin with it, so it is the first value if it exists.
         let request = v1::ReadStateRequest {
             name: lease.into(),
             prefix: key.into(),
@@ -44,7 +44,8 @@ impl Client {
         self.call_hedged(Hedge::Read, call).await
     }
 
-    /// Returns all pages as one, with the header of the first. A value whose revision exceeds its serial was written in between.
+    /// Returns all pages as one, with the header of the first. The pages are separate reads: a value whose revision exceeds the
+    /// serial in that header was written in between.
     pub async fn read_all_state(
         &self,
         request: v1::ReadStateRequest,

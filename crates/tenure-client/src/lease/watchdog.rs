@@ -27,6 +27,7 @@ impl Watchdog {
         }
     }
 
+    /// Records a sign of life of the bot.
     pub(super) fn note_sign(&self) {
         *self.last_sign() = BootTime::now();
     }
@@ -36,6 +37,7 @@ impl Watchdog {
         Wait(self)
     }
 
+    /// Returns the time since the bot's last sign of life. Zero during a [`Wait`].
     pub(super) fn silence(&self) -> Duration {
         if self.waits.load(Ordering::SeqCst) > 0 {
             Duration::ZERO
@@ -70,6 +72,7 @@ impl Watchdog {
 
 impl Drop for Wait<'_> {
     fn drop(&mut self) {
+        // The sign comes first. Otherwise the whole wait would count as silence for a moment.
         self.0.note_sign();
         self.0.waits.fetch_sub(1, Ordering::SeqCst);
     }

@@ -27,6 +27,8 @@ async fn secured(own: &CertifiedKey<KeyPair>, client: &CertifiedKey<KeyPair>) ->
     Node::start_secured(TlsAcceptor::from(Arc::new(config))).await
 }
 
+/// The first endpoint shows a certificate that the client does not trust. It must get no call, and so no token. The second must
+/// get the token, without its line break.
 #[tokio::test]
 async fn token_reaches_only_trusted_node() {
     let (trusted, bot) = (certificate(), certificate());
@@ -35,6 +37,7 @@ async fn token_reaches_only_trusted_node() {
     let options = ConnectOptions::default().with_token("secret\n").unwrap();
     let options = options.with_tls(trusted.cert.pem().as_bytes(), Some((own.as_bytes(), key.as_bytes())));
     let client = Client::new([&stranger.address, &node.address], options.unwrap()).unwrap();
+
     let answer = async {
         let call = node.expect("Get").await;
         call.send(v1::GetResponse::default());

@@ -1,4 +1,8 @@
 //! Failover of single calls, and the meaning of their errors.
+//!
+//! `cluster` returns a client and scripted nodes, in the order in which it asks them. `expect` takes a node's next call. A node
+//! whose call the test keeps without an answer is *silent*. A *resume* is a call that can resume trading, such as the release of a
+//! kill switch: it goes to one node only, after a probe (`WhoAmI`).
 
 use std::time::Duration;
 
@@ -13,11 +17,13 @@ use crate::node::{DOWN, cluster, in_time};
 /// Time after which a silent node is passed.
 const HEDGE_AFTER: Duration = Duration::from_millis(500);
 
+/// Submits an order in the background.
 fn submit(client: &Client) -> JoinHandle<Result<v1::SubmitResponse, Error>> {
     let client = client.clone();
     spawn(async move { in_time(client.submit(v1::NewOrder::default())).await })
 }
 
+/// Releases a kill switch in the background.
 fn release_kill_switch(client: &Client) -> JoinHandle<Result<v1::SetKillSwitchResponse, Error>> {
     let client = client.clone();
     spawn(async move { in_time(client.set_kill_switch(v1::SetKillSwitchRequest::default())).await })
@@ -56,6 +62,7 @@ async fn unreachable_cluster_has_executed_nothing() {
     assert!(matches!(&error, Error::NotExecuted { unreachable: Some(at), .. } if at == DOWN), "{error:?}");
 }
 
+/// The first node crashes with the order. The second must get the same request, with its id of 16 bytes, so that it runs once.
 #[tokio::test(start_paused = true)]
 async fn order_is_repeated_under_same_id() {
     let (client, [mut first, mut second]) = cluster();
@@ -70,6 +77,7 @@ async fn order_is_repeated_under_same_id() {
     submitted.await.unwrap().unwrap();
 }
 
+/// The first node may have executed the order before it crashed, so the second node's refusal proves nothing.
 #[tokio::test(start_paused = true)]
 async fn refusal_after_broken_connection_is_unknown() {
     let (client, [mut first, mut second]) = cluster();
@@ -91,6 +99,7 @@ async fn refusal_is_not_repeated() {
     assert_eq!((error.reason(), second.is_unasked()), (Some(Reason::Killed), true));
 }
 
+/// Neither node has a quorum for the first order. The next order must begin at the second node.
 #[tokio::test(start_paused = true)]
 async fn retry_leaves_node_without_quorum() {
     let (client, [mut first, mut second]) = cluster();
@@ -98,6 +107,7 @@ async fn retry_leaves_node_without_quorum() {
     first.expect("Submit").await.refuse(Reason::NoQuorum);
     second.expect("Status").await.send(v1::StatusResponse::default());
     assert!(matches!(submitted.await.unwrap(), Err(Error::NotExecuted { .. })));
+
     let submitted = submit(&client);
     second.expect("Submit").await.send(v1::SubmitResponse::default());
     submitted.await.unwrap().unwrap();
@@ -114,6 +124,7 @@ async fn call_moves_to_node_with_quorum() {
     submitted.await.unwrap().unwrap();
 }
 
+/// The engagement of a kill switch goes to the second node too, without a probe or a search for a quorum.
 #[tokio::test(start_paused = true)]
 async fn kill_switch_passes_silent_node() {
     let (client, [mut first, mut second]) = cluster();
@@ -126,6 +137,7 @@ async fn kill_switch_passes_silent_node() {
     engaged.await.unwrap().unwrap();
 }
 
+/// The first node crashes with the release. It may have run, and no other node must get a copy.
 #[tokio::test(start_paused = true)]
 async fn kill_switch_release_is_sent_once() {
     let (client, [mut first, second]) = cluster();
@@ -137,6 +149,7 @@ async fn kill_switch_release_is_sent_once() {
     assert!(second.is_unasked());
 }
 
+/// The first node does not answer its probe. After the hedging delay only the second one gets the release.
 #[tokio::test(start_paused = true)]
 async fn silent_node_gets_no_resume() {
     let (client, [mut silent, mut second]) = cluster();
@@ -163,6 +176,7 @@ async fn broken_resume_is_not_repeated() {
     assert!(second.is_unasked());
 }
 
+/// Any mode but `Halted` can resume trading. So if its node falls silent, the call times out, and no other node gets it.
 #[tokio::test(start_paused = true)]
 async fn unanswered_mode_stays_at_one_node() {
     for mode in [v1::TradingMode::Normal, v1::TradingMode::ReduceOnly, v1::TradingMode::CancelOnly] {
@@ -177,6 +191,7 @@ async fn unanswered_mode_stays_at_one_node() {
     }
 }
 
+/// No node answers its probe, so the release is never sent.
 #[tokio::test(start_paused = true)]
 async fn resume_among_silent_nodes_is_not_executed() {
     let (client, [_first, _second]) = cluster();
@@ -200,6 +215,7 @@ async fn order_passes_silent_node() {
     assert_eq!(began.elapsed(), HEDGE_AFTER);
 }
 
+/// The second node has no quorum at the first search, and has one at the next. Only then does it get a copy of the order.
 #[tokio::test(start_paused = true)]
 async fn hedged_order_waits_for_election() {
     let (client, [mut silent, mut second]) = cluster();
@@ -211,6 +227,8 @@ async fn hedged_order_waits_for_election() {
     submitted.await.unwrap().unwrap();
 }
 
+/// The second node refuses an order of which the silent first node has a copy. A fenced token refuses that copy too. A kill switch
+/// can be released before it runs, so the client waits once more, and then reports an unknown outcome.
 #[tokio::test(start_paused = true)]
 async fn hedged_refusal_is_unknown_unless_fenced() {
     for (refusal, reported, took) in [
@@ -228,6 +246,7 @@ async fn hedged_refusal_is_unknown_unless_fenced() {
     }
 }
 
+/// The slow node refuses its copy too, while the client still waits for it. No copy is left, so the refusal is the result.
 #[tokio::test(start_paused = true)]
 async fn refusal_of_all_copies_is_certain() {
     let (client, [mut slow, mut second]) = cluster();
@@ -241,6 +260,7 @@ async fn refusal_of_all_copies_is_certain() {
     assert_eq!(submitted.await.unwrap().unwrap_err().reason(), Some(Reason::Killed));
 }
 
+/// A refusal shows that the second node works, so the next read begins there. Both reads together wait only one hedging delay.
 #[tokio::test(start_paused = true)]
 async fn refused_read_passes_silent_node_once() {
     let (client, [mut silent, mut second]) = cluster();
@@ -262,11 +282,12 @@ async fn refused_read_passes_silent_node_once() {
     assert_eq!(began.elapsed(), HEDGE_AFTER);
 }
 
-/// Repeats a call with this much retry_time.
+/// Submits an order with `call_until` in the background. Certain failures are retried for `retry_time`.
 fn repeat(client: Client, retry_time: Duration) -> JoinHandle<Result<v1::SubmitResponse, Error>> {
-    let (retry_time, limit) = (Instant::now() + retry_time, Instant::now() + Duration::from_secs(3_600));
+    let retry_deadline = Instant::now() + retry_time;
+    let limit = Instant::now() + Duration::from_secs(3_600);
     let submit = async |node| Client::orders(node).submit(v1::SubmitRequest::default()).await;
-    spawn(async move { in_time(client.call_until(retry_time, limit, submit)).await })
+    spawn(async move { in_time(client.call_until(retry_deadline, limit, submit)).await })
 }
 
 #[tokio::test(start_paused = true)]
@@ -281,6 +302,7 @@ async fn repeated_call_outlasts_an_election() {
     submitted.await.unwrap().unwrap();
 }
 
+/// The retry deadline has passed from the start. A call that both nodes refuse ends. One with an unknown outcome is repeated.
 #[tokio::test(start_paused = true)]
 async fn retry_deadline_ends_only_certain_failures() {
     let (client, [mut first, mut second]) = cluster();
@@ -288,6 +310,7 @@ async fn retry_deadline_ends_only_certain_failures() {
     first.expect("Submit").await.refuse(Reason::NoQuorum);
     second.expect("Submit").await.refuse(Reason::NoQuorum);
     assert!(matches!(submitted.await.unwrap(), Err(Error::NotExecuted { .. })));
+
     let submitted = repeat(client, Duration::ZERO);
     first.expect("Submit").await.refuse(Reason::OutcomeUnknown);
     second.expect("Submit").await.refuse(Reason::NoQuorum);
@@ -295,8 +318,9 @@ async fn retry_deadline_ends_only_certain_failures() {
     submitted.await.unwrap().unwrap();
 }
 
+/// Even after the retry deadline each node gets the call once.
 #[tokio::test(start_paused = true)]
-async fn silent_node_is_passed_without_patience() {
+async fn silent_node_is_passed_after_deadline() {
     let (client, [mut silent, mut second]) = cluster();
     let submitted = repeat(client, Duration::ZERO);
     let _pending = silent.expect("Submit").await;

@@ -1,4 +1,7 @@
 //! The lease guard: its validity, its renewals, and the loss of its lease.
+//!
+//! `cluster` returns a client and scripted nodes. `expect` takes a node's next call, and one that the test keeps without an answer
+//! makes that node *silent*. These tests run in real time, because a guard reads the boot clock.
 
 use std::time::Duration;
 
@@ -15,22 +18,27 @@ fn options() -> LeaseOptions {
     LeaseOptions::new("desk", "bot", Duration::from_secs(6))
 }
 
+/// Acquires a lease in the background.
 fn acquire(client: &Client, options: LeaseOptions) -> JoinHandle<Result<LeaseGuard, Error>> {
     let client = client.clone();
     spawn(async move { in_time(client.acquire(&options)).await })
 }
 
+/// Returns a node's answer to an acquisition: the grant of `TOKEN`, or that the lease is held already.
 fn answer(acquired: bool) -> v1::AcquireResponse {
     let lease = v1::Lease { name: "desk".into(), token: Some(TOKEN), ..Default::default() };
     v1::AcquireResponse { header: None, acquired, lease: Some(lease) }
 }
 
+/// Returns the guard of a lease that `node` grants at once.
 async fn granted(client: &Client, node: &mut Node, options: LeaseOptions) -> LeaseGuard {
     let guard = acquire(client, options);
     node.expect("Acquire").await.send(answer(true));
     guard.await.unwrap().unwrap()
 }
 
+/// The first node is silent, and the second grants the lease later. The first could have granted it at once, so the validity must
+/// count from before the first request arrived.
 #[tokio::test]
 async fn validity_counts_from_first_sending() {
     let (client, [mut first, mut second]) = cluster();
@@ -42,6 +50,8 @@ async fn validity_counts_from_first_sending() {
     hedged.send(answer(true));
     drop(hedged);
     let guard = guard.await.unwrap().unwrap();
+
+    // The validity is the TTL of 6 s, less 0.2 % for clock drift.
     let sent = guard.valid_until() - Duration::from_millis(5988);
     assert!(before <= sent && sent <= arrived, "{before:?} {sent:?} {arrived:?}");
     assert_eq!(guard.token(), TOKEN);
@@ -67,6 +77,7 @@ async fn renewal_passes_silent_node() {
     assert!(granted_until < until && until <= arrived + options().validity());
 }
 
+/// Every renewal has an unknown outcome. The lease must be lost at the end of its first validity, and no earlier.
 #[tokio::test]
 async fn unknown_renewal_neither_extends_nor_loses() {
     let (client, [mut node]) = cluster();
@@ -95,6 +106,8 @@ async fn fenced_renewal_ends_validity() {
     assert!(guard.valid_until() <= BootTime::now() && guard.check().is_err());
 }
 
+/// The lease is held, so the client announces itself as a standby and watches it. When the watch shows it free, the client acquires
+/// it, and its release has the new token.
 #[tokio::test]
 async fn held_lease_is_acquired_when_free() {
     let (client, [mut node]) = cluster();
@@ -105,6 +118,7 @@ async fn held_lease_is_acquired_when_free() {
     let watch = node.expect("Watch").await;
     watch.send(v1::WatchResponse::default());
     node.expect("Acquire").await.send(answer(true));
+
     let released = spawn(guard.await.unwrap().unwrap().release());
     let release = node.expect("Release").await;
     assert_eq!(release.request::<v1::ReleaseRequest>().token, TOKEN);
@@ -113,6 +127,7 @@ async fn held_lease_is_acquired_when_free() {
     released.await.unwrap().unwrap();
 }
 
+/// A missing quorum is retried, and a missing permission is not.
 #[tokio::test]
 async fn acquire_ends_on_permanent_error() {
     let (client, [mut node]) = cluster();
@@ -120,6 +135,12 @@ async fn acquire_ends_on_permanent_error() {
     node.expect("Acquire").await.refuse(Reason::NoQuorum);
     node.expect("Acquire").await.refuse(Reason::AccessDenied);
     assert_eq!(guard.await.unwrap().unwrap_err().reason(), Some(Reason::AccessDenied));
+}
+
+/// The TTL is below the minimum, or the margin exceeds half of the TTL of 6 s.
+#[tokio::test]
+async fn acquire_fails_for_invalid_options() {
+    let (client, [_node]) = cluster();
     for wrong in
         [LeaseOptions::new("desk", "bot", Duration::ZERO), options().with_margin(Duration::from_secs(4))]
     {

@@ -28,6 +28,7 @@ use tonic::{Request, Response, Status};
 /// Ends a test that would hang. No test waits for it to pass.
 const DEADLINE: Duration = Duration::from_secs(60);
 
+/// Awaits a future, and panics if that takes longer than `DEADLINE`.
 pub(crate) async fn in_time<T>(future: impl Future<Output = T>) -> T {
     timeout(DEADLINE, future).await.expect("the deadline of the test has passed")
 }
@@ -51,6 +52,7 @@ pub(crate) fn cluster<const N: usize>() -> (Client, [Node; N]) {
     (Client::new(nodes.iter().map(|node| &node.address), options).unwrap(), nodes)
 }
 
+/// A scripted node. It answers nothing by itself: the test takes each call with `expect`.
 pub(crate) struct Node {
     pub(crate) address: String,
     calls: UnboundedReceiver<Call>,
@@ -99,6 +101,7 @@ impl Node {
         self.expect("Status").await.send(v1::StatusResponse { proven_term: Some(2), ..Default::default() });
     }
 
+    /// Returns whether no call has arrived, apart from those that the test has taken.
     pub(crate) fn is_unasked(&self) -> bool {
         self.calls.is_empty()
     }
@@ -110,6 +113,7 @@ impl Node {
     }
 }
 
+/// A request that has arrived at a node, and waits for the test's answer.
 pub(crate) struct Call {
     path: String,
     pub(crate) authorization: Option<String>,
@@ -145,12 +149,14 @@ struct Listener {
 }
 
 impl Listener {
+    /// Opens a connection in memory, and returns the client's end.
     fn connect(&self) -> DuplexStream {
         let (client, server) = duplex(BUFFER_BYTES);
         self.serve(server);
         client
     }
 
+    /// Connects a client's socket to the server through a task that copies its bytes. Aborting that task breaks the connection.
     fn serve(&self, mut socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) {
         let (mut near, far) = duplex(BUFFER_BYTES);
         self.incoming.send(Ok(far)).unwrap();

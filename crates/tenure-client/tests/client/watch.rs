@@ -1,10 +1,14 @@
 //! Watches that resume at another node.
+//!
+//! `cluster` returns a client and scripted nodes, and `expect` takes a node's next call. A *serial* is the sequence number of a
+//! change. Each message of a watch names the serial after which a new watch must resume.
 
 use tenure_client::{OrderWatch, Reason, v1};
 use tokio::join;
 
 use crate::node::{Call, Node, cluster, in_time};
 
+/// Returns the message for a change of an order.
 fn change(serial: u64, order_id: u64, resume_after: u64) -> v1::WatchOrdersResponse {
     let order = Some(v1::Order { order_id, serial, ..v1::Order::default() });
     v1::WatchOrdersResponse { header: None, order, resume_after }
@@ -16,6 +20,7 @@ async fn accept(node: &mut Node) -> Call {
     node.expect("Watch").await
 }
 
+/// Returns the serial and the order id of the next change.
 async fn next(watch: &mut OrderWatch) -> (u64, u64) {
     let order = in_time(watch.message()).await.unwrap();
     (order.serial, order.order_id)
@@ -46,6 +51,7 @@ async fn resumed_watch_skips_repeated_changes() {
     assert_eq!(in_time(watch.message()).await.unwrap_err().reason(), Some(Reason::Invalid));
 }
 
+/// The first node does not answer its probe, so only the second gets the watch.
 #[tokio::test(start_paused = true)]
 async fn watch_passes_silent_node() {
     let (client, [mut silent, mut second]) = cluster();
@@ -54,6 +60,7 @@ async fn watch_passes_silent_node() {
     assert!(watch.is_ok() && silent.is_unasked());
 }
 
+/// The watch begins after serial 4, gets only a progress message for 90, and breaks. It must resume after 90.
 #[tokio::test(start_paused = true)]
 async fn quiet_watch_resumes_after_progress() {
     let (client, [mut node]) = cluster();
@@ -71,6 +78,8 @@ async fn quiet_watch_resumes_after_progress() {
     assert_eq!((order, request.after_serial, request.progress), ((91, 1), 90, true));
 }
 
+/// A watch without a start reads the present serial, 40, and breaks before its first change. It must resume after 40, and not at
+/// the serial of that later moment.
 #[tokio::test(start_paused = true)]
 async fn watch_from_now_has_fixed_start() {
     let (client, [mut node]) = cluster();
@@ -90,6 +99,7 @@ async fn watch_from_now_has_fixed_start() {
     assert_eq!(join!(next(&mut watch), resume), ((41, 1), 40));
 }
 
+/// The second node begins with the present state, token 1, which the caller has seen. The next message must be that of token 2.
 #[tokio::test(start_paused = true)]
 async fn resumed_lease_watch_skips_known_state() {
     let held = |token| v1::WatchResponse {
