@@ -15,6 +15,7 @@ pub use key_store::{limit_tombstones, tombstones_max};
 /// Whether this build contains planted bugs.
 pub const ON: bool = cfg!(feature = "on");
 
+/// Declares [`Bug`] from two lists with a `;` between them: the bugs for the simulation, and those for the checker of the risk rules.
 macro_rules! bugs {
     ($($(#[$doc:meta])* $bug:ident = $name:literal,)+ ; $($(#[$risk_doc:meta])* $risk:ident = $risk_name:literal,)+) => {
         /// Planted bug, named after the rule that it breaks.
@@ -31,6 +32,7 @@ macro_rules! bugs {
             /// Bugs that the checker of the risk rules must find.
             pub const OF_RISK_RULES: &[Self] = &[$(Self::$risk,)+];
 
+            /// Returns the name that selects this bug, as [`FromStr`] reads it.
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$bug => $name,)+
