@@ -37,7 +37,7 @@ const REFUSED: usize = 100;
 const OPEN_FILES: u64 = CLIENTS_MAX as u64 + 4096;
 
 /// Time for which locks are measured, without the idle clients and with them.
-const LOOK: Duration = Duration::from_secs(3);
+const MEASURING_TIME: Duration = Duration::from_secs(3);
 
 /// Largest memory of a node for each idle client: the few kilobytes of its tasks and tables.
 const IDLE_BYTES_MAX: u64 = 8 * 1024;
@@ -61,71 +61,82 @@ fn idle_clients_do_not_slow_locks() {
     suite::exclusive(async {
         process::allow_open_files(OPEN_FILES)?;
         let mut cluster = Cluster::start().await?;
-        let founded = cluster.wait_ready().await?;
-        let leader = founded.leader.context("a ready cluster has a leader")?;
+        let before = cluster.wait_ready().await?;
+        let leader = before.leader.context("a ready cluster has a leader")?;
         let (port, pid) = (cluster.redis(leader), cluster.pid(leader).await?);
         let others = cluster.followers().await?;
-        let each = memory_of_idle_client(&cluster, leader).await?;
+        let idle_bytes = memory_of_idle_client(&cluster, leader).await?;
+
         let busy = Busy::start(&others.iter().map(|node| cluster.redis(*node)).collect::<Vec<_>>()).await?;
         let probe = Probe::open(port)?;
         let mut operator = Connection::open(port).await?;
         // Without a request it would be closed at the limit.
         operator.ask(&["PING"]).await?;
-        let mut figure = json!({ "idle": IDLE, "busy": BUSY, "idle_bytes": each });
+        let mut figure = json!({ "idle": IDLE, "busy": BUSY, "idle_bytes": idle_bytes });
 
-        let ((), without) = probe.during(look()).await?;
+        // Each step yields the latencies of the locks that the probe took during it.
+        let ((), without) = probe.during(let_probe_measure()).await?;
         let (mut crowd, coming) = probe.during(IdleClients::connect_all(port, IDLE)).await?;
-        let ((), beside) = probe.during(look()).await?;
+        let ((), beside) = probe.during(let_probe_measure()).await?;
 
-        let (mut phases, limit) = (vec![("coming", coming)], worst(&without) * WORST_RATIO_MAX + WORST_SLACK);
+        // The node is now at its limit of clients. The next steps each involve all of them at once.
+        let limit = worst(&without) * WORST_RATIO_MAX + WORST_SLACK;
+        let mut phases = vec![("coming", coming)];
         let ((), refusing) = probe.during(all_are_refused(port)).await?;
         phases.push(("refused", refusing));
+
         let (listed, listing) = probe.during(async { operator.ask(&["CLIENT", "LIST"]).await }).await?;
         ensure!(listed.text()?.lines().count() == CLIENTS_MAX, "CLIENT LIST is incomplete");
         phases.push(("listed", listing));
-        let (heard, telling) = probe.during(tell(&mut operator, &mut crowd)).await?;
-        ensure!(heard == IDLE / 4, "{heard} subscribers received the message");
-        phases.push(("told", telling));
+
+        let (receivers, publishing) = probe.during(publish(&mut operator, &mut crowd)).await?;
+        ensure!(receivers == IDLE / 4, "{receivers} subscribers received the message");
+        phases.push(("told", publishing));
+
+        // Only the probe and the operator stay.
         let going = async {
             drop(crowd);
-            connected(&cluster, leader, 2).await
+            wait_connected(&cluster, leader, 2).await
         };
         let ((), going) = probe.during(going).await?;
         phases.push(("going", going));
 
-        for (name, taken) in [("without", &without), ("beside", &beside)] {
-            figure[name] = told(taken);
+        for (name, latencies) in [("without", &without), ("beside", &beside)] {
+            figure[name] = latency_figure(latencies);
         }
-        for (name, taken) in &phases {
-            figure[name] = told(taken);
+        for (name, latencies) in &phases {
+            figure[name] = latency_figure(latencies);
         }
-        let now = cluster.status().await?;
-        ensure!((now.term, now.leader) == (founded.term, founded.leader), "an election: {now:?}");
 
-        let again = within(IdleClients::connect_all(port, IDLE)).await?;
+        let after = cluster.status().await?;
+        ensure!((after.term, after.leader) == (before.term, before.leader), "an election: {after:?}");
+
+        // A planned stop must close every connection cleanly.
+        let again = in_time(IdleClients::connect_all(port, IDLE)).await?;
         let stopped = Instant::now();
         cluster.signal_pid(leader, pid, Signal::TERM)?;
-        within(again.expect_clean_close()).await?;
+        in_time(again.expect_clean_close()).await?;
         wait::until(ALL_WITHIN, "the end of the node", || async {
             Ok((!process::is_alive(pid)).then_some(()))
         })
         .await?;
         let stopped = stopped.elapsed();
         figure["stopped_ms"] = figures::millis(stopped).into();
+
         // The clients connect to another node then.
         let moved = Instant::now();
-        let crowd = within(IdleClients::connect_all(cluster.redis(others[0]), CLIENTS_MAX - BUSY)).await?;
+        let crowd = in_time(IdleClients::connect_all(cluster.redis(others[0]), CLIENTS_MAX - BUSY)).await?;
         figure["moved_ms"] = figures::millis(moved.elapsed()).into();
         cluster.wait_ready().await?;
         drop(crowd);
-        figure["renewals"] = within(busy.finish()).await?.into();
+        figure["renewals"] = in_time(busy.finish()).await?.into();
         figures::record("connections", &figure)?;
 
-        ensure!(each <= IDLE_BYTES_MAX, "{each} bytes for each idle client");
+        ensure!(idle_bytes <= IDLE_BYTES_MAX, "{idle_bytes} bytes for each idle client");
         let (usual, now) = (median(&without), median(&beside));
         goal!(now <= usual * MEDIAN_RATIO_MAX + MEDIAN_SLACK, "a lock takes {now:?} instead of {usual:?}");
-        for (name, taken) in phases.iter().chain([&("beside", beside)]) {
-            let worst = worst(taken);
+        for (name, latencies) in phases.iter().chain([&("beside", beside)]) {
+            let worst = worst(latencies);
             goal!(worst <= limit, "{name}: a lock took {worst:?}, more than {limit:?}");
         }
         goal!(stopped <= STOPS_WITHIN, "stopped only after {stopped:?}");
@@ -139,16 +150,17 @@ async fn memory_of_idle_client(cluster: &Cluster, node: u64) -> Result<u64> {
     let pid = cluster.pid(node).await?;
     let without = process::resident_bytes(pid)?;
 
-    let crowd = within(IdleClients::connect_all(cluster.redis(node), IDLE)).await?;
-    connected(cluster, node, IDLE as u64).await?;
+    let crowd = in_time(IdleClients::connect_all(cluster.redis(node), IDLE)).await?;
+    wait_connected(cluster, node, IDLE as u64).await?;
     let growth = process::resident_bytes(pid)?.saturating_sub(without);
 
     drop(crowd);
-    connected(cluster, node, 0).await?;
+    wait_connected(cluster, node, 0).await?;
     Ok(growth / IDLE as u64)
 }
 
-async fn within<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
+/// Fails if the work takes longer than [`ALL_WITHIN`].
+async fn in_time<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
     timeout(ALL_WITHIN, work).await.context("no end in time")?
 }
 
@@ -169,28 +181,29 @@ impl Probe {
         let is_done = Arc::new(AtomicBool::new(false));
         let (stream, until) = (self.0.try_clone()?, is_done.clone());
         let locks = spawn_blocking(move || lock_until(stream, &until));
-        let done = within(work).await;
+        let done = in_time(work).await;
         is_done.store(true, Ordering::Relaxed);
         Ok((done?, locks.await??))
     }
 }
 
+/// Takes and releases a lock until `is_done` is set. Returns the duration of each such pair of requests.
 fn lock_until(mut stream: TcpStream, is_done: &AtomicBool) -> Result<Vec<Duration>> {
-    let mut taken = Vec::new();
+    let mut latencies = Vec::new();
     while !is_done.load(Ordering::Relaxed) {
         let started = Instant::now();
         for (request, reply) in LOCK {
             stream.write_all(request)?;
-            let mut said = vec![0; reply.len()];
-            stream.read_exact(&mut said)?;
-            ensure!(said == reply, "{} instead of {}", said.escape_ascii(), reply.escape_ascii());
+            let mut received = vec![0; reply.len()];
+            stream.read_exact(&mut received)?;
+            ensure!(received == reply, "{} instead of {}", received.escape_ascii(), reply.escape_ascii());
         }
-        taken.push(started.elapsed());
+        latencies.push(started.elapsed());
     }
-    Ok(taken)
+    Ok(latencies)
 }
 
-/// Lock and release as in the documentation of Redis.
+/// Lock and release as in the documentation of Redis: each request with its reply.
 const LOCK: [(&[u8], &[u8]); 2] = [
     (b"SET probe me NX PX 10000\r\n", b"+OK\r\n"),
     (
@@ -199,38 +212,40 @@ const LOCK: [(&[u8], &[u8]); 2] = [
     ),
 ];
 
+/// Metric with the number of clients at the Redis port.
 const CONNECTIONS: &str = "tenure_resp_connections{door=\"redis\"}";
 
-async fn look() -> Result<()> {
-    sleep(LOOK).await;
+async fn let_probe_measure() -> Result<()> {
+    sleep(MEASURING_TIME).await;
     Ok(())
 }
 
 /// Checks that connections beyond the limit receive the error of Redis and are closed.
 async fn all_are_refused(port: u16) -> Result<()> {
-    let mut coming = JoinSet::new();
+    let mut attempts = JoinSet::new();
     for _ in 0..REFUSED {
-        coming.spawn(async move {
-            let mut one = Connection::open(port).await?;
-            let said = one.next().await?;
-            ensure!(said.error() == Some("ERR max number of clients reached"), "{said:?}");
-            ensure!(one.next().await.is_err(), "the connection stays open");
+        attempts.spawn(async move {
+            let mut connection = Connection::open(port).await?;
+            let received = connection.next().await?;
+            ensure!(received.error() == Some("ERR max number of clients reached"), "{received:?}");
+            ensure!(connection.next().await.is_err(), "the connection stays open");
             Ok(())
         });
     }
-    while let Some(refused) = coming.join_next().await {
+    while let Some(refused) = attempts.join_next().await {
         refused??;
     }
     Ok(())
 }
 
-async fn tell(operator: &mut Connection, crowd: &mut IdleClients) -> Result<usize> {
+/// Publishes a message, and returns the number of idle clients that have received it.
+async fn publish(operator: &mut Connection, crowd: &mut IdleClients) -> Result<usize> {
     operator.ask(&["PUBLISH", CHANNEL, "news"]).await?;
     crowd.hear("news").await
 }
 
 /// Waits until this many clients are connected to the node.
-async fn connected(cluster: &Cluster, node: u64, count: u64) -> Result<()> {
+async fn wait_connected(cluster: &Cluster, node: u64, count: u64) -> Result<()> {
     wait::until(ALL_WITHIN, "the end of the other connections", || async {
         let metrics = http::get(cluster.http(node), "/metrics").await?.body;
         Ok((http::metric(&metrics, CONNECTIONS)? == count).then_some(()))
@@ -290,15 +305,15 @@ fn token_of(reply: &Value) -> Result<i64> {
     }
 }
 
-fn told(taken: &[Duration]) -> serde_json::Value {
+fn latency_figure(latencies: &[Duration]) -> serde_json::Value {
     let millis = |duration| figures::millis(duration);
-    json!({ "locks": taken.len(), "median_ms": millis(median(taken)), "worst_ms": millis(worst(taken)) })
+    json!({ "locks": latencies.len(), "median_ms": millis(median(latencies)), "worst_ms": millis(worst(latencies)) })
 }
 
-fn median(taken: &[Duration]) -> Duration {
-    figures::median_and_worst(taken).0
+fn median(latencies: &[Duration]) -> Duration {
+    figures::median_and_worst(latencies).0
 }
 
-fn worst(taken: &[Duration]) -> Duration {
-    figures::median_and_worst(taken).1
+fn worst(latencies: &[Duration]) -> Duration {
+    figures::median_and_worst(latencies).1
 }

@@ -26,7 +26,7 @@ const RESIDENT_BYTES_MAX: u64 = 256 << 20;
 
 const ACCEPTED_WITHIN: Duration = Duration::from_secs(30);
 
-/// Ways to send no request.
+/// Bytes that an idle connection sends: none, or the incomplete start of a protocol.
 const NOTHING: &[u8] = b"";
 const TLS: &[u8] = b"\x16\x03";
 const HTTP2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
@@ -43,15 +43,21 @@ fn idle_connections_disturb_nobody() {
         cli.json(&["init"]).await?;
         let before = all_ready(&cli, [0, 1, 2].map(|index| nodes[index].file.http_port())).await?;
         let leader = nodes.iter().find(|node| Some(node.file.id) == before.leader).context("a leader")?;
-        let (file, socket) = (&leader.file, leader.file.data.join("admin.sock"));
+        let file = &leader.file;
+        let socket = leader.file.data.join("admin.sock");
+
+        // These clients connect before the flood. An unchanged client id shows that the Redis connection has
+        // survived.
         let admin = Cli::new(&[format!("unix:{}", socket.display())]);
-        let (mut leases, mut redis) =
-            (grpc::leases(file.first_port)?, resp::Connection::open(file.redis_port()).await?);
-        let client = redis.ask(&["CLIENT", "ID"]).await?;
+        let mut leases = grpc::leases(file.first_port)?;
+        let mut redis = resp::Connection::open(file.redis_port()).await?;
+        let client_id = redis.ask(&["CLIENT", "ID"]).await?;
+
         let mut all_are_served = async |listener: &str| {
             ensure!(leases.acquire(grpc::acquire(listener, "bot", 60_000)).await?.get_ref().acquired);
             ensure!(
-                redis.ask(&["CLIENT", "ID"]).await? == client && redis.ask(&["SET", "k", "v"]).await?.is_ok()
+                redis.ask(&["CLIENT", "ID"]).await? == client_id
+                    && redis.ask(&["SET", "k", "v"]).await?.is_ok()
             );
             for port in [file.redis_port(), file.sentinel_port()] {
                 ensure!(resp::ask(port, &["PING"]).await?.text()? == "PONG");
@@ -76,6 +82,8 @@ fn idle_connections_disturb_nobody() {
                 let _ = connection.write_all(sent).await;
                 idle.push(connection);
             }
+
+            // The node cannot hold all of them, so it must evict idle connections to accept new ones.
             let evicted = format!("tenure_listener_connections_evicted_total{{listener=\"{listener}\"}}");
             wait::until(ACCEPTED_WITHIN, &evicted, || async {
                 let count = http::metric(&http::get(file.http_port(), "/metrics").await?.body, &evicted)?;
@@ -86,6 +94,8 @@ fn idle_connections_disturb_nobody() {
                 .await
                 .with_context(|| format!("beside idle connections to {listener}"))?;
         }
+
+        // The local socket of operators is flooded last.
         let mut idle = Vec::new();
         while idle.len() < 2 * FILES {
             let connect = || async { Ok(Some(UnixStream::connect(&socket).await?)) };

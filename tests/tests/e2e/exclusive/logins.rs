@@ -12,6 +12,7 @@ use tests::{figures, goal, suite};
 use crate::parallel::security::access::{add_roles, enforce, json_as};
 use crate::parallel::security::access_redis::{logged_in, with_password};
 
+/// Number of clients that connect, and how many of them do so at the same time.
 struct Crowd {
     clients: usize,
     at_once: usize,
@@ -50,11 +51,13 @@ fn thousands_of_tls_handshakes_leave_the_leader() {
     });
 }
 
+/// Returns the id of the leader. `token` is an access token, or empty while no login is required.
 async fn leader(cluster: &Cluster, token: &str) -> Result<u64> {
     json_as(cluster, token, &["status"]).await?["leader"].as_u64().context("a leader")
 }
 
-/// Connects a crowd of clients while others write. Fails if a write fails or the leader changes.
+/// Connects a crowd of clients while others write. Fails if a write fails or the leader changes. The times
+/// are recorded under the name `figure`.
 async fn connect_all<T>(
     figure: &str,
     cluster: &Cluster,
@@ -71,14 +74,16 @@ async fn connect_all<T>(
         let clients: Vec<_> = clients.try_collect().await?;
         Ok((started.elapsed(), clients))
     };
-    let (load, (took, _clients)) = tokio::try_join!(json_as(cluster, token, &load), connecting)?;
-    let writes = json!({ "p50_us": load["latency_us"]["p50"], "max_us": load["latency_us"]["max"] });
+    let (bench, (took, _clients)) = tokio::try_join!(json_as(cluster, token, &load), connecting)?;
+
+    let writes = json!({ "p50_us": bench["latency_us"]["p50"], "max_us": bench["latency_us"]["max"] });
     figures::record(
         figure,
         &json!({ "clients": crowd.clients, "ms": took.as_millis() as u64, "writes": writes }),
     )?;
     goal!(took < CONNECTED_WITHIN, "{took:?}");
-    ensure!(load["errors"] == 0, "{load}");
+
+    ensure!(bench["errors"] == 0, "{bench}");
     let after = json_as(cluster, token, &["status"]).await?;
     ensure!((&after["leader"], &after["term"]) == (&before["leader"], &before["term"]), "{after}");
     Ok(())

@@ -36,7 +36,9 @@ fn order_takes_few_lease_writes() {
         gateway::wait_settled(&cluster).await?;
         let port = cluster.api(cluster.leader().await?);
         let (mut leases, mut orders) = (grpc::leases(port)?, grpc::orders(port)?);
-        let (mut writes, mut first_bytes, mut exchanged, mut acknowledged) = (vec![], vec![], vec![], vec![]);
+        let (mut writes, mut first_bytes, mut round_trips, mut acknowledged) =
+            (vec![], vec![], vec![], vec![]);
+
         for number in 0..ORDERS {
             // The first write waits for the work that the previous order has left.
             leases.renew(grpc::renew("manual", "test", token)).await?;
@@ -54,11 +56,12 @@ fn order_takes_few_lease_writes() {
             let round_trip = passage.answered - passage.arrived;
             writes.push(write);
             first_bytes.push(passage.arrived - submitted);
-            exchanged.push(round_trip);
+            round_trips.push(round_trip);
             acknowledged.push(known.saturating_sub(round_trip));
         }
+
         let [write, first_byte, round_trip, beyond] =
-            [&writes, &first_bytes, &exchanged, &acknowledged].map(|all| figures::median_and_worst(all).0);
+            [&writes, &first_bytes, &round_trips, &acknowledged].map(|all| figures::median_and_worst(all).0);
         let in_writes = |duration: Duration| duration.as_secs_f64() / write.as_secs_f64();
         let figure = serde_json::json!({
             "orders": writes.len(), "lease_write_us": write.as_micros(), "first_byte_us": first_byte.as_micros(),
@@ -94,6 +97,7 @@ async fn submit_acknowledged(
     };
     let request = v1::SubmitRequest { order: Some(order), request_id: grpc::request_id() };
     let mut order = orders.submit(request).await?.into_inner().order.context("an order")?;
+
     let (id, after_serial) = (order.order_id, order.serial);
     let request = v1::WatchOrdersRequest {
         account: gateway::ACCOUNT.into(),
