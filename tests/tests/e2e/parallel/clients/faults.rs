@@ -2,6 +2,8 @@
 //!
 //! Each client trades under a lease of its own, which a rival takes whenever it expires, and watches the orders of all. A stall of the
 //! machine may cost a client its lease at any time, so the test asks only that each one trades again after each fault.
+//!
+//! A driver is a program that uses one of the clients, and prints what it sees as events.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -43,6 +45,7 @@ fn clients_stay_correct_under_faults() {
     });
 }
 
+/// The cluster with its exchange, and all clients under test.
 struct Scene {
     desk: Desk,
     /// The test's own client.
@@ -91,6 +94,7 @@ impl Scene {
         Ok(())
     }
 
+    /// Freezes every client until its lease has expired and gone to its rival.
     async fn freeze_clients(&self) -> Result<()> {
         let frozen = self.freeze_drivers()?;
         let frozen_at = BootTime::now();
@@ -105,6 +109,7 @@ impl Scene {
         self.wait_trading().await
     }
 
+    /// Kills two nodes. Each client must report the loss of its lease, and trade again after their return.
     async fn lose_quorum(&mut self) -> Result<()> {
         let killed = try_join_all(self.desk.nodes.drain(1..).map(Node::kill)).await?;
 
@@ -194,6 +199,7 @@ impl Scene {
         Ok(())
     }
 
+    /// Fails if a client still believed that it held its lease when the rival had been granted it.
     fn check_beliefs(&self) -> Result<()> {
         for player in &self.players {
             judge::check_beliefs(&player.driver.events(), &player.rival_grants())
@@ -222,6 +228,7 @@ async fn rival(client: Client, lease: &str, grants: Arc<Mutex<Vec<Grant>>>) -> R
     }
 }
 
+/// Returns the ids of the orders that a driver has placed, oldest first.
 fn placed(events: &[Event]) -> Vec<u64> {
     let order_id = |event: &Event| match event {
         Event::Placed { order_id } => Some(*order_id),

@@ -87,6 +87,8 @@ async fn wait_trading(desk: &Desk) -> Result<()> {
     wait::until(TIMEOUT, "orders at the exchange", has_arrived).await
 }
 
+/// Fails unless the number of orders is the target of the bot, and equals the number of steps that its runs
+/// have made.
 async fn check_orders(desk: &Desk, runs: &[Run]) -> Result<()> {
     let audit = desk.audit().await?;
     let (placed, authorized) = (audit.placed(), audit.placed() + audit.unplaced);
@@ -133,6 +135,7 @@ impl Bot {
         Ok(runs)
     }
 
+    /// Runs one process of the bot to its end, and counts its steps.
     async fn run(&self) -> Result<Run> {
         let mut command = drivers::python_command(&self.python, &self.endpoints);
         let mut process =

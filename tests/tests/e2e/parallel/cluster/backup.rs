@@ -15,8 +15,11 @@ use tokio::process::Command;
 
 const SERVES_WITHIN: Duration = Duration::from_secs(20);
 
-/// Acts of operators after which a history file is sealed.
+/// Number of audit records after which a history file is sealed.
 const HISTORY_RECORDS_PER_FILE: usize = 4096;
+
+/// A fencing token has its serial in the lower bits, and the epoch above them.
+const SERIAL_BITS: u32 = 44;
 
 /// Three nodes without a cluster.
 struct Nodes {
@@ -37,7 +40,7 @@ impl Nodes {
         Ok(Self { nodes: node::start_all(files).await?, cli, _ports: ports })
     }
 
-    async fn founded(directory: &Path) -> Result<Self> {
+    async fn initialised(directory: &Path) -> Result<Self> {
         let nodes = Self::start(directory).await?;
         nodes.cli.json(&["init"]).await?;
         Ok(nodes)
@@ -51,6 +54,7 @@ impl Nodes {
         Ok(())
     }
 
+    /// Acquires a lease for the holder `bot` as soon as the cluster serves, and returns its token.
     async fn acquire(&self, name: &str, ttl: &str) -> Result<u64> {
         let take = ["lease", "acquire", name, "--holder", "bot", "--ttl", ttl];
         let taken = wait::until(SERVES_WITHIN, "a lease", || async {
@@ -60,7 +64,7 @@ impl Nodes {
         taken.await?.json()?["token"].as_u64().context("a token")
     }
 
-    /// Fills a history file: each flush is an act of an operator.
+    /// Fills a history file: each flush leaves an audit record.
     async fn seal_history(&self) -> Result<()> {
         let mut connection = Connection::open(self.nodes[0].file.redis_port()).await?;
         connection.ask(&["SELECT", "9"]).await?;
@@ -101,15 +105,18 @@ fn number(value: &Value, name: &str) -> Result<u64> {
     value[name].as_u64().with_context(|| format!("{name} in {value}"))
 }
 
+/// A cluster is backed up under load, takes more orders, and is lost. New nodes must have the state of the
+/// backup, and must not reuse a token or an order id of the lost cluster.
 #[test]
 fn lost_cluster_is_restored_from_last_backup() {
     suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let backups = directory.path().join("backups");
         let dir = backups.to_str().context("a path of text")?;
-        let mut old = Nodes::founded(&directory.path().join("old")).await?;
+        let mut old = Nodes::initialised(&directory.path().join("old")).await?;
         let token = old.acquire("desk", "10m").await?;
         old.seal_history().await?;
+
         let load = old.cli.clone();
         let load = tokio::spawn(async move {
             load.run_json(&["bench", "orders", "--duration", "20s", "--rate", "300"]).await
@@ -119,11 +126,15 @@ fn lost_cluster_is_restored_from_last_backup() {
             Ok((orders.code == 0 && orders.json()?[0]["order_id"].is_number()).then_some(()))
         };
         wait::until(SERVES_WITHIN, "orders", has_orders).await?;
+
+        // The second run must copy only what has followed the first.
         let first = old.back_up(dir).await?;
         let began = Instant::now();
         let last = old.back_up(dir).await?;
         let run_ms = figures::millis(began.elapsed());
         ensure!(last["since_serial"] == first["serial"], "{last} after {first}");
+
+        // These orders are in no backup, and are lost with the nodes.
         let backed_up = Instant::now();
         let saved = number(&last, "serial")?;
         let newest = wait::until(SERVES_WITHIN, "orders after the backup", || async {
@@ -143,6 +154,8 @@ fn lost_cluster_is_restored_from_last_backup() {
         ensure!(restored["serial"] == last["serial"] && restored["history_files_missing"] == 0, "{restored}");
         let point = newest_point(&backups, last["cluster_id"].as_str().context("an id")?)?;
         ensure!(restored["digest"] == point["digest"], "{restored} instead of {point}");
+
+        // Holders of the lost cluster may still run, so their tokens must be fenced.
         ensure!(next > token && next > number(&restored, "tokens_above")?, "token {next} after {token}");
         let renew = ["lease", "renew", "desk", "--holder", "bot", "--token", &token.to_string()];
         new.cli.run_json(&renew).await?.expect(6, "FENCED")?;
@@ -158,6 +171,7 @@ fn lost_cluster_is_restored_from_last_backup() {
         let stopped = new.cli.json(&["kill-switch", "show"]).await?;
         ensure!(stopped.to_string().contains("all machines are gone"), "{stopped}");
         new.cli.json(&["kill-switch", "release", "--reason", "orders compared"]).await?;
+
         // The lease of the strategy is blocked for a minute, so it trades under another one.
         let desk = new.cli.run(&["desk", "show"]).await?.stdout.replace("bench-orders", "bench-again");
         let file = directory.path().join("desk.toml");
@@ -171,9 +185,12 @@ fn lost_cluster_is_restored_from_last_backup() {
             order > newest && order > number(&restored, "order_ids_above")?,
             "order {order} after {newest}"
         );
+
+        // The new cluster can use the same directory for its backups.
         new.back_up(dir).await?;
         let verified = new.cli.json(&["backup", "verify", dir]).await?;
         ensure!(verified["history_files"] == 2, "one of each cluster: {verified}");
+
         figures::record(
             "backup_restore",
             &json!({
@@ -197,19 +214,21 @@ fn newest_point(backups: &Path, cluster: &str) -> Result<Value> {
     Ok(serde_json::from_slice(&std::fs::read(newest)?)?)
 }
 
-/// Returns the time as an operator would write it.
+/// Returns the present time in UTC, in the form that `--to-time` takes.
 async fn now() -> Result<String> {
     let date = Command::new("date").args(["-u", "+%Y-%m-%dT%H:%M:%S.%3NZ"]).output().await?;
     Ok(String::from_utf8(date.stdout)?.trim().to_owned())
 }
 
+/// The lease `early` is granted before a chosen time, and `late` after it. A restore to that time must have
+/// only `early`, and one to the serial of `late` must have that too.
 #[test]
 fn state_between_two_backups_is_restored_twice() {
     suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let dir = directory.path().join("backups");
         let dir = dir.to_str().context("a path of text")?;
-        let mut old = Nodes::founded(&directory.path().join("old")).await?;
+        let mut old = Nodes::initialised(&directory.path().join("old")).await?;
         old.back_up(dir).await?;
         old.acquire("early", "10m").await?;
         old.commit_more().await?;
@@ -217,6 +236,8 @@ fn state_between_two_backups_is_restored_twice() {
         old.commit_more().await?;
         let late = old.acquire("late", "10m").await?;
         old.back_up(dir).await?;
+
+        // A restore is refused while an old node answers, and on nodes that have data.
         let alive = ["backup", "restore", dir, "--reason", "a test", "--yes"];
         let mut new = Nodes::start(&directory.path().join("first")).await?;
         new.cli.run_json(&alive).await?.expect(6, "NODE_ALIVE")?;
@@ -233,7 +254,7 @@ fn state_between_two_backups_is_restored_twice() {
         new.lose().await?;
 
         let again = Nodes::start(&directory.path().join("second")).await?;
-        let serial = late & ((1 << 44) - 1);
+        let serial = late & ((1 << SERIAL_BITS) - 1);
         let restored = again.restore(dir, &["--to-serial", &serial.to_string()]).await?;
         ensure!(restored["serial"] == serial, "{restored}");
         again
@@ -241,19 +262,23 @@ fn state_between_two_backups_is_restored_twice() {
             .run_json(&["lease", "acquire", "late", "--holder", "other", "--ttl", "1s"])
             .await?
             .expect(6, "HELD")?;
+
+        // Each restore begins a new epoch, so the two restored clusters share no token.
         let second = again.acquire("new", "10m").await?;
-        ensure!(second >> 44 > first >> 44, "token {second} after {first}");
+        ensure!(second >> SERIAL_BITS > first >> SERIAL_BITS, "token {second} after {first}");
         Ok(())
     });
 }
 
+/// A restore that cannot write to the directory of backups demands `--tokens-above`. Its tokens must then
+/// exceed that number.
 #[test]
 fn unwritable_backup_needs_greatest_token() {
     suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let dir = directory.path().join("backups");
         let dir = dir.to_str().context("a path of text")?;
-        let mut old = Nodes::founded(&directory.path().join("old")).await?;
+        let mut old = Nodes::initialised(&directory.path().join("old")).await?;
         let token = old.acquire("desk", "10m").await?;
         old.back_up(dir).await?;
         old.lose().await?;
@@ -266,10 +291,12 @@ fn unwritable_backup_needs_greatest_token() {
             command.args(["-o", "json", "backup", "restore", dir, "--reason", "a test", "--yes"]).args(more);
             command.env("TENURE_ENDPOINTS", endpoints.join(",")).stdin(Stdio::null()).output().await
         };
+
         let refused = restore(&[]).await?;
-        let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-        ensure!(refused.status.code() == Some(2) && said.contains("--tokens-above"), "{refused:?}");
-        let seen = (5_u64 << 44) + token;
+        let stderr = String::from_utf8_lossy(&refused.stderr).into_owned();
+        ensure!(refused.status.code() == Some(2) && stderr.contains("--tokens-above"), "{refused:?}");
+
+        let seen = (5_u64 << SERIAL_BITS) + token;
         let restored = restore(&["--tokens-above", &seen.to_string()]).await?;
         ensure!(restored.status.success(), "{restored:?}");
         let next = new.acquire("other", "10m").await?;
@@ -278,15 +305,17 @@ fn unwritable_backup_needs_greatest_token() {
     });
 }
 
+/// `backup run` is killed at ten moments of its first 60 ms. The directory must pass verification after each.
 #[test]
 fn killed_run_is_completed_by_next() {
     suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let dir = directory.path().join("backups");
         let dir = dir.to_str().context("a path of text")?;
-        let nodes = Nodes::founded(&directory.path().join("nodes")).await?;
+        let nodes = Nodes::initialised(&directory.path().join("nodes")).await?;
         nodes.back_up(dir).await?;
         let endpoints: Vec<String> = nodes.nodes.iter().map(|node| node.file.api()).collect();
+
         for delay_ms in (0..60).step_by(6) {
             nodes.acquire(&format!("lease{delay_ms}"), "10m").await?;
             let mut run = Command::new(suite::binary());
@@ -297,9 +326,12 @@ fn killed_run_is_completed_by_next() {
             }
             nodes.cli.json(&["backup", "verify", dir]).await?;
         }
+
         let last = nodes.back_up(dir).await?;
         let verified = nodes.cli.json(&["backup", "verify", dir]).await?;
         ensure!(verified["gaps"] == 0 && last["done"] == true, "{verified} {last}");
+
+        // The last backup is recent, so this run does nothing.
         let skipped = nodes.cli.json(&["backup", "run", dir, "--if-older-than", "55m"]).await?;
         ensure!(skipped["done"] == false && skipped["serial"] == last["serial"], "{skipped}");
         Ok(())
@@ -313,14 +345,18 @@ fn wrong_backup_is_refused() {
         let path = |name: &str| directory.path().join(name).to_string_lossy().into_owned();
         let (empty, dir) = (path("empty"), path("backups"));
         std::fs::create_dir(&empty)?;
-        let nodes = Nodes::founded(&directory.path().join("nodes")).await?;
+        let nodes = Nodes::initialised(&directory.path().join("nodes")).await?;
         let cli = &nodes.cli;
+
+        // A directory without a backup.
         for command in [&["list"][..], &["verify"], &["prune", "--keep-for", "30d"]] {
             let command = [&["backup"], command, &[empty.as_str()]].concat();
             cli.run_json(&command).await?.expect(3, "NO_BACKUP")?;
         }
         let check = cli.run_json(&["check", "backup", &empty]).await?;
         ensure!(check.code == 2 && check.json()?["status"] == "critical", "{check:?}");
+
+        // The age of the last backup.
         nodes.back_up(&dir).await?;
         let last = nodes.back_up(&dir).await?;
         ensure!(cli.run_json(&["check", "backup", &dir]).await?.code == 0, "a backup was just made");
@@ -329,9 +365,12 @@ fn wrong_backup_is_refused() {
             "it is too old"
         );
 
-        let mut other = Nodes::founded(&directory.path().join("others")).await?;
+        // A directory belongs to one cluster.
+        let mut other = Nodes::initialised(&directory.path().join("others")).await?;
         other.cli.run_json(&["backup", "run", &dir]).await?.expect(6, "OTHER_CLUSTER")?;
         other.lose().await?;
+
+        // Wrong arguments of a restore.
         let new = Nodes::start(&directory.path().join("new")).await?;
         let restore = |more: &[&'static str]| {
             let restore = ["backup", "restore", &dir, "--yes"].map(str::to_owned);
@@ -356,21 +395,28 @@ fn wrong_backup_is_refused() {
     });
 }
 
+/// With a quorum a backup has every acknowledged write, even if its only endpoint lags. Without one it is
+/// still made, and warns that it is not proven.
 #[test]
 fn backup_has_every_write_or_warns() {
     suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let dir = directory.path().join("backups").display().to_string();
-        let mut nodes = Nodes::founded(&directory.path().join("nodes")).await?;
+        let mut nodes = Nodes::initialised(&directory.path().join("nodes")).await?;
         nodes.commit_more().await?;
+
+        // Node 1 returns with another peer port than the one that it advertises, so the leader cannot send it
+        // the next write.
         let mut cut_off = nodes.nodes.remove(0).stop().await?;
-        let (file, peer) = (cut_off.path(), cut_off.peer());
+        let file = cut_off.path();
+        let peer = cut_off.peer();
         let elsewhere = format!("127.0.0.1:{}", cut_off.first_port + 2);
         let moved = std::fs::read_to_string(&file)?.replace(&peer, &elsewhere);
         std::fs::write(&file, format!("{moved}[advertise]\npeer = {peer:?}\n"))?;
         cut_off.keeps_file = true;
-        let written = Cli::new(&[nodes.nodes[0].file.api()]);
-        let written = written.json(&["lease", "acquire", "late", "--holder", "bot", "--ttl", "1h"]).await?;
+        let second_node = Cli::new(&[nodes.nodes[0].file.api()]);
+        let written =
+            second_node.json(&["lease", "acquire", "late", "--holder", "bot", "--ttl", "1h"]).await?;
         let cut_off = cut_off.start().await?;
 
         let only_cut_off = Cli::new(&[cut_off.file.api()]);
@@ -385,6 +431,8 @@ fn backup_has_every_write_or_warns() {
         nodes.commit_more().await?;
         let before = now().await?;
         nodes.commit_more().await?;
+
+        // Only one of the two connected nodes is left.
         nodes.nodes.remove(0).kill().await?;
         let unproven = nodes.cli.run_json(&["backup", "run", &dir]).await?.expect(0, "")?;
         ensure!(

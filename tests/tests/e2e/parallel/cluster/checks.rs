@@ -13,6 +13,7 @@ use tokio::net::TcpListener;
 /// Time for a leader to notice that no majority answers.
 const SILENT_WITHIN: Duration = Duration::from_secs(15);
 
+/// The exit codes are those of monitoring plugins: 0 is OK, 1 a warning, 2 critical, and 3 unknown.
 #[test]
 fn check_returns_monitoring_exit_codes() {
     suite::parallel(async {
@@ -22,6 +23,7 @@ fn check_returns_monitoring_exit_codes() {
             let ran = cli.run_json(&["check", check]).await?;
             ensure!(ran.code == code && ran.json()?["status"] == "ok", "{ran:?}");
         }
+
         let lease = ["check", "lease", "desk"];
         ensure!(cli.run(&lease).await?.code == 2, "a free lease must be critical");
         cli.json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
@@ -36,11 +38,15 @@ fn check_returns_monitoring_exit_codes() {
         let one_down = cli.run(&["check", "quorum"]).await?;
         ensure!(one_down.code == 1 && one_down.stdout.contains("WARNING"), "{one_down:?}");
         ensure!(cli.run(&["check", "health"]).await?.code == 1, "a node that is down must be a warning");
-        let (left, services) = (cluster.leader().await?, ["", "leader", "tenure.v1.LeaseService"]);
-        let port = cluster.api(left);
+
+        // The gRPC health service must follow the quorum too. The empty name stands for the whole server.
+        let leader = cluster.leader().await?;
+        let services = ["", "leader", "tenure.v1.LeaseService"];
+        let port = cluster.api(leader);
         for service in services {
             ensure!(grpc::is_serving(port, service).await?, "{service:?} with a quorum");
         }
+
         cluster.signal(followers[1], Signal::KILL).await?;
         for service in services {
             wait::until(SILENT_WITHIN, "a service that is not serving", || async {
@@ -56,6 +62,8 @@ fn check_returns_monitoring_exit_codes() {
     });
 }
 
+/// One endpoint closes each connection without an answer. With it alone the outcome is unknown (exit code 7).
+/// With a node behind it the command succeeds.
 #[test]
 fn broken_call_retries_at_next_node() {
     suite::parallel(async {

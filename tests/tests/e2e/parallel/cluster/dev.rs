@@ -9,18 +9,19 @@ use tests::{figures, goal, process, suite, wait};
 #[test]
 fn dev_announces_its_ports_when_ready() {
     suite::parallel(async {
-        let mut taken = Vec::new();
+        let mut start_times = Vec::new();
         for _ in 0..suite::rounds(5) {
             let cluster = Cluster::start().await?;
-            taken.push(cluster.ready_after);
+            start_times.push(cluster.ready_after);
             let announced = cluster.announced.join("\n");
             for port in [cluster.redis(1), cluster.api(2), cluster.http(3)] {
                 ensure!(announced.contains(&port.to_string()), "port {port} is not announced: {announced}");
             }
         }
-        let (median, worst) = figures::median_and_worst(&taken);
+
+        let (median, worst) = figures::median_and_worst(&start_times);
         let figure = serde_json::json!({
-            "starts": taken.len(), "median_ms": figures::millis(median), "worst_ms": figures::millis(worst),
+            "starts": start_times.len(), "median_ms": figures::millis(median), "worst_ms": figures::millis(worst),
         });
         figures::record("dev_ready", &figure)?;
         goal!(worst < Duration::from_secs(5), "ready only after {worst:?}");
@@ -51,6 +52,7 @@ fn dev_keeps_data_after_sigterm() {
             cluster.cli().json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
         let id = cluster.status().await?.cluster_id;
         let pids = cluster.pids().await?;
+
         let took = cluster.stop().await?;
         ensure!(
             pids.len() == 3 && pids.values().all(|pid| !process::is_alive(*pid)),
@@ -85,7 +87,7 @@ fn nodes_end_with_killed_dev() {
         let pids = cluster.pids().await?;
         let killed = Instant::now();
         cluster.kill_dev().await?;
-        all_gone(pids.values().copied().collect()).await?;
+        wait_ended(pids.values().copied().collect()).await?;
         let figure = serde_json::json!({ "ended_after_ms": figures::millis(killed.elapsed()) });
         figures::record("dev_killed", &figure)?;
         cluster.start_again().await?;
@@ -117,7 +119,7 @@ fn dev_restarts_killed_node() {
         let pid = cluster.pid(2).await?;
         let killed = Instant::now();
         cluster.signal_pid(2, pid, rustix::process::Signal::KILL)?;
-        all_gone(vec![pid]).await?;
+        wait_ended(vec![pid]).await?;
         cluster.wait_ready().await?;
         ensure!(
             killed.elapsed() >= Duration::from_millis(1900),
@@ -128,7 +130,7 @@ fn dev_restarts_killed_node() {
     });
 }
 
-async fn all_gone(pids: Vec<u32>) -> Result<()> {
+async fn wait_ended(pids: Vec<u32>) -> Result<()> {
     wait::until(Duration::from_secs(20), "the end of the processes", || async {
         Ok(pids.iter().all(|pid| !process::is_alive(*pid)).then_some(()))
     })

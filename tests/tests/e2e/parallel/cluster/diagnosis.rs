@@ -33,18 +33,21 @@ fn interfaces_report_the_same_problems() {
     });
 }
 
+/// The viewer has only the account `main`. It must not learn of the kill switch of the account `sim`.
 #[test]
 fn diagnosis_hides_accounts_of_others() {
     suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         let tokens = add_roles(&cluster).await?;
-        let (viewer, admin) = (&tokens[0], &tokens[3]);
+        let viewer = &tokens[0];
+        let admin = &tokens[3];
         // The strategy trades on the viewer's account.
         for scope in ["account:sim", "strategy:manual"] {
             json_as(&cluster, "", &["kill-switch", "engage", "--scope", scope, "--reason", "test", "--yes"])
                 .await?;
         }
         enforce(&cluster, admin).await?;
+
         for (token, sees_account) in [(admin, true), (viewer, false)] {
             let authorization = format!("authorization: Bearer {token}\r\n");
             let sent = http::send_as(cluster.http(1), "GET /api/v1/cluster", &authorization, "").await?;
@@ -62,6 +65,7 @@ async fn agree(cluster: &Cluster, nodes: &[u64], codes: &[&str]) -> Result<()> {
         let status = cluster.cli().run_json(&["status"]).await?.json()?;
         let problems = status["problems"].as_array().context("a list of problems")?;
         ensure!(problems.iter().map(|problem| &problem["code"]).eq(codes), "{problems:?}");
+
         for node in nodes {
             let over_http: Value =
                 serde_json::from_str(&http::get(cluster.http(*node), "/api/v1/cluster").await?.body)?;
@@ -69,6 +73,7 @@ async fn agree(cluster: &Cluster, nodes: &[u64], codes: &[&str]) -> Result<()> {
             for key in ["problems", "leader", "quorum", "failure_tolerance", "kill_switches"] {
                 ensure!(over_http[key] == status[key], "HTTP at node {node}: {over_http}");
             }
+
             let over_grpc = grpc::cluster(cluster.api(*node))?.diagnose(v1::DiagnoseRequest {}).await?;
             let over_grpc = over_grpc.into_inner().diagnosis.context("a diagnosis")?.problems;
             ensure!(over_grpc.iter().map(as_json).eq(problems.clone()), "gRPC at node {node}: {over_grpc:?}");
@@ -82,6 +87,7 @@ fn keys(object: &Value) -> Vec<&String> {
     object.as_object().into_iter().flat_map(|fields| fields.keys()).collect()
 }
 
+/// Returns a problem of gRPC in the form that the command line prints.
 fn as_json(problem: &v1::Problem) -> Value {
     let v1::Problem { code, what, since_unix_ms, next, caused_by, .. } = problem;
     let severity = if problem.severity() == v1::Severity::Critical { "critical" } else { "warning" };

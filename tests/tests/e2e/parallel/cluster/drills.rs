@@ -21,24 +21,28 @@ use crate::parallel::interfaces::formats;
 
 const WITHIN: Duration = Duration::from_secs(60);
 
+/// A failover drill in which each node hands over as soon as it leads.
 const FAILOVER: &str = "drill failover --yes --lead-for 0s";
 
-/// Acts of operators after which a history file is sealed.
+/// Number of audit records after which a history file is sealed.
 const HISTORY_RECORDS_PER_FILE: usize = 4096;
 
+/// A failover drill lets each node lead in turn. The first leader must lead again afterwards, whether the
+/// drill passes, misses its objective, or is interrupted.
 #[test]
 fn failover_drill_returns_leadership() {
     suite::parallel(async {
         let cluster = start(Options { with_desk: true, ..Options::default() }).await?;
-        let (cli, first) = (cluster.cli(), cluster.leader().await?);
+        let cli = cluster.cli();
+        let first = cluster.leader().await?;
         let token = gateway::acquire(&cluster).await?;
         run(&cli, "drill failover").await?.expect(2, "USAGE")?;
         run(&cli, "kill-switch engage --reason harmless --yes").await?.expect(0, "")?;
 
         let result = passes(run(&cluster.cli_at(2), FAILOVER).await?)?;
-        let led = Vec::from_iter(rows(&result["failovers"]).map(|turn| turn["node"].as_u64()));
+        let leaders = Vec::from_iter(rows(&result["failovers"]).map(|turn| turn["node"].as_u64()));
         let route = [1, 2, 3].into_iter().filter(|node| *node != first).chain([first]);
-        ensure!(led == Vec::from_iter(route.map(Some)), "{result}");
+        ensure!(leaders == Vec::from_iter(route.map(Some)), "{result}");
         let history = cli.json(&["history"]).await?;
         ensure!(rows(&history).filter(|change| change["cause"] == "transfer").count() == 3, "{history}");
 
@@ -50,6 +54,8 @@ fn failover_drill_returns_leadership() {
             Ok(cli.status().await?.active.filter(|active| *active != first))
         })
         .await?;
+
+        // Only one drill runs at a time: it holds the lease `tenure-drill`.
         run(&cli, FAILOVER).await?.expect(6, "HELD")?;
         let stopped = fails(stop(drill, Signal::INT).await?, "interrupted")?;
         ensure!(status_of(&stopped, "return") == "ok" && cluster.leader().await? == first, "{stopped}");
@@ -62,6 +68,8 @@ fn failover_drill_returns_leadership() {
     });
 }
 
+/// A follower restarts with a wrong secret for the exchange. The drill must find that before it moves the
+/// leadership.
 #[test]
 fn failover_drill_fails_for_wrong_key() {
     suite::parallel(async {
@@ -77,6 +85,7 @@ fn failover_drill_fails_for_wrong_key() {
         ensure!(status_of(&result, &format!("venues node{node}")) == "critical", "{result}");
         ensure!(cluster.status().await?.term == term, "leadership has moved: {result}");
 
+        // With a draining node the drill does not begin, and so is not recorded.
         run(&cli, &format!("drain {node} --yes")).await?.expect(0, "")?;
         let refused = run(&cli, FAILOVER).await?.expect(8, "UNHEALTHY")?;
         ensure!(refused.stdout.is_empty() && refused.stderr.contains("drain"), "{refused:?}");
@@ -90,7 +99,7 @@ fn failover_drill_fails_for_wrong_key() {
 fn operator_drills_under_tls_and_rights() {
     suite::parallel(async {
         let cluster = start(Options { with_desk: true, tls: true, ..Options::default() }).await?;
-        let (cli, place) = (cluster.cli(), Place::new()?);
+        let (cli, directories) = (cluster.cli(), Directories::new()?);
         let log_in = async |user: &str, rights: &str| {
             run(&cli, &format!("user add {user} {rights}")).await?.expect(0, "")?;
             let issued = cli.json(&["token", "issue", user]).await?;
@@ -99,17 +108,19 @@ fn operator_drills_under_tls_and_rights() {
         let admin = log_in("root", "--role admin").await?;
         let operator = log_in("drill", "--role operator --lease-prefix tenure-drill").await?;
         run(&admin, "user enforce on --reason test").await?.expect(0, "")?;
-        let point = place.back_up(&admin).await?;
+        let point = directories.back_up(&admin).await?;
 
-        run(&cli, &place.drill("")).await?.expect(4, "LOGIN_REQUIRED")?;
-        let before = files(&place.backups)?;
-        let result = passes(run(&operator, &place.drill("")).await?)?;
+        run(&cli, &directories.drill("")).await?.expect(4, "LOGIN_REQUIRED")?;
+        let before = files(&directories.backups)?;
+        let result = passes(run(&operator, &directories.drill("")).await?)?;
         ensure!(result["serial"] == point["serial"] && result["recovery_time_ms"].is_u64(), "{result}");
-        ensure!(files(&place.backups)? == before, "the drill has changed the backups");
-        ensure!(place.is_clean()? && recorded(&admin, "restore").await? == ["passed"]);
+        ensure!(files(&directories.backups)? == before, "the drill has changed the backups");
+        ensure!(directories.is_clean()? && recorded(&admin, "restore").await? == ["passed"]);
 
         let socket = Cli::new(&[format!("unix:{}/node1/admin.sock", cluster.data().display())]);
         run(&socket, FAILOVER).await?.expect(5, "UNREACHABLE")?;
+
+        // The denial names the command that grants the missing permission, and that command must work.
         let denied = run(&operator, FAILOVER).await?.expect(4, "ACCESS_DENIED")?.error()?;
         let remedy =
             denied["next"].as_str().and_then(|next| next.strip_prefix("tenure ")).context("a command")?;
@@ -118,106 +129,115 @@ fn operator_drills_under_tls_and_rights() {
     });
 }
 
+/// A restore drill is refused without a backup, without space, and in the directory of backups. It fails for
+/// a missed objective, and for a flipped bit in a history file or in the log.
 #[test]
 fn restore_drill_fails_for_damaged_backup() {
     suite::parallel(async {
-        let (cluster, place) = (start(Options::default()).await?, Place::new()?);
+        let (cluster, directories) = (start(Options::default()).await?, Directories::new()?);
         let cli = cluster.cli();
-        run(&cli, &place.drill("")).await?.expect(3, "NO_BACKUP")?;
+        run(&cli, &directories.drill("")).await?.expect(3, "NO_BACKUP")?;
         seal_history(&cluster).await?;
-        place.back_up(&cli).await?;
-        run(&cli, &place.drill("--keep-free 1000TiB")).await?.expect(8, "DISK_LOW")?;
-        let within = format!("drill restore {0} --work-dir {0}", place.backups.display());
+        directories.back_up(&cli).await?;
+        run(&cli, &directories.drill("--keep-free 1000TiB")).await?.expect(8, "DISK_LOW")?;
+        let within = format!("drill restore {0} --work-dir {0}", directories.backups.display());
         run(&cli, &within).await?.expect(2, "USAGE")?;
 
-        let late = run(&cli, &place.drill("--max-data-loss 0s --max-recovery-time 0s")).await?;
+        let late = run(&cli, &directories.drill("--max-data-loss 0s --max-recovery-time 0s")).await?;
         let late = fails(late, "exceeds the objective")?;
         let statuses =
             ["data loss", "recovery time", "fencing", "digest", "history"].map(|step| status_of(&late, step));
         ensure!(statuses == ["critical", "critical", "ok", "ok", "ok"], "{late}");
 
         for (ending, cause) in [("hist", "1 of 1 history files"), ("log", "is damaged")] {
-            let mut found = files(&place.backups)?.into_iter();
+            let mut found = files(&directories.backups)?.into_iter();
             let (file, mut bytes) = found
                 .find(|(file, _)| file.extension().is_some_and(|extension| extension == ending))
                 .context(ending)?;
             let middle = bytes.len() / 2;
             bytes[middle] ^= 1;
             std::fs::write(file, bytes)?;
-            fails(run(&cli, &place.drill("")).await?, cause)?;
+            fails(run(&cli, &directories.drill("")).await?, cause)?;
         }
-        ensure!(place.is_clean()? && recorded(&cli, "restore").await? == ["failed"; 3]);
+        ensure!(directories.is_clean()? && recorded(&cli, "restore").await? == ["failed"; 3]);
         Ok(())
     });
 }
 
+/// A restore drill starts three nodes of its own. They must end with it, whether it is interrupted or killed.
 #[test]
 fn throw_away_nodes_end_with_drill() {
     suite::parallel(async {
-        let (cluster, place) =
-            (start(Options { with_desk: true, ..Options::default() }).await?, Place::new()?);
+        let (cluster, directories) =
+            (start(Options { with_desk: true, ..Options::default() }).await?, Directories::new()?);
         let cli = cluster.cli();
-        place.back_up(&cli).await?;
+        directories.back_up(&cli).await?;
 
-        let (drill, nodes) = catch(&cluster, &place).await?;
+        let (drill, nodes) = start_stuck_drill(&cluster, &directories).await?;
+
+        // These nodes have the orders of a real desk, so they must get no means to reach an exchange.
         for node in &nodes {
             ensure!(std::fs::read(format!("/proc/{node}/environ"))?.is_empty(), "a node has an environment");
         }
-        let directory = std::fs::read_dir(&place.work)?.next().context("a directory")??.path();
+        let directory = std::fs::read_dir(&directories.work)?.next().context("a directory")??.path();
         let file = std::fs::read_to_string(directory.join("node1.toml"))?;
         ensure!(!file.contains("venues") && !file.contains("accounts"), "{file}");
         fails(stop(drill, Signal::TERM).await?, "interrupted")?;
-        ensure!(place.is_clean()? && !nodes.into_iter().any(process::is_alive));
+        ensure!(directories.is_clean()? && !nodes.into_iter().any(process::is_alive));
 
-        let (mut drill, nodes) = catch(&cluster, &place).await?;
+        // A killed drill cannot remove its directory. The next drill does that, once the lease of the first
+        // has expired.
+        let (mut drill, nodes) = start_stuck_drill(&cluster, &directories).await?;
         drill.kill().await?;
         let ended = || async { Ok((!nodes.iter().copied().any(process::is_alive)).then_some(())) };
         wait::until(WITHIN, "the end of the nodes", ended).await?;
-        ensure!(!place.is_clean()?);
+        ensure!(!directories.is_clean()?);
         let is_free = || async {
             let lease = http::get(cluster.http(1), "/api/v1/leases/tenure-drill").await?.body;
             Ok(lease.contains(r#""holder":null"#).then_some(()))
         };
         wait::until(WITHIN, "the expiry of the drill's lease", is_free).await?;
-        passes(run(&cli, &place.drill("")).await?)?;
-        ensure!(place.is_clean()?, "the data of the killed drill is left");
+        passes(run(&cli, &directories.drill("")).await?)?;
+        ensure!(directories.is_clean()?, "the data of the killed drill is left");
         Ok(())
     });
 }
 
+/// A single node runs on the data of format 4, whose feature level has no records of drills.
 #[test]
 fn drill_below_level_5_is_not_recorded() {
     suite::parallel(async {
-        let (ports, place) = (Ports::claim()?, Place::new()?);
-        let data = place.root.path().join("old");
+        let (ports, directories) = (Ports::claim()?, Directories::new()?);
+        let data = directories.root.path().join("old");
         let archive = std::fs::File::open(formats::directory().join("4").join(formats::DATA))?;
         tar::Archive::new(zstd::Decoder::new(archive)?).unpack(&data)?;
         let node = NodeFile::new(1, data.clone(), ports.base + 101).start().await?;
         let cli = Cli::new(&[format!("unix:{}/admin.sock", data.display())]);
         formats::active(&cli).await?;
         run(&cli, &format!("member update 1 --api {}", node.file.api())).await?.expect(0, "")?;
-        place.back_up(&cli).await?;
-        let ran = run(&cli, &place.drill("")).await?.expect(0, "")?;
+        directories.back_up(&cli).await?;
+        let ran = run(&cli, &directories.drill("")).await?.expect(0, "")?;
         ensure!(ran.json()?["recorded"] == false && ran.stderr.contains("feature level 4"), "{ran:?}");
         let alone = run(&cli, FAILOVER).await?.expect(8, "UNHEALTHY")?;
         ensure!(alone.stderr.contains("one voter"), "{alone:?}");
 
-        let other = NodeFile::new(1, place.root.path().join("other"), ports.base + 201).start().await?;
+        // A drill refuses the backup of another cluster.
+        let other = NodeFile::new(1, directories.root.path().join("other"), ports.base + 201).start().await?;
         let cli = Cli::new(&[other.file.api()]);
         cli.json(&["init"]).await?;
         formats::active(&cli).await?;
-        run(&cli, &place.drill("")).await?.expect(6, "OTHER_CLUSTER").map(drop)
+        run(&cli, &directories.drill("")).await?.expect(6, "OTHER_CLUSTER").map(drop)
     });
 }
 
 /// A directory of backups, and a work directory.
-struct Place {
+struct Directories {
     root: tempfile::TempDir,
     backups: PathBuf,
     work: PathBuf,
 }
 
-impl Place {
+impl Directories {
     fn new() -> Result<Self> {
         let root = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
         let [backups, work] = ["backups", "work"].map(|name| root.path().join(name));
@@ -234,6 +254,7 @@ impl Place {
         format!("drill restore {} --work-dir {} {flags}", self.backups.display(), self.work.display())
     }
 
+    /// Returns whether the work directory is empty.
     fn is_clean(&self) -> Result<bool> {
         Ok(std::fs::read_dir(&self.work)?.next().is_none())
     }
@@ -258,6 +279,7 @@ fn spawn(cluster: &Cluster, command: &str) -> Result<Child> {
     Ok(drill.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true).spawn()?)
 }
 
+/// Sends a signal to a running drill, and returns its result.
 async fn stop(drill: Child, signal: Signal) -> Result<CommandResult> {
     process::signal(drill.id().context("the drill runs")?, signal)?;
     let output = timeout(WITHIN, drill.wait_with_output()).await??;
@@ -272,8 +294,8 @@ async fn stop(drill: Child, signal: Signal) -> Result<CommandResult> {
 }
 
 /// Starts a restore drill and freezes one of its nodes, so that it cannot end. Returns the process ids of the nodes.
-async fn catch(cluster: &Cluster, place: &Place) -> Result<(Child, Vec<u32>)> {
-    let drill = spawn(cluster, &place.drill(""))?;
+async fn start_stuck_drill(cluster: &Cluster, directories: &Directories) -> Result<(Child, Vec<u32>)> {
+    let drill = spawn(cluster, &directories.drill(""))?;
     let pid = drill.id().context("the drill runs")?;
     let nodes = wait::until(WITHIN, "three throw-away nodes", || async {
         let children = std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"))?;
@@ -285,16 +307,19 @@ async fn catch(cluster: &Cluster, place: &Place) -> Result<(Child, Vec<u32>)> {
         Ok((nodes.len() == 3 && nodes.iter().all(has_begun)).then_some(nodes))
     })
     .await?;
+
     process::signal(nodes[2], Signal::STOP)?;
     Ok((drill, nodes))
 }
 
+/// Returns the report of a drill. Fails unless the drill has passed and was recorded.
 fn passes(ran: CommandResult) -> Result<Value> {
     let result = ran.expect(0, "")?.json()?;
     ensure!(result["passed"] == true && result["recorded"] == true, "{result}");
     Ok(result)
 }
 
+/// Returns the report of a drill. Fails unless the drill has failed with `cause` in its summary.
 fn fails(ran: CommandResult, cause: &str) -> Result<Value> {
     let result = ran.expect(1, "DRILL_FAILED")?.json()?;
     ensure!(
@@ -308,6 +333,7 @@ fn rows(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
+/// Returns the status of a step in the report of a drill, or `none` if there is no such step.
 fn status_of<'a>(result: &'a Value, step: &str) -> &'a str {
     rows(&result["steps"])
         .find(|row| row["name"] == step)
@@ -333,7 +359,7 @@ fn files(directory: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
     Ok(all)
 }
 
-/// Fills a history file: each flush is an act of an operator.
+/// Fills a history file: each flush leaves an audit record.
 async fn seal_history(cluster: &Cluster) -> Result<()> {
     let mut connection = Connection::open(cluster.redis(1)).await?;
     (0..HISTORY_RECORDS_PER_FILE).for_each(|_| connection.push(&[b"FLUSHDB"]));

@@ -35,6 +35,8 @@ fn leader_transfer_appears_in_history() {
     });
 }
 
+/// Both followers must detect the crash from the refused connections to the leader's port, and not from its
+/// silence.
 #[test]
 fn followers_find_killed_leader_gone() {
     suite::parallel(async {
@@ -71,9 +73,12 @@ fn drained_node_takes_no_leadership() {
         .await?;
         let change = last_change(&cluster, next).await?;
         ensure!(change["cause"] == "drain" && change["from"] == old, "{change}");
+
         let problems = cluster.status().await?.problems;
         ensure!(
-            problems.iter().any(|p| p["what"].as_str().is_some_and(|w| w.contains("draining"))),
+            problems
+                .iter()
+                .any(|problem| problem["what"].as_str().is_some_and(|what| what.contains("draining"))),
             "{problems:?}"
         );
 
@@ -102,6 +107,8 @@ async fn last_change(cluster: &Cluster, to: u64) -> Result<Value> {
         Ok(last.filter(|change| change["to"] == to))
     })
     .await?;
+
+    // The times of the phases count from one start, so they must not decrease.
     let mut before = 0;
     for key in ["detected_ms", "elected_ms", "applied_ms", "reconciled_ms", "active_ms"] {
         let offset = change[key].as_u64().with_context(|| format!("{key} is missing in {change}"))?;

@@ -44,8 +44,8 @@ fn fourth_node_joins_votes_and_leaves() {
         cli.run_json(&["member", "update", &id, "--peer", "127.0.0.1:1"]).await?.expect(6, "REFUSED")?;
 
         // The new node has the data that was written before it joined.
-        let there = tests::cli::Cli::new(std::slice::from_ref(&api));
-        let lease = there.json(&["lease", "get", "desk"]).await?;
+        let new_node = tests::cli::Cli::new(std::slice::from_ref(&api));
+        let lease = new_node.json(&["lease", "get", "desk"]).await?;
         ensure!(lease["token"] == before["token"], "{lease} at the new node");
 
         cli.run_json(&["member", "remove", &id]).await?.expect(2, "USAGE")?;
@@ -78,6 +78,7 @@ fn two_voters_warn_until_accepted() {
             Ok(problems.iter().any(|problem| problem["code"] == "too_few_voters").then_some(()))
         })
         .await?;
+
         cli.run_json(&["member", "accept-fewer", "--reason", " "]).await?.expect(2, "INVALID")?;
         let accepted = cli.json(&["member", "accept-fewer", "--reason", "one machine is away"]).await?;
         ensure!(accepted["voters"] == 2 && accepted["changed"] == true, "{accepted}");
@@ -85,12 +86,15 @@ fn two_voters_warn_until_accepted() {
     });
 }
 
+/// Returns the row of `member list` with this id.
 async fn member(cluster: &Cluster, id: u64) -> Result<Option<Value>> {
     let list = cluster.cli().json(&["member", "list"]).await?;
     let members = list.as_array().context("an array")?;
     Ok(members.iter().find(|member| member["id"] == id).cloned())
 }
 
+/// The leader is removed while it is the first endpoint of the command line and has two open watches.
+/// Commands must go on to the other nodes, and the watches must end with an error.
 #[test]
 fn removed_leader_as_first_endpoint_works() {
     suite::parallel(async {
@@ -100,11 +104,13 @@ fn removed_leader_as_first_endpoint_works() {
         endpoints.swap(0, usize::try_from(leader)? - 1);
         let cli = tests::cli::Cli::new(&endpoints);
         cli.json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
+
         let request = v1::WatchRequest { name: "desk".into(), progress: false };
         let mut lease = grpc::leases(cluster.api(leader))?.watch(request).await?.into_inner();
         let mut orders =
             grpc::orders(cluster.api(leader))?.watch(v1::WatchOrdersRequest::default()).await?.into_inner();
         lease.message().await?;
+
         cli.json(&["member", "remove", &leader.to_string(), "--yes"]).await?;
         ensure!(cli.json(&["lease", "get", "desk"]).await?["holder"] == "alice");
         cli.json(&["lease", "acquire", "other", "--holder", "bob", "--ttl", "10m"]).await?;

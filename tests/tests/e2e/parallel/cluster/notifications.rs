@@ -39,7 +39,7 @@ fn nodes_notify_and_keep_urls_secret() {
         }
         shown += &wait_for_problem_of_pager(&desk, false).await?;
 
-        // The nodes have told each other of the delivery, or will: each keeps it on its disk.
+        // The nodes inform each other of the delivery, and each keeps it on its disk.
         wait::until(WITHIN, "the delivery on every disk", || async {
             for node in &desk.nodes {
                 let ledger = std::fs::read_to_string(node.file.data.join("INCIDENTS"))?;
@@ -52,7 +52,7 @@ fn nodes_notify_and_keep_urls_secret() {
         })
         .await?;
 
-        // The test needs no quorum, and has a row for each node and receiver.
+        // `notify test` needs no quorum, and prints a row for each of the three nodes and four receivers.
         for node in desk.nodes.drain(1..) {
             node.kill().await?;
         }
@@ -72,7 +72,8 @@ fn nodes_notify_and_keep_urls_secret() {
     });
 }
 
-/// Returns the status.
+/// Waits until the status has the problem of the pager's URL, or until it no longer has. Returns the status,
+/// which the caller searches for the secret.
 async fn wait_for_problem_of_pager(desk: &Desk, is_expected: bool) -> Result<String> {
     wait::until(WITHIN, "the status to follow the file", || async {
         let status = desk.cli().run_json(&["status"]).await?.stdout;

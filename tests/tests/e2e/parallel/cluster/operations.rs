@@ -9,6 +9,7 @@ use tests::{suite, wait};
 
 const MANUAL: &str = include_str!("../../../../../docs/operations.md");
 
+/// Starts three nodes, and causes the failure that the section with this title assumes.
 async fn prepare(title: &str) -> Result<Machines> {
     let mut machines = Machines::start(title != "All nodes are lost").await?;
     match title {
@@ -41,6 +42,8 @@ async fn prepare(title: &str) -> Result<Machines> {
                 Ok(machines.cli().status().await?.nodes.iter().all(|node| node.lag == Some(0)).then_some(()))
             });
             caught_up.await?;
+
+            // Node 2 returns with the old copy, which lacks entries that it has confirmed.
             machines.systemctl(2, "stop").await?;
             std::fs::remove_dir_all(&data)?;
             std::fs::rename(&copy, &data)?;
@@ -79,6 +82,7 @@ fn manual_shows_real_output() {
             sections.iter().map(|(_, steps)| steps.len()).sum::<usize>() > 20,
             "the manual has too few commands"
         );
+
         for (title, steps) in sections.into_iter().filter(|(_, steps)| !steps.is_empty()) {
             let mut machines = prepare(title).await.with_context(|| title.to_owned())?;
             for step in &steps {

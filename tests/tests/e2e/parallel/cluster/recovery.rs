@@ -10,14 +10,19 @@ use tests::{suite, wait};
 
 const SERVES_WITHIN: Duration = Duration::from_secs(20);
 
-async fn recover(cli: &Cli, node: &NodeFile, yes: bool) -> Result<tests::cli::CommandResult> {
+/// A fencing token has its serial in the lower bits, and the epoch above them.
+const SERIAL_BITS: u32 = 44;
+
+/// Runs `tenure recover` on the data of a node.
+async fn recover(cli: &Cli, node: &NodeFile, is_confirmed: bool) -> Result<tests::cli::CommandResult> {
     let path = node.path();
     let path = path.to_str().context("a path of text")?;
     let mut arguments = vec!["recover", "--config", path, "--reason", "two machines are gone"];
-    arguments.extend(yes.then_some("--yes"));
+    arguments.extend(is_confirmed.then_some("--yes"));
     cli.run_json(&arguments).await
 }
 
+/// Acquires a lease for the holder `bot` as soon as the cluster serves, and returns its token.
 async fn acquire(cli: &Cli, name: &str, ttl: &str) -> Result<u64> {
     let take = ["lease", "acquire", name, "--holder", "bot", "--ttl", ttl];
     let taken = wait::until(SERVES_WITHIN, "a lease", || async {
@@ -36,6 +41,7 @@ fn recovery_needs_all_others_dead() {
         cli.json(&["init"]).await?;
         let token = acquire(&cli, "desk", "10m").await?;
 
+        // Recovery is refused while the node itself runs, and while any other member answers.
         recover(&cli, &nodes[0].file, true).await?.expect(1, "ERROR")?;
         let first = nodes.remove(0).kill().await?;
         recover(&cli, &first, true).await?.expect(6, "NODE_ALIVE")?;
@@ -47,9 +53,10 @@ fn recovery_needs_all_others_dead() {
         ensure!(recovered["node"] == 1 && recovered["lost"] == serde_json::json!([2, 3]), "{recovered}");
         recover(&cli, &first, true).await?.expect(1, "ERROR")?;
 
+        // The survivor is now a cluster of its own: in a new epoch, and with the kill switch engaged.
         let _first = first.start().await?;
         let next = acquire(&cli, "other", "10m").await?;
-        ensure!(next >> 44 > token >> 44, "token {next} after {token}");
+        ensure!(next >> SERIAL_BITS > token >> SERIAL_BITS, "token {next} after {token}");
         let renew = ["lease", "renew", "desk", "--holder", "bot", "--token", &token.to_string()];
         cli.run_json(&renew).await?.expect(6, "FENCED")?;
         let stopped = cli.json(&["kill-switch", "show"]).await?;

@@ -55,10 +55,12 @@ impl Holder {
         Ok(Self { renewed, _tasks: tasks })
     }
 
+    /// Returns the time of the last successful renewal.
     fn last(&self) -> Instant {
         *self.renewed.lock().expect("no task panics").last().expect("it begins with one")
     }
 
+    /// Waits until no renewal has succeeded for this long.
     async fn until_down_for(&self, time: Duration) -> Result<()> {
         wait::until(WITHIN, "an outage", || async { Ok((self.last().elapsed() >= time).then_some(())) }).await
     }
@@ -79,24 +81,27 @@ impl Holder {
 
 /// Makes one outage, and returns the nodes, all running. The leader is the last of `nodes`.
 async fn inflict(fault: &str, mut nodes: Vec<Node>, holder: &Holder) -> Result<Vec<Node>> {
-    let hit = match fault {
+    let victims = match fault {
         "leader killed" | "leader frozen" => nodes.split_off(2),
         "followers killed" | "followers frozen" => nodes.drain(..2).collect(),
         _ => std::mem::take(&mut nodes),
     };
-    let lasts =
+
+    // Two nodes elect a new leader by themselves. Fewer stay down until the fault ends.
+    let wait_out_fault =
         async || if nodes.len() == 2 { holder.until_up().await } else { holder.until_down_for(FAULT).await };
+
     if fault.ends_with("frozen") {
-        let frozen = hit.iter().map(Node::freeze).collect::<Result<Vec<_>>>()?;
-        lasts().await?;
+        let frozen = victims.iter().map(Node::freeze).collect::<Result<Vec<_>>>()?;
+        wait_out_fault().await?;
         drop(frozen);
-        nodes.extend(hit);
+        nodes.extend(victims);
     } else {
         let mut files = Vec::new();
-        for node in hit {
+        for node in victims {
             files.push(node.kill().await?);
         }
-        lasts().await?;
+        wait_out_fault().await?;
         nodes.extend(files.into_iter().map(NodeFile::launch).collect::<Result<Vec<_>>>()?);
     }
     // Twice, because an outage that follows at once counts as the same.
@@ -105,6 +110,8 @@ async fn inflict(fault: &str, mut nodes: Vec<Node>, holder: &Holder) -> Result<V
     Ok(nodes)
 }
 
+/// A client renews a lease at every node through six kinds of outage. The report must have each, and its
+/// length is compared with the gap that the client has seen.
 #[test]
 fn downtime_is_what_a_client_measured() {
     suite::parallel(async {
@@ -127,6 +134,7 @@ fn downtime_is_what_a_client_measured() {
         };
         let mut measured = Vec::new();
         for fault in FAULTS {
+            // `inflict` expects the leader last.
             let leader = all_ready(&cli, http_ports).await?.leader;
             nodes.sort_by_key(|node| Some(node.file.id) == leader);
             let (before, from) = (outages().await?, Instant::now());
@@ -137,8 +145,8 @@ fn downtime_is_what_a_client_measured() {
             let report_ms: u64 = new.iter().filter_map(|outage| outage["duration_ms"].as_u64()).sum();
             let causes: Vec<_> = new.iter().map(|outage| &outage["cause"]).collect();
 
-            let least_ms = if fault.starts_with("leader") { 1 } else { FAULT.as_millis() as u64 / 2 };
-            ensure!(report_ms >= least_ms, "{fault}: {after:?}");
+            let outage_ms_min = if fault.starts_with("leader") { 1 } else { FAULT.as_millis() as u64 / 2 };
+            ensure!(report_ms >= outage_ms_min, "{fault}: {after:?}");
             ensure!(fault != "all killed" || causes.contains(&&json!("restart")), "{after:?}");
             goal!(
                 report_ms.abs_diff(client_ms) <= 1000,
@@ -176,6 +184,8 @@ fn reports_show_accounts_breakers_and_jobs() {
             .expect(2, "USAGE")?;
         cli.run_json(&["report", "incident", "--until", "1h"]).await?.expect(3, "NOT_FOUND")?;
 
+        // The report gets a backup, a failed drill, an open breaker and a failover. The summary of a job has
+        // at most 1024 bytes.
         let backups = tempfile::tempdir()?;
         cli.json(&["backup", "run", backups.path().to_str().context("a path of text")?]).await?;
         for (bytes, status) in [(1024, 200), (1025, 400)] {
@@ -203,6 +213,7 @@ fn reports_show_accounts_breakers_and_jobs() {
             report["drills"].as_array().map(Vec::len) == Some(1) && report["drills"][0]["passed"] == false,
             "{report}"
         );
+
         let objectives = report["objectives"].as_array().context("objectives")?;
         let met = |name: &str| {
             objectives
@@ -212,6 +223,7 @@ fn reports_show_accounts_breakers_and_jobs() {
         };
         ensure!((met("restore_time"), met("data_loss")) == (Some(false), Some(true)), "{report}");
 
+        // The reason of the breaker has markup, which Markdown and HTML must escape.
         let draft = cli.run(&["report", "incident"]).await?.stdout;
         ensure!(
             draft.contains("Leases were unavailable") && draft.contains(r"sim: &lt;script&gt;\|"),

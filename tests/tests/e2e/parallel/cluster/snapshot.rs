@@ -22,10 +22,13 @@ fn lagging_follower_returns_by_snapshot() {
         let stopped_at = node_status(&cluster, away).await?.last_log;
         cluster.signal(away, Signal::STOP).await?;
 
+        // The follower can get this script only from the snapshot.
         let loaded = resp::ask(cluster.redis(leader), &["SCRIPT", "LOAD", "return KEYS[1]"]).await?;
         let sha = loaded.text()?;
-        // The load runs on the two other nodes until the log that the follower needs is purged.
-        let [one, other] = [leader, 6 - leader - away].map(|node| cluster.redis(node));
+
+        // The load runs on the two other nodes until the log that the follower needs is purged. The three ids add up to 6.
+        let other_follower = 6 - leader - away;
+        let [one, other] = [leader, other_follower].map(|node| cluster.redis(node));
         let ports = [one, other, one];
         let load = Load::start(&load::Options {
             name: "away".into(),
@@ -44,14 +47,15 @@ fn lagging_follower_returns_by_snapshot() {
             },
         )
         .await?;
+
         cluster.thaw(away)?;
-        let back = wait::until(Duration::from_secs(60), "the return of the follower", || async {
+        let returned = wait::until(Duration::from_secs(60), "the return of the follower", || async {
             let status = node_status(&cluster, away).await?;
             Ok((status.snapshot_index >= purged && status.applied > purged).then_some(status))
         })
         .await?;
         let ledgers: Vec<ClientHistory> =
-            load.finish().await?.into_iter().map(|account| account.ledger).collect();
+            load.finish().await?.into_iter().map(|client| client.ledger).collect();
         cluster.wait_ready().await?;
 
         // All data is read at the follower that was away.
@@ -60,13 +64,15 @@ fn lagging_follower_returns_by_snapshot() {
         for ledger in &ledgers {
             ledger.verify(&mut connection).await?;
         }
-        let said = connection.ask(&["EVALSHA", sha, "1", "found"]).await?;
-        ensure!(said.text()? == "found", "a script that was loaded while it was away: {said:?}");
+        let reply = connection.ask(&["EVALSHA", sha, "1", "found"]).await?;
+        ensure!(reply.text()? == "found", "a script that was loaded while it was away: {reply:?}");
+
         let digest_index = super::status::digests_agree(&cluster.cli()).await?;
         ensure!(digest_index > stopped_at, "digests compared at {digest_index}, before it went away");
+
         let acknowledged: u64 = ledgers.iter().map(|ledger| ledger.acknowledged).sum();
         let figure = serde_json::json!({
-            "stopped_at": stopped_at, "purged_to": purged, "snapshot_index": back.snapshot_index,
+            "stopped_at": stopped_at, "purged_to": purged, "snapshot_index": returned.snapshot_index,
             "digests_equal_at": digest_index, "acknowledged_meanwhile": acknowledged,
         });
         figures::record("snapshot", &figure)

@@ -77,10 +77,10 @@ fn status_answers_within_two_seconds() {
             "{value}"
         );
         ensure!(value["nodes"].as_array().is_some_and(|nodes| nodes.len() == 3), "{value}");
-        let people = cluster.cli().run(&["status"]).await?;
+        let table = cluster.cli().run(&["status"]).await?;
         ensure!(
-            people.code == 5 && people.stdout.contains("node1") && people.stdout.contains("critical"),
-            "{people:?}"
+            table.code == 5 && table.stdout.contains("node1") && table.stdout.contains("critical"),
+            "{table:?}"
         );
 
         // After a kill of all nodes.
@@ -90,6 +90,7 @@ fn status_answers_within_two_seconds() {
         let none = cluster.cli().run_json(&["status"]).await?;
         ensure!(none.code == 5, "{none:?}");
         goal!(none.took < LIMIT, "{:?} without nodes", none.took);
+
         figures::record(
             "status",
             &serde_json::json!({
@@ -100,6 +101,7 @@ fn status_answers_within_two_seconds() {
     });
 }
 
+/// Exit code 5 means that the request was not executed, and 7 that its outcome is unknown.
 #[test]
 fn lease_commands_fail_without_quorum() {
     suite::parallel(async {
@@ -122,6 +124,8 @@ fn lease_commands_fail_without_quorum() {
     });
 }
 
+/// Each node answers a write and a read. The headers must name the cluster and that node, and their serials
+/// must never fall.
 #[test]
 fn every_node_answers_with_its_header() {
     suite::parallel(async {

@@ -89,6 +89,7 @@ impl TradingDay {
     }
 }
 
+/// Recorded response of an HTTP route.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Fetched {
     pub(crate) path: String,
@@ -105,10 +106,11 @@ impl Fetched {
     /// Fails unless the route still returns all of this.
     async fn check(&self, node: &NodeFile) -> Result<()> {
         let found = Self::get(node, self.path.clone()).await?.json;
-        missing(&found, &self.json).map_or(Ok(()), |what| bail!("{}: {what}", self.path))
+        first_missing(&found, &self.json).map_or(Ok(()), |what| bail!("{}: {what}", self.path))
     }
 }
 
+/// Credentials of a user, and whether they must still be accepted.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Login {
     pub(crate) user: String,
@@ -124,6 +126,7 @@ pub(crate) enum Secret {
 }
 
 impl Login {
+    /// Returns whether the node accepts these credentials.
     async fn works(&self, node: &NodeFile) -> Result<bool> {
         match &self.secret {
             Secret::Password(password) => {
@@ -140,6 +143,7 @@ impl Login {
     }
 }
 
+/// Recorded output of a command of `tenure`.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Printed {
     pub(crate) command: Vec<String>,
@@ -171,7 +175,7 @@ impl Printed {
     async fn check(&self, cli: &Cli) -> Result<()> {
         let Self { command, json } = self;
         let found = Self::run(cli, command.clone()).await?.json;
-        missing(&found, json).map_or(Ok(()), |what| bail!("{command:?}: {what}"))
+        first_missing(&found, json).map_or(Ok(()), |what| bail!("{command:?}: {what}"))
     }
 }
 
@@ -182,6 +186,7 @@ fn forget_wall_times(json: &mut Value) {
     }
 }
 
+/// Recorded reply to a Redis command.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct RecordedReply {
     pub(crate) request: Vec<String>,
@@ -225,8 +230,8 @@ fn old_formats_open_with_all_data() {
         ensure!(!formats.is_empty(), "no fixtures in {}", directory().display());
         for format in &formats {
             let name = format.display();
-            opens(format, None).await.with_context(|| name.to_string())?;
-            let rest = opens(format, Some(STATE)).await;
+            check_opens(format, None).await.with_context(|| name.to_string())?;
+            let rest = check_opens(format, Some(STATE)).await;
             rest.with_context(|| format!("{name} without {STATE}: snapshot and log alone"))?;
         }
         figures::record("formats", &serde_json::json!({ "opened": formats.len() }))
@@ -241,7 +246,7 @@ fn day_counters_survive_the_upgrade() {
         for format in std::fs::read_dir(directory())? {
             let format = format?.path();
             let Some(day) = read_expected(&format)?.day else { continue };
-            let kept = keeps_day(&format, &day, faketime.clone()).await;
+            let kept = check_day(&format, &day, faketime.clone()).await;
             kept.with_context(|| format.display().to_string())?;
             compared += 1;
         }
@@ -261,39 +266,44 @@ pub(crate) async fn active(cli: &Cli) -> Result<()> {
     Ok(())
 }
 
-/// Opens a fixture and checks its data. `unused` is removed first, to show that the rest is enough.
-async fn opens(format: &Path, unused: Option<&str>) -> Result<()> {
+/// Starts a node on a fixture, and checks its data at the first start, after a kill, and at the newest
+/// feature level. The subdirectory `unused` is removed first, to show that the rest is enough.
+async fn check_opens(format: &Path, unused: Option<&str>) -> Result<()> {
     let mut expected = read_expected(format)?;
     let ports = Ports::claim()?;
-    let place = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
-    let data = unpack(format, place.path())?;
+    let parent = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
+    let data = unpack(format, parent.path())?;
     if let Some(unused) = unused {
         std::fs::remove_dir_all(data.join(unused))?;
     }
     let sealed = read_all(&data, &expected.sealed)?;
 
     let node = NodeFile::new(1, data.clone(), ports.base + 101).start().await?;
-    holds(&node, &mut expected).await?;
+    check_data(&node, &mut expected).await?;
     let log = std::fs::read_to_string(node.file.log())?;
     let complaint = log.lines().find(|line| COMPLAINTS.iter().any(|what| line.contains(what)));
     ensure!(complaint.is_none(), "the node logged damage: {complaint:?}");
+
     // The second start finds what the present build has written into the directory, also after a kill.
     let node = node.kill().await?.start().await?;
-    holds(&node, &mut expected).await.context("after a restart of the present build")?;
+    check_data(&node, &mut expected).await.context("after a restart of the present build")?;
+
     finish_upgrade(&node).await?;
     let node = node.kill().await?.start().await?;
-    holds(&node, &mut expected).await.context("at the newest feature level")?;
+    check_data(&node, &mut expected).await.context("at the newest feature level")?;
     ensure!(read_all(&data, &expected.sealed)? == sealed, "sealed files changed");
     drop(node);
-    suite::keep_on_failure(place);
+    suite::keep_on_failure(parent);
     Ok(())
 }
 
 /// Opens a fixture with the wall clock set back to its trading day, and checks the use of its limits at both levels.
-async fn keeps_day(format: &Path, day: &TradingDay, faketime: OsString) -> Result<()> {
+async fn check_day(format: &Path, day: &TradingDay, faketime: OsString) -> Result<()> {
     let ports = Ports::claim()?;
-    let place = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
-    let mut file = NodeFile::new(1, unpack(format, place.path())?, ports.base + 101);
+    let parent = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
+    let mut file = NodeFile::new(1, unpack(format, parent.path())?, ports.base + 101);
+
+    // libfaketime shifts only the wall clock, by the age of the fixture.
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
     file.environment = vec![
         ("LD_PRELOAD".into(), faketime),
@@ -314,7 +324,7 @@ async fn keeps_day(format: &Path, day: &TradingDay, faketime: OsString) -> Resul
     day.check(&node.file).await.context("after a restart at the newest feature level")?;
 
     drop(node);
-    suite::keep_on_failure(place);
+    suite::keep_on_failure(parent);
     Ok(())
 }
 
@@ -322,9 +332,9 @@ fn read_expected(format: &Path) -> Result<Expected> {
     Ok(serde_json::from_slice(&std::fs::read(format.join(EXPECTED))?)?)
 }
 
-/// Unpacks the data directory of a fixture below `place`, and returns it.
-fn unpack(format: &Path, place: &Path) -> Result<PathBuf> {
-    let data = place.join("node1");
+/// Unpacks the data directory of a fixture below `parent`, and returns it.
+fn unpack(format: &Path, parent: &Path) -> Result<PathBuf> {
+    let data = parent.join("node1");
     let archive = std::fs::File::open(format.join(DATA))?;
     tar::Archive::new(zstd::Decoder::new(archive)?).unpack(&data)?;
     Ok(data)
@@ -338,12 +348,14 @@ async fn finish_upgrade(node: &Node) -> Result<()> {
     Ok(())
 }
 
-/// Compares the data with the expected data. Then it increments the counters and acquires a new lease.
-async fn holds(node: &Node, expected: &mut Expected) -> Result<()> {
+/// Fails unless the node has all expected data. It also increments the counters and acquires a new lease, and
+/// updates `expected` for the next call.
+async fn check_data(node: &Node, expected: &mut Expected) -> Result<()> {
     let cli = Cli::new(&[node.file.api()]);
     active(&cli).await?;
     let id = cli.status().await?.cluster_id;
     ensure!(id.as_ref() == Some(&expected.cluster_id), "cluster {id:?}");
+
     let mut redis = Connection::open(node.file.redis_port()).await?;
     for Key { database, key, value } in &expected.keys {
         redis.ask(&["SELECT", &database.to_string()]).await?;
@@ -351,11 +363,13 @@ async fn holds(node: &Node, expected: &mut Expected) -> Result<()> {
         ensure!(found == Reply::Bulk(value.clone().into_bytes()), "{key} of {database} is {found:?}");
     }
     redis.ask(&["SELECT", "0"]).await?;
+
     for Counter { key, count } in &mut expected.counters {
         *count += 1;
         let found = redis.ask(&["INCR", key]).await?.integer()?;
         ensure!(found == *count, "{key} is {found} instead of {count}");
     }
+
     for Lease { name, holder, token } in &expected.leases {
         let found = redis.ask(&["LEASE.TOKEN", name, holder]).await?;
         ensure!(found == Reply::Integer(*token), "the lease {name} of {holder}: {found:?}");
@@ -364,6 +378,7 @@ async fn holds(node: &Node, expected: &mut Expected) -> Result<()> {
         let found = RecordedReply::ask(&mut redis, request.clone()).await?.reply;
         ensure!(found == *reply, "{request:?} is answered with {found} instead of {reply}");
     }
+
     for printed in &expected.commands {
         printed.check(&cli).await?;
     }
@@ -373,16 +388,24 @@ async fn holds(node: &Node, expected: &mut Expected) -> Result<()> {
     for login in &expected.logins {
         ensure!(login.works(&node.file).await? == login.is_valid, "{login:?} no longer holds");
     }
+
+    // A new token must exceed every token that the old build has granted.
     let name = format!("new:{}", expected.token_max);
     let grant = redis.ask(&["LEASE.ACQUIRE", &name, "holder", "PX", "60000"]).await?;
     let token = grant.array()?[1].integer()?;
     ensure!(token > expected.token_max, "token {token} after {}", expected.token_max);
     expected.token_max = token;
+
+    // The changes of leadership must be the recorded ones, followed by those of this test.
     let history = cli.json(&["history"]).await?;
     let history = history.as_array().context("a history is a list")?;
-    let tells_all = history.len() > expected.tenures.len()
-        && expected.tenures.iter().zip(history).all(|(recorded, told)| missing(told, recorded).is_none());
-    ensure!(tells_all, "{history:?} does not begin with {:?} and end with the present", expected.tenures);
+    let is_continued = history.len() > expected.tenures.len()
+        && expected
+            .tenures
+            .iter()
+            .zip(history)
+            .all(|(recorded, present)| first_missing(present, recorded).is_none());
+    ensure!(is_continued, "{history:?} does not begin with {:?} and end with the present", expected.tenures);
     Ok(())
 }
 
@@ -396,7 +419,7 @@ fn as_json(reply: &Reply) -> Result<Value> {
 }
 
 /// Returns the first recorded value that an output no longer has. Later builds may add fields.
-fn missing(found: &Value, recorded: &Value) -> Option<String> {
+fn first_missing(found: &Value, recorded: &Value) -> Option<String> {
     let rule = |object: &Value, key: &str| match key {
         "reason" => Rule::of_reason(object),
         _ => Rule::Equal,

@@ -21,6 +21,8 @@ const EXPIRED_CALLS: usize = 60;
 const DEADLINE: Duration = Duration::from_millis(300);
 const STALL: Duration = Duration::from_secs(1);
 
+/// Many calls expire at a frozen node, so the client resets their streams. When the node continues, it must
+/// not close the connection, on which a renewal still waits.
 #[test]
 fn call_survives_expired_calls() {
     suite::parallel(async {
@@ -35,10 +37,12 @@ fn call_survives_expired_calls() {
             let mut leases = leases.clone();
             timeout(DEADLINE, leases.get(v1::GetRequest { name: "desk".into() })).await.is_err()
         });
-        let (expired, renewal) = (join_all(expired), grpc::renew("desk", "bot", token));
+        let expired = join_all(expired);
+        let renewal = grpc::renew("desk", "bot", token);
         let mut renewing = leases.clone();
         let renewed = tokio::spawn(async move { renewing.renew(renewal).await });
         ensure!(expired.await.into_iter().all(|expired| expired), "a call succeeded at a frozen node");
+
         sleep(STALL).await;
         cluster.thaw(node)?;
         renewed.await?.context("the renewal on the same connection failed")?;

@@ -56,13 +56,16 @@ fn examples() -> Vec<(&'static str, &'static str)> {
 }
 
 impl<'a> Request<'a> {
+    /// Parses a command line of `curl`. Returns `None` if it has no address on loopback.
     fn parse(command: &'a str) -> Option<Self> {
+        // Every second part lies between single quotes, and is one word.
         let parts = command.split('\'').enumerate();
         let words = parts.flat_map(|(at, part)| match at % 2 {
             0 => part.split_whitespace().collect(),
             _ => vec![part],
         });
         let words: Vec<&str> = words.collect();
+
         let option = |name| Some(*words.get(words.iter().position(|word| *word == name)? + 1)?);
         let body = option("--json");
         let method = option("-X").unwrap_or(if body.is_some() { "POST" } else { "GET" });
@@ -76,17 +79,19 @@ impl<'a> Request<'a> {
         let body = body.map(|body| {
             format!("content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}", body.len())
         });
+
         let mut socket = TcpStream::connect(("127.0.0.1", port)).await?;
         // Replies to HTTP/1.0 are not chunked.
         let header = header.map(|header| format!("{header}\r\n")).unwrap_or_default();
         let request = format!("{method} /{path} HTTP/1.0\r\n{header}{}", body.as_deref().unwrap_or("\r\n"));
         socket.write_all(request.as_bytes()).await?;
+
+        // A stream has no end, so the reply is compared after each read.
         let (deadline, mut reply) = (Instant::now() + REPLIES_WITHIN, Vec::new());
         loop {
             let is_end = timeout_at(deadline, socket.read_buf(&mut reply)).await.unwrap_or(Ok(0))? == 0;
             let reply = String::from_utf8_lossy(&reply);
             let mut ids = Ids::new();
-            // A stream has no end.
             if is_shown(shown, &reply, &mut ids) {
                 return Ok(ids);
             }
@@ -101,6 +106,8 @@ fn status(shown: &str) -> u64 {
     line.or_else(|| json(shown)?["code"].as_u64()).unwrap_or(200)
 }
 
+/// Returns whether an HTTP reply has the status, the headers and the form of body that the page shows. Adds
+/// its ids to `ids`.
 fn is_shown(shown: &str, reply: &str, ids: &mut Ids) -> bool {
     let Some((head, body)) = reply.split_once("\r\n\r\n") else { return false };
     let (headers, shown_body) = match shown.starts_with("HTTP/") {
@@ -175,8 +182,9 @@ fn is_node(id: &Value) -> bool {
     id.as_u64().is_some_and(|id| id <= 3)
 }
 
-/// Returns the command with the ids of this run, and `now` instead of every time in milliseconds but those after 2033.
-fn of_this_run(command: &str, ids: &Ids, now: &str) -> String {
+/// Returns the command with the ids of this run. `now` replaces each time in milliseconds: a number of 13
+/// digits that begins with 1, and so lies before 2033.
+fn with_ids_of_this_run(command: &str, ids: &Ids, now: &str) -> String {
     let is_word = |c: char| c.is_ascii_alphanumeric();
     let pieces = command.split_inclusive(|c| !is_word(c)).map(|piece| {
         let word = piece.trim_end_matches(|c| !is_word(c));
@@ -188,7 +196,8 @@ fn of_this_run(command: &str, ids: &Ids, now: &str) -> String {
     pieces.collect()
 }
 
-/// A signal stops the threads of a process one by one, and late on a busy machine.
+/// Fails unless every thread of a process is stopped. A signal stops them one by one, and late on a busy
+/// machine.
 fn is_stopped(pid: u32) -> Result<Option<()>> {
     for thread in std::fs::read_dir(format!("/proc/{pid}/task"))? {
         ensure!(
@@ -209,15 +218,18 @@ fn examples_reply_as_shown() {
             .map(|(shown, real)| (shown.to_owned(), real.to_owned()))
             .into();
         ensure!(examples.len() > 40, "only {} examples were found", examples.len());
+
         let (mut at, mut retries) = (0, 0);
         while let Some(&(command, shown)) = examples.get(at) {
-            let command = of_this_run(command, &ids, &now);
+            let command = with_ids_of_this_run(command, &ids, &now);
             let request = Request::parse(&command).with_context(|| format!("not a request: {command}"))?;
+
             // After a change of leader the account takes no orders for a moment.
             gateway::wait_settled(&cluster).await?;
             let leader = cluster.leader().await?;
             let followers: Vec<u64> = (1..=3).filter(|node| *node != leader).collect();
             let port = cluster.http(if request.port == "7180" { leader } else { followers[0] });
+
             // An order can be replaced only after the exchange has acknowledged it.
             if let Some(order) = request.path.strip_suffix("/replace") {
                 wait::until(SHOWN_WITHIN, "an open order", || async {
@@ -226,6 +238,7 @@ fn examples_reply_as_shown() {
                 })
                 .await?;
             }
+
             // The outcome is unknown because the leader has lost its followers.
             let is_cut_off = status(shown) == 504;
             if is_cut_off {
@@ -235,8 +248,9 @@ fn examples_reply_as_shown() {
                     wait::until(SHOWN_WITHIN, "a stopped node", || async { is_stopped(pids[node]) }).await?;
                 }
             }
+
             let replied = match request.method {
-                // What a request has set off may take a moment.
+                // The effect of an earlier request may take a moment.
                 "GET" => {
                     let reply = || async { request.send(port, shown).await.map(Some) };
                     wait::until(SHOWN_WITHIN, "the reply of the page", reply).await
@@ -254,6 +268,7 @@ fn examples_reply_as_shown() {
                     continue;
                 }
             }
+
             ids.extend(replied.with_context(|| command.clone())?);
             at += 1;
         }
@@ -261,11 +276,13 @@ fn examples_reply_as_shown() {
     });
 }
 
+/// Compares the routes that the page names with those in the source text of the router.
 #[test]
 fn page_lists_every_route() {
     let listed = PAGE
         .split('`')
         .filter(|code| ["GET /", "POST /", "PUT /"].iter().any(|method| code.starts_with(method)));
+
     let routes = ROUTER.split(".route(\"").skip(1).flat_map(|route| {
         let (path, rest) = route.split_once('"').unwrap_or_default();
         let handlers = rest.split("))").next().unwrap_or_default();

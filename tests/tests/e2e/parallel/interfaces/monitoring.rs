@@ -24,6 +24,7 @@ fn rules_pass_their_promtool_tests() {
     });
 }
 
+/// promtool checks only rules, so each query of a dashboard is given to it as a recording rule.
 #[test]
 fn panel_queries_parse() {
     let Some(_) = suite::tool(PROMETHEUS) else { return };
@@ -89,16 +90,19 @@ fn causes_inhibit_only_their_consequences() {
             ("c", "BudgetBurnSlow", "leases", true),
             ("c", "BudgetBurnSlow", "orders", false),
         ];
-        let labels = |(cluster, alert, of, _): &(&str, &str, &str, bool)| {
-            let (name, of) = (format!("Tenure{alert}"), if of.is_empty() { "any" } else { of });
+        let labels = |(cluster, alert, subject, _): &(&str, &str, &str, bool)| {
+            let name = format!("Tenure{alert}");
+            let subject = if subject.is_empty() { "any" } else { subject };
             json!({
-                "cluster": cluster, "alertname": name, "instance": of, "venue": of, "code": of, "kind": of, "objective": of,
+                "cluster": cluster, "alertname": name, "instance": subject, "venue": subject, "code": subject, "kind": subject, "objective": subject,
             })
         };
+
         let ports = Ports::claim()?;
         let alertmanager = Alertmanager::start(ports.base).await?;
         alertmanager.fire(&alerts.each_ref().map(labels)).await?;
-        let is_expected = |found: &[Value]| alerts.iter().all(|it| found.contains(&labels(it)) == it.3);
+        let is_expected =
+            |found: &[Value]| alerts.iter().all(|alert| found.contains(&labels(alert)) == alert.3);
         alertmanager.wait_inhibited(INHIBITS_WITHIN, is_expected).await
     });
 }
@@ -119,11 +123,16 @@ fn alerts_have_tests_and_runbooks() -> Result<()> {
         ensure!(table.contains(&format!("({link})")), "docs/monitoring.md lacks {alert}");
         let runbook = runbooks.split("\n## ").find(|section| section.lines().next() == Some(alert));
         for part in ["**Meaning.**", "**Impact.**", "**Diagnosis.**", "**Remedy.**"] {
-            ensure!(runbook.is_some_and(|it| it.contains(part)), "the runbook of {alert} lacks {part}");
+            ensure!(
+                runbook.is_some_and(|runbook| runbook.contains(part)),
+                "the runbook of {alert} lacks {part}"
+            );
         }
         alerts.insert(alert);
     }
     ensure!(!alerts.is_empty(), "no alert was found");
+
+    // No document and no route may name an alert that does not exist.
     let routes = read_to_string(shipped("alertmanager.yml"))?;
     for name in [&runbooks, &table, &routes].into_iter().flat_map(|text| words(text)) {
         let is_alert = name.strip_prefix("Tenure").is_some_and(|rest| rest.starts_with(char::is_uppercase));
@@ -146,6 +155,8 @@ fn queries_name_documented_metrics() -> Result<()> {
             ensure!(is_documented, "docs/metrics.md lacks {name}");
         }
     }
+
+    // The codes that a rule selects or excludes must be those of documented problems.
     for matcher in ["code=~\"", "code!~\""].into_iter().flat_map(|start| rules.split(start).skip(1)) {
         for code in words(matcher.split('"').next().unwrap_or_default()) {
             ensure!(problems.contains(&format!("| `{code}` |")), "docs/problems.md lacks {code}");
@@ -154,6 +165,7 @@ fn queries_name_documented_metrics() -> Result<()> {
     Ok(())
 }
 
+/// Returns the text of all files in a directory of `deploy/monitoring`.
 fn all_text(directory: &str) -> Result<String> {
     shipped_files(directory)?.iter().map(|file| Ok(read_to_string(file)?)).collect()
 }
@@ -164,5 +176,6 @@ fn page(name: &str) -> Result<String> {
 
 /// Splits a text into names as PromQL has them.
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|it: char| !it.is_alphanumeric() && !matches!(it, '_' | ':')).filter(|it| !it.is_empty())
+    let is_separator = |letter: char| !letter.is_alphanumeric() && !matches!(letter, '_' | ':');
+    text.split(is_separator).filter(|word| !word.is_empty())
 }

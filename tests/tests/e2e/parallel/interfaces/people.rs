@@ -16,6 +16,8 @@ async fn run(cli: &Cli, line: &str) -> Result<CommandResult> {
     cli.run(&Vec::from_iter(line.split(' '))).await
 }
 
+/// A command with a mistyped name must warn with the nearest valid one. No command may print an escape
+/// sequence from its input.
 #[test]
 fn slips_warn_and_change_nothing() {
     suite::parallel(async {
@@ -50,6 +52,8 @@ fn slips_warn_and_change_nothing() {
         let main = cli.json(&["desk", "show"]).await?["configuration"]["accounts"]["main"].take();
         ensure!(main["reconciliation"] == true && main["trust_bot_reports"] == false, "{main}");
         ensure!(main["limits"]["position_max"] == "0.01", "{main}");
+
+        // The revision counts in the second line too, after a byte order mark and a comment.
         std::fs::write(&file, format!("\u{feff}# my desk\n{stale}"))?;
         let refused = run(&cli, &apply).await?;
         ensure!(refused.code == 6 && refused.stderr.contains(":2: revision conflict"), "{refused:?}");
@@ -57,6 +61,8 @@ fn slips_warn_and_change_nothing() {
     });
 }
 
+/// A password file may begin with a byte order mark. A browser may use only a host name that the config file
+/// lists.
 #[test]
 fn node_takes_marks_and_refuses_pages() {
     suite::parallel(async {
@@ -70,6 +76,7 @@ fn node_takes_marks_and_refuses_pages() {
         for password in ["secret", "\u{feff}secret"] {
             ensure!(resp::ask(node.file.redis_port(), &["AUTH", password]).await?.is_ok(), "{password:?}");
         }
+
         for (head, code) in [
             ("Host: other.example\r\nUser-Agent: Mozilla/5.0\r\n", 403),
             ("Host: other.example\r\nUser-Agent: curl/8.14.1\r\n", 200),

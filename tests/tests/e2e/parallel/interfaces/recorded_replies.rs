@@ -1,7 +1,7 @@
 //! The present build answers HTTP requests and Redis commands as each released build did.
 //!
 //! `tests/fixtures/replies/VERSION.json` has the requests with the replies of a release. `cargo xtask replies VERSION` writes it
-//! (`asked/replies`). Later builds may add fields and reword texts for people. Everything else is a promise: status codes,
+//! (`long/replies`). Later builds may add fields and reword texts for people. Everything else is a promise: status codes,
 //! headers, keys, types, reason codes and values. [`correct`] lists the replies that were wrong in a release.
 
 use std::path::{Path, PathBuf};
@@ -73,6 +73,7 @@ fn replies_equal_those_of_releases() {
             // The recording tries `/` as an unknown path, where the console now is.
             recording.active.http.retain(|exchange| exchange.request != "GET /");
             recording.before_init.http.retain(|exchange| exchange.request != "GET /");
+
             let present = replay(&recording).await.with_context(|| file.display().to_string())?;
             let mut differences = compare(&present.before_init, &mut recording.before_init);
             differences.extend(compare(&present.active, &mut recording.active));
@@ -97,7 +98,9 @@ pub(crate) async fn replay(recording: &Recording) -> Result<Recording> {
     file.settings = format!("[redis]\nallow_flush = true\n{}", file.settings);
     let node = file.start().await?;
     let (http_port, redis_port) = (node.file.http_port(), node.file.redis_port());
+
     let before_init = recording.before_init.replay(http_port, redis_port).await?;
+
     let cli = Cli::new(&[node.file.api()]);
     cli.json(&["init"]).await?;
     formats::active(&cli).await?;
@@ -106,12 +109,14 @@ pub(crate) async fn replay(recording: &Recording) -> Result<Recording> {
         Ok(metrics.lines().any(|line| line.starts_with(LAST_METRIC)).then_some(()))
     })
     .await?;
+
     let active = recording.active.replay(http_port, redis_port).await?;
     drop(node);
     suite::keep_on_failure(place);
     Ok(Recording { before_init, active })
 }
 
+/// Returns a description of each reply that differs from its recording.
 fn compare(present: &Conversation, recorded: &mut Conversation) -> Vec<String> {
     let http = present.http.iter().zip(&mut recorded.http).filter_map(|(present, recorded)| {
         correct(present, recorded);
@@ -138,6 +143,8 @@ fn correct(present: &HttpExchange, recorded: &mut HttpExchange) {
     }
 }
 
+/// Returns status, headers and body of a response as one JSON value, without the parts that differ in each
+/// run.
 fn comparable_http(exchange: &HttpExchange) -> Value {
     let HttpExchange { status, response, .. } = exchange;
     let mut headers = exchange.headers.clone();
@@ -163,6 +170,7 @@ fn comparable_checks(text: &str) -> Value {
     if results.is_empty() { text.into() } else { results.into() }
 }
 
+/// Returns how a field of a JSON object is compared with its recording.
 fn http_rule(object: &Value, key: &str) -> Rule {
     match key {
         "reason" => Rule::of_reason(object),
@@ -170,16 +178,17 @@ fn http_rule(object: &Value, key: &str) -> Rule {
         "cause" if object["quantity"].is_string() => Rule::Type,
         // Null until the first checkpoint.
         "digest" | "digest_index" => Rule::Present,
-        _ if has(VARYING, key) => Rule::Type,
+        _ if lists_word(VARYING, key) => Rule::Type,
         _ => Rule::Equal,
     }
 }
 
 /// Whether a list of words has this one.
-fn has(words: &str, word: &str) -> bool {
+fn lists_word(words: &str, word: &str) -> bool {
     words.split(' ').any(|listed| listed == word)
 }
 
+/// Returns a Redis reply without the parts that differ in each run, such as times, tokens and ports.
 fn comparable_redis(RedisExchange(request, reply): &RedisExchange) -> Value {
     let command = request.first().map(|word| word.to_ascii_uppercase()).unwrap_or_default();
     let is_about_lease = request.iter().any(|word| word.contains("lease."));
@@ -192,7 +201,7 @@ fn comparable_redis(RedisExchange(request, reply): &RedisExchange) -> Value {
         }
         ("COMMAND", Value::String(_)) => comparable_reply(reply, true),
         ("TIME", _) => reply.as_array().map_or(0, Vec::len).into(),
-        (command, _) => comparable_reply(reply, is_about_lease || has(MEASURING, command)),
+        (command, _) => comparable_reply(reply, is_about_lease || lists_word(MEASURING, command)),
     }
 }
 
@@ -200,7 +209,7 @@ fn comparable_redis(RedisExchange(request, reply): &RedisExchange) -> Value {
 fn fields(text: &str) -> Value {
     let fields = text.split([' ', '\n', ',']).filter_map(|field| field.trim_end().split_once([':', '=']));
     let fields = fields.map(|(name, value)| {
-        let value = has(INFO, name).then_some(value);
+        let value = lists_word(INFO, name).then_some(value);
         (name.to_owned(), Value::from(value))
     });
     fields.collect::<Map<_, _>>().into()

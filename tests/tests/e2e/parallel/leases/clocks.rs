@@ -45,15 +45,18 @@ fn wrong_wall_clocks_shorten_no_lease() {
             if step % 2 == 1 {
                 cli.json(&["leader", "transfer", "--yes"]).await?;
             }
-            let (length, token) = hold(&ports, step, || set_clocks(clock, clocks)).await?;
+            let (length, token) = hold_until_expiry(&ports, step, || set_clocks(clock, clocks)).await?;
             ensure!(
                 length >= LEASE.mul_f64(0.999),
                 "step {step}: a lease of {LEASE:?} ended after {length:?}"
             );
             ensure!(token > last_token, "step {step}: token {token} after {last_token}");
-            (last_token, _) = (token, lengths.push(figures::millis(length)));
+            last_token = token;
+            lengths.push(figures::millis(length));
         }
-        let shown = nodes_clocks_differ(&cli).await?;
+
+        // The test proves nothing unless libfaketime has had an effect.
+        let shown = wait_wrong_wall_time(&cli).await?;
         let figure = serde_json::json!({
             "lease_ms": figures::millis(LEASE), "ended_after_ms": lengths, "clock_shown_off_by_s": shown,
         });
@@ -64,6 +67,8 @@ fn wrong_wall_clocks_shorten_no_lease() {
     });
 }
 
+/// The leader's clock alone is 10 s ahead. Its orders must still carry the time of the other two, because an
+/// exchange refuses a timestamp from the future.
 #[test]
 fn leader_signs_with_majority_clock() {
     let Some(library) = suite::tool("TENURE_FAKETIME") else { return };
@@ -73,6 +78,7 @@ fn leader_signs_with_majority_clock() {
         let clock = |id: u64| directory.path().join(format!("clock{id}"));
         set_clocks(clock, STEPS[0])?;
         let (nodes, cli) = start(&library, &ports, directory.path()).await?;
+
         let leader = cli.status().await?.leader;
         set_clocks(clock, [1, 2, 3].map(|id| if Some(id) == leader { "+10" } else { "+0" }))?;
         wait::until(Duration::from_secs(30), "a warning about the clock", || async {
@@ -85,6 +91,7 @@ fn leader_signs_with_majority_clock() {
                 .then_some(()))
         })
         .await?;
+
         cli.json(&["bench", "orders", "--duration", "1s", "--rate", "10"]).await?;
         let signed_ms = cli.json(&["order", "list", "--limit", "1"]).await?[0]["timestamp_ms"].as_u64();
         let now_ms = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis() as u64;
@@ -112,6 +119,8 @@ async fn start(library: &OsString, ports: &Ports, directory: &Path) -> Result<(V
     Ok((nodes, cli))
 }
 
+/// Returns the variables with which libfaketime reads the offset of the wall clock from the file `clock`, at
+/// every call.
 fn environment(library: &OsString, clock: PathBuf) -> Vec<(OsString, OsString)> {
     vec![
         ("LD_PRELOAD".into(), library.clone()),
@@ -121,6 +130,7 @@ fn environment(library: &OsString, clock: PathBuf) -> Vec<(OsString, OsString)> 
     ]
 }
 
+/// Sets the clocks of the nodes 1 to 3. `clock` returns the file of a node.
 fn set_clocks(clock: impl Fn(u64) -> PathBuf, clocks: [&str; 3]) -> Result<()> {
     for (id, text) in (1..).zip(clocks) {
         // The file is replaced as a whole, because a node may read it at any moment.
@@ -133,7 +143,11 @@ fn set_clocks(clock: impl Fn(u64) -> PathBuf, clocks: [&str; 3]) -> Result<()> {
 
 /// Acquires a lease, renews it once and changes the clocks. Returns the time from the sending of the renewal to the expiry,
 /// and the token.
-async fn hold(ports: &[u16], step: usize, jump: impl Fn() -> Result<()>) -> Result<(Duration, i64)> {
+async fn hold_until_expiry(
+    ports: &[u16],
+    step: usize,
+    change_clocks: impl Fn() -> Result<()>,
+) -> Result<(Duration, i64)> {
     let length = LEASE.as_millis().to_string();
     let mut holder = Connection::open(ports[step % ports.len()]).await?;
     let grant = holder.ask(&["LEASE.ACQUIRE", "desk", "holder", "PX", &length]).await?;
@@ -141,7 +155,8 @@ async fn hold(ports: &[u16], step: usize, jump: impl Fn() -> Result<()>) -> Resu
     let sent = Instant::now();
     let renewed = holder.ask(&["LEASE.RENEW", "desk", "holder", "PX", &length]).await?;
     ensure!(renewed.array()?[1].integer()? == token, "a renewal changed the token: {renewed:?}");
-    jump()?;
+
+    change_clocks()?;
     let mut reader = Connection::open(ports[(step + 1) % ports.len()]).await?;
     let deadline = sent + 3 * LEASE;
     loop {
@@ -157,7 +172,7 @@ async fn hold(ports: &[u16], step: usize, jump: impl Fn() -> Result<()>) -> Resu
 
 /// Checks that the clocks were wrong: in the last steps the wall time in the history is an hour off. Returns the difference
 /// in seconds.
-async fn nodes_clocks_differ(cli: &Cli) -> Result<i64> {
+async fn wait_wrong_wall_time(cli: &Cli) -> Result<i64> {
     cli.json(&["leader", "transfer", "--yes"]).await?;
     let off = wait::until(Duration::from_secs(10), "a change of leadership at a wrong wall time", || async {
         let history = cli.json(&["history"]).await?;
@@ -175,8 +190,10 @@ fn seconds_off(change: &Value) -> Result<i64> {
     let clock = at.split_once('T').context("RFC 3339")?.1;
     let part =
         |from: usize| clock.get(from..from + 2).context("RFC 3339")?.parse::<i64>().context("a number");
-    let told = part(0)? * 3600 + part(3)? * 60 + part(6)?;
+    let shown_s = part(0)? * 3600 + part(3)? * 60 + part(6)?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
     let now = i64::try_from(now % 86_400)?;
-    Ok((told - now + 86_400 + 43_200) % 86_400 - 43_200)
+
+    // Only times of day are compared, so the difference is wrapped into the range from -12 h to 12 h.
+    Ok((shown_s - now + 86_400 + 43_200) % 86_400 - 43_200)
 }

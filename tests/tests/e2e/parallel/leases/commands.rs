@@ -22,14 +22,10 @@ fn lease_commands_return_documented_output() {
         shown["standbys"] = json!([]);
         ensure!(free.json()? == shown, "a free lease: {}", free.stdout);
 
-        let granted = acquire(&cli, "alice").await?;
-        ensure!(
-            granted.0 && granted.1["holder"] == "alice" && granted.1["ttl_ms"] == 60_000,
-            "{}",
-            granted.1
-        );
-        let token = granted.1["token"].as_u64().context("a token")?;
-        let remaining = granted.1["remaining_ms"].as_u64().context("a remaining time")?;
+        let (acquired, granted) = acquire(&cli, "alice").await?;
+        ensure!(acquired && granted["holder"] == "alice" && granted["ttl_ms"] == 60_000, "{granted}");
+        let token = granted["token"].as_u64().context("a token")?;
+        let remaining = granted["remaining_ms"].as_u64().context("a remaining time")?;
         ensure!((1..=60_000).contains(&remaining), "{remaining} ms remain");
 
         // Another holder and the same one are refused, and the answer shows the present lease.
@@ -81,6 +77,7 @@ fn lease_commands_return_documented_output() {
     });
 }
 
+/// Tries to acquire the lease `desk`. Returns whether it was granted, and the lease as the command prints it.
 async fn acquire(cli: &Cli, holder: &str) -> Result<(bool, Value)> {
     let ran = cli.run_json(&["lease", "acquire", "desk", "--holder", holder, "--ttl", "60s"]).await?;
     let lease = ran.json()?;
@@ -96,9 +93,11 @@ fn lease_acquire_waits_for_release() {
         let cli = cluster.cli();
         let held = cli.json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "60s"]).await?;
         let token = held["token"].to_string();
+
         let wait = ["lease", "acquire", "desk", "--holder", "bob", "--ttl", "10s", "--wait", "200ms"];
         let refused = cli.run_json(&wait).await?.expect(6, "HELD")?;
         ensure!(refused.took >= Duration::from_millis(200), "waited {:?}", refused.took);
+
         let wait = ["lease", "acquire", "desk", "--holder", "bob", "--ttl", "10s", "--wait", "20s"];
         let release = ["lease", "release", "desk", "--holder", "alice", "--token", &token];
         let (won, released) = tokio::join!(cli.json(&wait), cli.json(&release));
@@ -131,6 +130,7 @@ fn lease_watch_reports_every_change() {
     });
 }
 
+/// The same request, with the same id, goes to two nodes. The second must get the outcome of the first.
 #[test]
 fn repeated_request_runs_once() {
     suite::parallel(async {
@@ -143,7 +143,7 @@ fn repeated_request_runs_once() {
             "the second request was not recognized as a repetition"
         );
         ensure!(
-            again.acquired && again.lease.map(|l| l.token) == first.lease.map(|l| l.token),
+            again.acquired && again.lease.map(|lease| lease.token) == first.lease.map(|lease| lease.token),
             "the repeated request got another grant"
         );
         Ok(())

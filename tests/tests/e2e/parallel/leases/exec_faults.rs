@@ -1,5 +1,8 @@
 //! `tenure lease exec` under faults: whatever is killed, frozen or isolated, the program has ended before another can
 //! acquire the lease, and two never run at once.
+//!
+//! The wrapper is the process of `lease exec`, and the guard is the process between it and the program. Exit
+//! code 76 means that the lease was lost.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +20,7 @@ const SUCCEEDED_WITHIN: Duration = Duration::from_secs(20);
 /// Program under a lease, and its successor, which waits for the lease at other nodes.
 struct Pair {
     cluster: Cluster,
-    desk: BotDirectory,
+    bots: BotDirectory,
     first: Wrapper,
     run: Run,
     second: Wrapper,
@@ -27,18 +30,20 @@ struct Pair {
 }
 
 impl Pair {
+    /// Starts a cluster, a program of this kind at a follower, and a second one that waits at the two other
+    /// nodes.
     async fn start(kind: Kind) -> Result<Self> {
         let cluster = Cluster::start().await?;
-        let desk = BotDirectory::open()?;
+        let bots = BotDirectory::open()?;
         let node = cluster.followers().await?[0];
         let node_pid = cluster.pid(node).await?;
         let at = |node: u64| format!("127.0.0.1:{}", cluster.api(node));
-        let first = desk.wrap(&[at(node)], &OPTIONS, &desk.bot(kind))?;
-        let run = desk.nth_run(1).await?;
+        let first = bots.wrap(&[at(node)], &OPTIONS, &bots.bot(kind))?;
+        let run = bots.nth_run(1).await?;
         let others: Vec<String> = [1, 2, 3].into_iter().filter(|other| *other != node).map(at).collect();
-        let second = desk.wrap(&others, &OPTIONS, &desk.bot(Kind::Plain))?;
+        let second = bots.wrap(&others, &OPTIONS, &bots.bot(Kind::Plain))?;
         second.wait_for_log("waiting").await?;
-        Ok(Self { cluster, desk, first, run, second, node, node_pid })
+        Ok(Self { cluster, bots, first, run, second, node, node_pid })
     }
 
     /// Isolates the first wrapper from the only node that it knows.
@@ -47,9 +52,9 @@ impl Pair {
     }
 
     /// Waits for the second program. Records how long after the fault it started, and how long no program ran.
-    async fn succeeded(&self, name: &str, fault: Instant) -> Result<()> {
+    async fn wait_successor(&self, name: &str, fault: Instant) -> Result<()> {
         let run = wait::until(SUCCEEDED_WITHIN, "the successor", || async {
-            let runs = self.desk.runs()?;
+            let runs = self.bots.runs()?;
             Ok((runs.len() == 2).then(|| (runs[0].clone(), runs[1].clone())))
         });
         let (before, after) = run.await?;
@@ -65,8 +70,8 @@ impl Pair {
     async fn end(mut self) -> Result<()> {
         self.second.signal(Signal::TERM)?;
         self.second.ends_with(143, SUCCEEDED_WITHIN).await?;
-        ensure!(self.desk.runs()?.len() == 2, "not two bots, one after the other: {:?}", self.desk.runs()?);
-        ensure!(!self.desk.is_taken()?, "a process of a bot still lives");
+        ensure!(self.bots.runs()?.len() == 2, "not two bots, one after the other: {:?}", self.bots.runs()?);
+        ensure!(!self.bots.is_taken()?, "a process of a bot still lives");
         Ok(())
     }
 }
@@ -79,7 +84,7 @@ fn isolated_program_ends_before_successor_starts() {
             let mut pair = Pair::start(kind).await?;
             pair.cut_off()?;
             let cut_off = Instant::now();
-            pair.succeeded(&format!("exec_cut_off_{kind:?}").to_lowercase(), cut_off).await?;
+            pair.wait_successor(&format!("exec_cut_off_{kind:?}").to_lowercase(), cut_off).await?;
             pair.first.ends_with(76, SUCCEEDED_WITHIN).await?;
             pair.end().await?;
         }
@@ -92,13 +97,13 @@ fn program_ends_with_killed_wrapper() {
     suite::parallel(async {
         for kind in [Kind::Parent, Kind::Stubborn] {
             let pair = Pair::start(kind).await?;
-            let mut all = if kind == Kind::Parent { pair.desk.started_by_bots().await? } else { Vec::new() };
-            all.extend([pair.run.pid, pair.first.guard()?]);
+            let mut pids = if kind == Kind::Parent { pair.bots.started_by_bots().await? } else { Vec::new() };
+            pids.extend([pair.run.pid, pair.first.guard()?]);
             pair.first.signal(Signal::KILL)?;
             let killed = Instant::now();
-            pair.succeeded(&format!("exec_wrapper_killed_{kind:?}").to_lowercase(), killed).await?;
-            let alive: Vec<&u32> = all.iter().filter(|pid| process::is_alive(**pid)).collect();
-            ensure!(alive.is_empty(), "{alive:?} of {all:?} are still running");
+            pair.wait_successor(&format!("exec_wrapper_killed_{kind:?}").to_lowercase(), killed).await?;
+            let alive: Vec<&u32> = pids.iter().filter(|pid| process::is_alive(**pid)).collect();
+            ensure!(alive.is_empty(), "{alive:?} of {pids:?} are still running");
             pair.end().await?;
         }
         Ok(())
@@ -111,7 +116,7 @@ fn program_ends_when_wrapper_is_frozen() {
         let mut pair = Pair::start(Kind::Stubborn).await?;
         pair.first.signal(Signal::STOP)?;
         let stopped = Instant::now();
-        pair.succeeded("exec_wrapper_stopped", stopped).await?;
+        pair.wait_successor("exec_wrapper_stopped", stopped).await?;
         pair.first.signal(Signal::CONT)?;
         pair.first.ends_with(76, SUCCEEDED_WITHIN).await?;
         pair.end().await
@@ -122,14 +127,14 @@ fn program_ends_when_wrapper_is_frozen() {
 fn program_ends_with_killed_guard() {
     suite::parallel(async {
         let mut pair = Pair::start(Kind::Parent).await?;
-        let mut all = pair.desk.started_by_bots().await?;
-        all.push(pair.run.pid);
+        let mut pids = pair.bots.started_by_bots().await?;
+        pids.push(pair.run.pid);
         process::signal(pair.first.guard()?, Signal::KILL)?;
         let killed = Instant::now();
         pair.first.ends_with(1, SUCCEEDED_WITHIN).await?;
         ensure!(pair.first.log()?.contains("UNGUARDED"), "{}", pair.first.log()?);
-        ensure!(!all.iter().any(|pid| process::is_alive(*pid)), "one of {all:?} outlived the guard");
-        pair.succeeded("exec_guard_killed", killed).await?;
+        ensure!(!pids.iter().any(|pid| process::is_alive(*pid)), "one of {pids:?} outlived the guard");
+        pair.wait_successor("exec_guard_killed", killed).await?;
         pair.end().await
     });
 }
@@ -138,11 +143,11 @@ fn program_ends_with_killed_guard() {
 fn program_ends_when_guard_is_frozen() {
     suite::parallel(async {
         let mut pair = Pair::start(Kind::Parent).await?;
-        let started = pair.desk.started_by_bots().await?;
+        let started = pair.bots.started_by_bots().await?;
         process::signal(pair.first.guard()?, Signal::STOP)?;
         pair.cut_off()?;
         let stopped = Instant::now();
-        pair.succeeded("exec_guard_stopped", stopped).await?;
+        pair.wait_successor("exec_guard_stopped", stopped).await?;
         pair.first.ends_with(76, SUCCEEDED_WITHIN).await?;
         ensure!(!started.iter().any(|pid| process::is_alive(*pid)), "a process of the program still lives");
         pair.end().await

@@ -11,9 +11,10 @@ use tests::{figures, goal, suite};
 /// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes a ninth of them.
 const KILLS: usize = 10;
 
-/// P1: a lease is never free before this part of its length has passed since the sending of its last renewal.
+/// A lease is never free before this part of its length has passed since the sending of its last renewal.
 const NEVER_BEFORE: f64 = 0.999;
 
+/// A lease of the test, with the earliest and the latest time from its last renewal to its expiry.
 struct Lease {
     name: &'static str,
     length: Duration,
@@ -54,20 +55,22 @@ fn lease_expires_on_time_after_kills() {
                 if *length == LONG.length { long.push(free_after) } else { short.push(free_after) }
             }
         }
+
         let all = |taken: &[Duration]| taken.iter().map(|taken| figures::millis(*taken)).collect::<Vec<_>>();
         let figure = serde_json::json!({ "ten_seconds_ms": all(&long), "two_seconds_ms": all(&short) });
         figures::record("holder_and_leader_killed", &figure)
     });
 }
 
-/// Returns for each lease how long after the sending of its last renewal it was free.
+/// Takes and renews the leases, then disconnects their holder and kills the leader. Returns for each lease
+/// how long after the sending of its last renewal it was free.
 async fn kill_both(cluster: &mut Cluster, leases: &[&Lease]) -> Result<Vec<Duration>> {
     let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
     let pid = cluster.pid(leader).await?;
     let other = cluster.followers().await?[0];
     let port = cluster.redis(other);
     let mut holder = Connection::open(port).await?;
-    let mut looking = Vec::new();
+    let mut renewals = Vec::new();
     for lease in leases {
         let length = lease.length.as_millis().to_string();
         // The lock of the Redis documentation, `SET NX PX`, renewed once.
@@ -76,19 +79,23 @@ async fn kill_both(cluster: &mut Cluster, leases: &[&Lease]) -> Result<Vec<Durat
         let sent = Instant::now();
         let renewed = holder.ask(&["LEASE.RENEW", lease.name, "holder", "PX", &length]).await?;
         ensure!(renewed.array()?.first() == Some(&Value::Integer(1)), "not renewed: {renewed:?}");
-        looking.push((lease.name, sent));
+        renewals.push((lease.name, sent));
     }
+
     drop(holder);
     cluster.signal_pid(leader, pid, Signal::KILL)?;
-    let looking = looking.into_iter().map(|(name, sent)| tokio::spawn(until_free(port, name, sent)));
-    let mut taken = Vec::new();
-    for looked in looking.collect::<Vec<_>>() {
-        taken.push(looked.await??);
+
+    // All leases are watched at the same time, so every task is spawned before the first is awaited.
+    let watches = renewals.into_iter().map(|(name, sent)| tokio::spawn(until_free(port, name, sent)));
+    let mut free_after = Vec::new();
+    for watch in watches.collect::<Vec<_>>() {
+        free_after.push(watch.await??);
     }
-    Ok(taken)
+    Ok(free_after)
 }
 
-/// Only reads: nothing but the leader's own ticks writes to this log.
+/// Waits until a lease is free, and returns the time since `sent`. It only reads, so that nothing but the
+/// leader's own timer can cause the expiry.
 async fn until_free(port: u16, name: &'static str, sent: Instant) -> Result<Duration> {
     let mut connection = Connection::open(port).await?;
     let deadline = sent + Duration::from_secs(20);

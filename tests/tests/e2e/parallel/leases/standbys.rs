@@ -60,6 +60,8 @@ async fn wait_for_problem(cluster: &Cluster) -> Result<()> {
     .await
 }
 
+/// A standby waits for a held lease while both followers are frozen. It must keep waiting through the
+/// refusals, and get the lease after its release.
 #[test]
 fn standby_outlasts_a_lost_quorum() {
     suite::parallel(async {
@@ -99,6 +101,8 @@ fn standby_outlasts_a_lost_quorum() {
     });
 }
 
+/// An acquisition with `--wait` reaches a leader whose followers are frozen. It must keep trying after the
+/// unknown outcome, while one without `--wait` gives up.
 #[test]
 fn waiting_acquire_outlasts_an_unknown_outcome() {
     suite::parallel(async {

@@ -17,6 +17,8 @@ const TURN: Duration = Duration::from_millis(20);
 const TTL: Duration = Duration::from_secs(600);
 const WITHIN: Duration = Duration::from_secs(60);
 
+/// The first bot stops giving signs of life. Its watchdog must hand the lease to the second long before the
+/// TTL, and the state of the lease must stay.
 #[test]
 fn hung_bot_gives_way() {
     suite::parallel(async {
@@ -25,6 +27,8 @@ fn hung_bot_gives_way() {
 
         let first = client.acquire(&LeaseOptions::new(LEASE, "first", TTL).with_watchdog(WATCHDOG)).await?;
         first.waiting(client.set_state(&first, "level", Some("3".into()))).await?;
+
+        // A bot that waits is not hung, even beyond the time of the watchdog.
         let long_wait = timeout(3 * WATCHDOG, pending::<()>());
         ensure!(first.waiting(long_wait).await.is_err() && first.alive().is_ok());
 
@@ -41,6 +45,8 @@ fn hung_bot_gives_way() {
     });
 }
 
+/// `lease hand-over` is refused while no standby waits. With one, the holder ends and the standby gets the
+/// lease.
 #[test]
 fn hand_over_needs_a_standby() {
     suite::parallel(async {

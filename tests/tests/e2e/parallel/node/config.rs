@@ -10,6 +10,7 @@ use tests::node::NodeFile;
 use tests::ports::Ports;
 use tests::suite;
 
+/// The smallest valid config file.
 const GOOD: &str = "[node]\nid = 1\ndata = \"data\"\n";
 
 /// Lines that are added to a valid file, and the words that the error must contain.
@@ -40,17 +41,22 @@ fn node_check_names_the_fault() {
         std::fs::write(&file, GOOD)?;
         let good = cli.run(&["node", "check", path]).await?;
         ensure!(good.code == 0 && good.stdout.contains("ok"), "{good:?}");
-        for (more, names) in BAD {
-            std::fs::write(&file, format!("{GOOD}{more}"))?;
+
+        for (added_lines, names) in BAD {
+            std::fs::write(&file, format!("{GOOD}{added_lines}"))?;
             let bad = cli.run_json(&["node", "check", path]).await?;
-            ensure!(bad.code == 1 && bad.stdout.is_empty(), "{more}: {bad:?}");
+            ensure!(bad.code == 1 && bad.stdout.is_empty(), "{added_lines}: {bad:?}");
             let message = bad.error()?["message"].as_str().unwrap_or_default().to_owned();
             for name in names.iter().chain([&"node.toml"]) {
                 // For a missing password file the error names that file, not the one that refers to it.
-                let other_file = more.contains("password_file") && *name == "node.toml";
-                ensure!(other_file || message.contains(name), "{more}: {name} is not named in {message}");
+                let other_file = added_lines.contains("password_file") && *name == "node.toml";
+                ensure!(
+                    other_file || message.contains(name),
+                    "{added_lines}: {name} is not named in {message}"
+                );
             }
         }
+
         let missing = cli.run_json(&["config", "check", "no-such-file.toml"]).await?;
         ensure!(
             missing.code == 1 && missing.error()?["message"].to_string().contains("no-such-file.toml"),
@@ -75,14 +81,14 @@ fn file_only_accepts_another_machines_file() {
         let path = file.to_str().expect("a temporary directory has a plain name");
         let lenient: [&[&str]; 2] = [&["config", "check", path], &["node", "check", path, "--file-only"]];
 
-        for (more, cause) in ELSEWHERE {
-            std::fs::write(&file, format!("{GOOD}{more}"))?;
+        for (added_lines, cause) in ELSEWHERE {
+            std::fs::write(&file, format!("{GOOD}{added_lines}"))?;
             let strict = cli.run(&["node", "check", path]).await?;
             let names_both = strict.stderr.contains(cause) && strict.stderr.contains("--file-only");
-            ensure!(strict.code == 1 && names_both, "{more}: {strict:?}");
+            ensure!(strict.code == 1 && names_both, "{added_lines}: {strict:?}");
             for command in lenient {
                 let checked = cli.run(command).await?;
-                ensure!(checked.code == 0 && checked.stdout.contains("ok"), "{more}: {checked:?}");
+                ensure!(checked.code == 0 && checked.stdout.contains("ok"), "{added_lines}: {checked:?}");
             }
         }
 
@@ -115,6 +121,7 @@ fn node_without_writable_data_exits_78() {
             port(169),
             port(180)
         );
+
         // Nobody can create a directory there, not even root.
         std::fs::write(&file, format!("[node]\nid = 1\ndata = \"/sys/tenure\"\n{listen}"))?;
         let ended = cli.run(&["node", "--config", path]).await?;
@@ -122,9 +129,11 @@ fn node_without_writable_data_exits_78() {
         for name in ["node.data", "/sys/tenure", "ReadWritePaths="] {
             ensure!(ended.stderr.contains(name), "{name} is not named in {}", ended.stderr);
         }
+
         std::fs::write(&file, format!("{GOOD}nonsense = 1"))?;
         let ended = cli.run(&["node", "--config", path]).await?;
         ensure!(ended.code == MISCONFIGURED && ended.stderr.contains("nonsense"), "{ended:?}");
+
         // Name servers may not answer yet after a boot, so systemd must try again.
         std::fs::write(&file, format!("{GOOD}[listen]\napi = \"node.invalid:7101\""))?;
         let ended = cli.run(&["node", "--config", path]).await?;
@@ -133,6 +142,8 @@ fn node_without_writable_data_exits_78() {
     });
 }
 
+/// A password file that only root can read passes a check by root, but the service could not read it. The
+/// check must warn then, and name `LoadCredential=`.
 #[test]
 fn node_check_warns_of_root_only_files() {
     suite::parallel(async {
@@ -153,14 +164,17 @@ fn node_check_warns_of_root_only_files() {
             ensure!(checked.code == 0 && warned == is_warned, "{mode:o}: {checked:?}");
             Ok(())
         };
+
         expect(0o600, is_root).await?;
         expect(0o644, false).await?;
+
         // systemd creates this file when it starts the node.
         std::fs::write(&file, text(Path::new("/run/credentials/tenure.service/no-such-file")))?;
         expect(0o600, false).await
     });
 }
 
+/// Each change of a working config file must fail both `node check` and the start of the node.
 #[test]
 fn node_check_fails_where_start_does() {
     suite::parallel(async {
@@ -169,9 +183,11 @@ fn node_check_fails_where_start_does() {
         let (cli, path) = (Cli::new(&[node.file.api()]), node.file.path().display().to_string());
         cli.json(&["init"]).await?;
         cli.run(&["node", "check", &path]).await?.expect(0, "")?;
+
         let file = NodeFile { keeps_file: true, ..node.stop().await? };
         let (sound, neighbour) = (std::fs::read_to_string(&path)?, format!("127.0.0.1:{}", ports.base + 103));
         let _neighbour = std::net::TcpListener::bind(&neighbour)?;
+
         for (old, new, cause) in [
             ("id = 1", "id = 2", "belongs to node 1"),
             (&*file.peer(), &*neighbour, "listen.peer"),

@@ -15,10 +15,10 @@ fn second_node_on_directory_is_refused() {
         let cluster = Cluster::start().await?;
         let ports = Ports::claim()?;
         let copy = link_beside(&cluster, 1, "second")?;
-        let said = NodeFile::new(1, copy, ports.base + 101).refused().await?;
+        let log = NodeFile::new(1, copy, ports.base + 101).refused().await?;
         ensure!(
-            said.contains("node1") && said.contains("use"),
-            "the error must name the directory and the reason: {said}"
+            log.contains("node1") && log.contains("use"),
+            "the error must name the directory and the reason: {log}"
         );
         cluster.wait_ready().await?;
         cluster.wait_no_problems().await.context("the first node is disturbed")
@@ -32,11 +32,11 @@ fn directory_of_other_node_is_refused() {
         let mut cluster = Cluster::start_with(options).await?;
         let pid = cluster.pid(2).await?;
         cluster.signal_pid(2, pid, Signal::KILL)?;
-        gone(pid).await?;
+        wait_ended(pid).await?;
         let ports = Ports::claim()?;
         let directory = link_beside(&cluster, 2, "foreign")?;
-        let said = NodeFile::new(3, directory, ports.base + 101).refused().await?;
-        ensure!(said.contains("node 2") && said.contains("3"), "the error must name both ids: {said}");
+        let log = NodeFile::new(3, directory, ports.base + 101).refused().await?;
+        ensure!(log.contains("node 2") && log.contains("3"), "the error must name both ids: {log}");
         Ok(())
     });
 }
@@ -53,12 +53,14 @@ fn node_of_other_cluster_stays_out() {
         for cluster in [&mut ours, &mut theirs] {
             let pid = cluster.pid(follower).await?;
             cluster.signal_pid(follower, pid, Signal::KILL)?;
-            gone(pid).await?;
+            wait_ended(pid).await?;
         }
+
         // The directory of the other cluster runs under the address and id of our member.
         let directory = link_beside(&theirs, follower, "foreign")?;
         let file = NodeFile::new(follower, directory, ours.api(follower));
         let node = file.start().await?;
+
         // The node must not be taken for the member: the group continues with two nodes, and the foreign state stays out.
         let status = ours.cli_at(leader).status().await?;
         ensure!(status.leader == Some(leader), "{status:?}");
@@ -76,6 +78,8 @@ fn node_of_other_cluster_stays_out() {
     });
 }
 
+/// A follower returns with an empty data directory. It has forgotten its votes and the entries that it has
+/// confirmed, so it must not count towards a majority.
 #[test]
 fn wiped_member_cannot_vote() {
     suite::parallel(async {
@@ -85,11 +89,12 @@ fn wiped_member_cannot_vote() {
         let follower = cluster.followers().await?[0];
         let pid = cluster.pid(follower).await?;
         cluster.signal_pid(follower, pid, Signal::KILL)?;
-        gone(pid).await?;
+        wait_ended(pid).await?;
         let data = cluster.data().join(format!("node{follower}"));
         std::fs::remove_dir_all(&data)?;
         let file = NodeFile::new(follower, data, cluster.api(follower));
         let log = file.log();
+
         // The node may refuse to run, or run outside the group. It must not vote with empty data.
         let node = file.start().await;
         let problem = wait::until(Duration::from_secs(20), "the problem in the status", || async {
@@ -103,7 +108,8 @@ fn wiped_member_cannot_vote() {
         let status = cluster.status().await?;
         ensure!(status.failure_tolerance == 0, "an empty member must not count as a voter: {status:?}");
 
-        // Asked alone, it must neither advise nor found a second cluster.
+        // A client that asks only this node must learn of the loss, and must not be able to initialise a
+        // second cluster.
         let alone = cluster.cli_at(follower);
         wait::until(Duration::from_secs(20), "the loss in its own status", || async {
             let status = alone.run_json(&["status"]).await?.json()?;
@@ -137,7 +143,7 @@ fn link_beside(cluster: &Cluster, node: u64, name: &str) -> Result<std::path::Pa
     Ok(link)
 }
 
-async fn gone(pid: u32) -> Result<()> {
+async fn wait_ended(pid: u32) -> Result<()> {
     wait::until(Duration::from_secs(5), "the end of a killed process", || async {
         Ok((!tests::process::is_alive(pid)).then_some(()))
     })

@@ -16,6 +16,8 @@ const SHOWN_WITHIN: Duration = Duration::from_secs(30);
 
 const TRACE: &str = "5c1e7d0a9b2f4e6c8d3a1b0f7e9c2d4a";
 
+/// Orders, refusals and a kill switch must each leave exactly one log line in the whole cluster, although
+/// every node applies them, and again after a restart.
 #[test]
 fn each_change_has_one_line() {
     suite::parallel(async {
@@ -30,12 +32,15 @@ fn each_change_has_one_line() {
         let (port, order) =
             (cluster.http(cluster.followers().await?[0]), gateway::market_order("traced", token));
         http::send_as(port, "POST /api/v1/orders", &head, &order.to_string()).await?.response().await?;
+
         let resting = place(&cluster, token, 0, true).await?;
-        line(&cluster, &json!({"order": resting.to_string(), "status": "OPEN"})).await?;
+        wait_for_line(&cluster, &json!({"order": resting.to_string(), "status": "OPEN"})).await?;
         cancel(&cluster, token, resting).await;
+
         http::post(port, "/api/v1/orders", &gateway::market_order("stale", token + 1)).await?;
         let mut leases = grpc::leases(cluster.api(1))?;
         ensure!(leases.renew(grpc::renew("manual", "test", token + 1)).await.is_err());
+
         let engage = json!({"reason": "odd \"fills\""}).to_string();
         http::send_as(port, "POST /api/v1/kill-switches/all/engage", &head, &engage)
             .await?
@@ -52,8 +57,9 @@ fn each_change_has_one_line() {
             json!({"message": "audit", "trace_id": TRACE, "reason": "odd \"fills\""}),
         ];
         for fields in &expected {
-            line(&cluster, fields).await?;
+            wait_for_line(&cluster, fields).await?;
         }
+
         for (series, count) in [
             (filled, 1),
             (r#"tenure_orders_total{account="main",status="canceled"}"#, 1),
@@ -75,11 +81,13 @@ fn each_change_has_one_line() {
         let lines = lines(&cluster);
         for fields in &expected {
             ensure!(
-                lines.iter().filter(|line| has(line, fields)).count() == 1,
+                lines.iter().filter(|line| has_fields(line, fields)).count() == 1,
                 "{fields} in {}",
                 cluster.node_logs()
             );
         }
+
+        // Every line names its node, and a field is a number either in all lines or in none.
         let mut is_number = BTreeMap::new();
         for line in &lines {
             ensure!(line["node"].is_u64(), "{line}");
@@ -105,25 +113,30 @@ fn lost_quorum_is_an_error() {
         for name in 0..400 {
             ensure!(leases.renew(grpc::renew(&format!("free-{name}"), "test", 1)).await.is_err());
         }
+
         for node in &followers {
             cluster.signal_pid(*node, pids[node], Signal::STOP)?;
         }
         let message = "no quorum: this node serves no leases and no orders; run tenure status";
-        line(&cluster, &json!({"node": leader, "level": "ERROR", "message": message})).await?;
+        wait_for_line(&cluster, &json!({"node": leader, "level": "ERROR", "message": message})).await?;
         let metrics = http::get(cluster.http(leader), "/metrics").await?.body;
         ensure!(http::metric(&metrics, "tenure_quorum_lost_seconds_total")? > 0);
+
         followers.iter().try_for_each(|node| cluster.thaw(*node))?;
-        line(&cluster, &json!({"node": leader, "message": "this node has a quorum again"})).await
+        wait_for_line(&cluster, &json!({"node": leader, "message": "this node has a quorum again"})).await
     });
 }
 
+/// Once logins are enforced, the metrics show position, profit and use of limits only to a user who has the
+/// account. Any caller sees whether it is reconciled.
 #[test]
 fn positions_need_login_for_their_account() {
     suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         place(&cluster, gateway::acquire(&cluster).await?, 0, false).await?;
-        line(&cluster, &json!({"message": "position changed"})).await?;
+        wait_for_line(&cluster, &json!({"message": "position changed"})).await?;
         let port = cluster.http(cluster.leader().await?);
+
         let shown = async |token: &str| {
             let login = format!("authorization: Bearer {token}\r\n");
             let text = http::send_as(port, "GET /metrics", &login, "").await?.response().await?.body;
@@ -131,6 +144,7 @@ fn positions_need_login_for_their_account() {
             anyhow::Ok(names.map(|name| text.contains(&format!("tenure_{name}{{account=\"main\""))))
         };
         ensure!(shown("").await? == [true; 4]);
+
         let tokens = add_roles(&cluster).await?;
         json_as(&cluster, "", &["user", "add", "other", "--role", "viewer", "--account", "sim"]).await?;
         let other = json_as(&cluster, "", &["token", "issue", "other"]).await?;
@@ -153,15 +167,16 @@ async fn total(cluster: &Cluster, series: &str) -> Result<u64> {
 }
 
 /// Waits for a log line with these fields.
-async fn line(cluster: &Cluster, fields: &Value) -> Result<()> {
-    let is_logged = || async { Ok(lines(cluster).iter().any(|line| has(line, fields)).then_some(())) };
+async fn wait_for_line(cluster: &Cluster, fields: &Value) -> Result<()> {
+    let is_logged = || async { Ok(lines(cluster).iter().any(|line| has_fields(line, fields)).then_some(())) };
     wait::until(SHOWN_WITHIN, &format!("a line with {fields}"), is_logged).await
 }
 
+/// Returns the JSON lines in the logs of all nodes.
 fn lines(cluster: &Cluster) -> Vec<Value> {
     cluster.node_logs().lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
 }
 
-fn has(line: &Value, fields: &Value) -> bool {
+fn has_fields(line: &Value, fields: &Value) -> bool {
     fields.as_object().into_iter().flatten().all(|(name, value)| line[name] == *value)
 }

@@ -1,4 +1,4 @@
-//! `tenure node check --peers` on nodes that run and are not founded yet: it names each fault of the others.
+//! `tenure node check --peers` on nodes that run and are not initialised yet: it names each fault of the others.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -21,12 +21,12 @@ fn peer_check_names_each_fault() {
         let own = nodes[0].file.path();
         let check = ["node", "check", own.to_str().context("a plain path")?, "--peers"];
 
-        let well = Cli::new(&endpoints).run_json(&check).await?;
-        ensure!(well.code == 0 && faults(&well)?.is_empty(), "{well:?}");
+        let healthy = Cli::new(&endpoints).run_json(&check).await?;
+        ensure!(healthy.code == 0 && faults(&healthy)?.is_empty(), "{healthy:?}");
         for name in ["api", "peer", "redis", "sentinel", "http", "clock"] {
             let of_node3 = |finding: &&Value| finding["node"] == "node3" && finding["check"] == name;
             ensure!(
-                well.json()?.as_array().context("a list")?.iter().any(|finding| of_node3(&finding)),
+                healthy.json()?.as_array().context("a list")?.iter().any(|finding| of_node3(&finding)),
                 "{name}"
             );
         }
@@ -60,6 +60,8 @@ fn peer_check_names_each_fault() {
     });
 }
 
+/// TLS is optional, and node 2 has a wrong certificate. The check must warn that its peer connection works
+/// only without TLS.
 #[test]
 fn peer_check_reports_fallback_without_tls() {
     suite::parallel(async {
@@ -69,6 +71,7 @@ fn peer_check_reports_fallback_without_tls() {
             let node = NodeFile::numbered(id, directory.path(), ports.base).start().await?;
             files.push(node.stop().await?);
         }
+
         let authority = Authority::create(directory.path().join("authority"), &files).await?;
         let endpoints: Vec<String> = files.iter().map(NodeFile::api).collect();
         let own = files[0].path();

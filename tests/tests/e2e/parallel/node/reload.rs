@@ -10,6 +10,7 @@ use tests::{process, suite, wait};
 
 const RELOADED_WITHIN: Duration = Duration::from_secs(10);
 
+/// A valid filter is applied, and an invalid one is reported. The node runs on in both cases.
 #[test]
 fn sighup_reloads_log_filter() {
     suite::parallel(async {

@@ -22,7 +22,9 @@ fn stalled_readers_block_nothing() {
         let file = NodeFile::numbered(1, directory.path(), ports.base);
         let systemd = directory.path().join("notify");
         let _unread = UnixDatagram::bind(&systemd)?;
-        // Each sender has a buffer of its own, too.
+
+        // The socket's queue is filled, so that the node's reports would block. Each sender has a buffer of
+        // its own too, so each message comes from a new one.
         let fits = || {
             let sender = UnixDatagram::unbound()?;
             sender.set_nonblocking(true).and_then(|()| sender.send_to(b"", &systemd))
@@ -38,8 +40,11 @@ fn stalled_readers_block_nothing() {
             .env("NOTIFY_SOCKET", &systemd);
         let mut node = command.stdin(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true).spawn()?;
         let _unread = node.stderr.take();
+
         let cli = Cli::new(&[file.api()]);
         wait::until(WITHIN, "a cluster", || async { cli.json(&["init"]).await.map(Some) }).await?;
+
+        // Writes at the level `trace` fill the pipe of standard error.
         wait::until(WITHIN, "dropped lines", || async {
             resp::ask(file.redis_port(), &["INCR", "writes"]).await?.integer()?;
             let metrics = http::get(file.http_port(), "/metrics").await?.body;

@@ -22,7 +22,7 @@ const REPORTED_WITHIN: Duration = Duration::from_secs(30);
 /// Timeout of systemd's watchdog in these tests. A node that works sends a sign each second.
 const WATCHDOG: Duration = Duration::from_secs(3);
 
-/// The end of systemd: receives what the node reports.
+/// Stands in for systemd, and receives the node's reports.
 struct Supervisor {
     socket: UnixDatagram,
     path: PathBuf,
@@ -94,6 +94,7 @@ fn node_reports_readiness_and_role() {
     });
 }
 
+/// The recovery of a node hangs. It must send systemd nothing more, so that the timeout of the start ends it.
 #[test]
 fn frozen_recovery_gets_no_more_time() {
     suite::parallel(async {
@@ -108,7 +109,9 @@ fn frozen_recovery_gets_no_more_time() {
         let mut node = file.launch()?;
 
         systemd.until("STATUS=recovering").await?;
-        // Long enough for several looks at the progress.
+
+        // A report of progress would extend the timeout of the start. This time covers several checks of the
+        // progress.
         let more = timeout(Duration::from_secs(7), systemd.next()).await;
         ensure!(more.is_err(), "a frozen node reported {more:?}");
         ensure!(!node.has_ended()?, "the node ended");
@@ -139,6 +142,7 @@ fn hanging_main_thread_sends_no_signs_of_life() {
         let order = gateway::market_order("first", token.await?);
         systemd.until("WATCHDOG=1").await?;
 
+        // The node hangs when its next order reaches the step `recorded`.
         std::fs::write(&crash, "hang recorded")?;
         http::post(ports.base + 180, "/api/v1/orders", &order).await?;
         wait::until(REPORTED_WITHIN, "a pause longer than the watchdog's timeout", || async {

@@ -18,9 +18,11 @@ use crate::parallel::trading::gateway::place;
 
 const ARRIVES_WITHIN: Duration = Duration::from_secs(30);
 
-/// Stands in a header and a field of the order, and in the login at the collector.
+/// Text in a header and in a field of the order, and in the login at the collector. No span may contain it.
 const SECRET: &str = "hunter2";
 
+/// A bot sends a traced order to a follower. The spans must form one chain from the bot over both nodes to
+/// the exchange. A change of leader has a trace too.
 #[test]
 fn order_has_one_trace_to_exchange() {
     let Some(python) = suite::tool("TENURE_PYTHON") else { return };
@@ -34,6 +36,7 @@ fn order_has_one_trace_to_exchange() {
             ("OTEL_TRACES_SAMPLER", "parentbased_always_off".into()),
         ])
         .await?;
+
         let mut order = gateway::market_order("traced", gateway::acquire(&cluster).await?);
         order["trader"] = SECRET.into();
         gateway::wait_settled(&cluster).await?;
@@ -54,6 +57,7 @@ fn order_has_one_trace_to_exchange() {
         for phase in ["detect", "elect", "apply"] {
             collector.child(&take_over, phase, leader).await?;
         }
+
         let next = follower.to_string();
         cluster.cli().json(&["leader", "transfer", "--to", &next, "--yes"]).await?;
         let is_transfer =
@@ -102,6 +106,7 @@ fn silent_collector_delays_nothing() {
     });
 }
 
+/// Starts a cluster with these OpenTelemetry variables, which exports at short intervals.
 async fn traced_cluster(variables: &[(&str, String)]) -> Result<Cluster> {
     let often =
         [("OTEL_BSP_SCHEDULE_DELAY", "100".to_owned()), ("OTEL_METRIC_EXPORT_INTERVAL", "1000".to_owned())];
@@ -110,6 +115,8 @@ async fn traced_cluster(variables: &[(&str, String)]) -> Result<Cluster> {
     Cluster::start_with(Options { with_desk: true, environment, ..Options::default() }).await
 }
 
+/// An OTLP collector in Python. It prints each span and metric that it receives as a line of JSON, and also
+/// acts as the bot.
 struct Collector {
     process: Child,
     lines: Lines<BufReader<ChildStdout>>,
@@ -125,6 +132,7 @@ impl Collector {
         Ok(Self { process, lines, seen: Vec::new() })
     }
 
+    /// Lets the program send an order within a span of its own, named `bot`.
     async fn submit(&mut self, request: &Value) -> Result<()> {
         let stdin = self.process.stdin.as_mut().context("standard input is piped")?;
         Ok(stdin.write_all(format!("{request}\n").as_bytes()).await?)
@@ -140,6 +148,7 @@ impl Collector {
         Ok(span)
     }
 
+    /// Returns the first line that `is_wanted` accepts: one that was read before, or the next such line.
     async fn find(&mut self, is_wanted: impl Fn(&Value) -> bool) -> Result<Value> {
         let wanted = async {
             loop {

@@ -23,12 +23,15 @@ fn node_ends_when_its_main_thread_hangs() {
         let program = format!("/proc/{}/exe", cluster.pid(leader).await?);
         let is_running = || std::fs::read_link(&program).is_ok();
 
+        // The leader hangs when its next order reaches the step `recorded`.
         std::fs::write(&crash, "hang recorded")?;
         http::post(cluster.http(leader), "/api/v1/orders", &gateway::market_order("first", token)).await?;
         let next = wait::until(ENDED_WITHIN, "another leader", || async {
             Ok(cluster.leader().await.ok().filter(|next| *next != leader))
         });
         next.await?;
+
+        // The failover must not have to wait for the watchdog.
         ensure!(is_running(), "the node ended before another one led");
         wait::until(ENDED_WITHIN, "the end of the process", || async { Ok((!is_running()).then_some(())) })
             .await

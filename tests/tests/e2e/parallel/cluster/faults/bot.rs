@@ -36,6 +36,7 @@ impl Bot {
         Self { orders, ports, last_executed, authorized_ms: RefCell::default() }
     }
 
+    /// Places buys and sales in turn, each without waiting for the one before. Never returns.
     pub(super) async fn trade(&self) -> Infallible {
         let (mut ticks, mut in_flight) = (interval(ORDER_INTERVAL), FuturesUnordered::new());
         let mut number = 0;
@@ -68,6 +69,7 @@ impl Bot {
         gaps.map(|gap| gap.saturating_sub(ORDER_INTERVAL)).filter(|gap| *gap > time_min).collect()
     }
 
+    /// Places an order through a node, and records it if it is filled within [`ANSWER_WAIT`].
     async fn order(&self, node: usize, kind: Kind) -> Result<()> {
         let answer = http::post(self.ports[node], "/api/v1/orders", &self.orders.next(kind)).await?;
         ensure!(answer.code == 200, "the order is refused");

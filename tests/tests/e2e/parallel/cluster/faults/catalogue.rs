@@ -159,7 +159,10 @@ impl Fault {
         Ok(injected)
     }
 
+    /// Injects a fault through the control API of the simulated exchange.
     async fn inject_at_exchange(self, desk: &Desk) -> Result<Injected> {
+        // The helpers below build a request: its path, the body that begins the fault, and the body that ends
+        // it, if one is needed.
         let (account, symbol) = (&Orders::accounts(DESK)[0], format!("{}USDT", asset(0)));
         let block = |what| ("/firewall", json!({"block": what}), Some(json!({"block": "nothing"})));
         let key = |permission| json!({"account": account, "permission": permission});
@@ -206,6 +209,7 @@ impl Fault {
 }
 
 impl Injected {
+    /// Ends the fault, and restarts a node that it has killed.
     pub(super) async fn heal(self, desk: &mut Desk) -> Result<()> {
         drop((self.disks, self.pauses));
         desk.links().heal()?;

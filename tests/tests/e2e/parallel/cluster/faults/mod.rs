@@ -49,10 +49,11 @@ fn stops_are_named_and_recorded() {
         while_trading(async |desk, bot| {
             let mut failures = Vec::new();
             for (number, fault) in (1..).zip(faults) {
-                let (story, broken_rule) = try_fault(desk, bot, fault, &mut rng).await?;
-                println!("seed {seed}, fault {number}: {story}");
-                failures
-                    .extend(broken_rule.map(|rule| format!("seed {seed}, fault {number}: {rule}: {story}")));
+                let (summary, broken_rule) = try_fault(desk, bot, fault, &mut rng).await?;
+                println!("seed {seed}, fault {number}: {summary}");
+                failures.extend(
+                    broken_rule.map(|rule| format!("seed {seed}, fault {number}: {rule}: {summary}")),
+                );
             }
             ensure!(failures.is_empty(), "{}", failures.join("\n"));
             Ok(())
@@ -61,7 +62,8 @@ fn stops_are_named_and_recorded() {
     });
 }
 
-/// Run it beside a compiler: a busy machine is no fault.
+/// Trades without a fault for this long. Fails at the first problem or election. A busy machine is no fault,
+/// so this must pass beside a compiler too.
 pub(crate) async fn stays_green(time: Duration) -> Result<()> {
     while_trading(async |desk, _| {
         let (term, began) = (desk.cli().status().await?.term, Instant::now());
@@ -106,7 +108,8 @@ async fn while_trading(test: impl AsyncFnOnce(&mut Desk, &Bot) -> Result<()>) ->
     desk.finish().await.map(drop)
 }
 
-/// Injects a fault, and ends it. Returns what has happened, and the rule that the cluster has broken.
+/// Injects a fault, and ends it. Returns a summary of what has happened, and the rule that the cluster has
+/// broken, if any.
 async fn try_fault(
     desk: &mut Desk,
     bot: &Bot,
@@ -121,11 +124,13 @@ async fn try_fault(
     injected.heal(desk).await?;
     wait_recovered(desk, bot).await.with_context(|| format!("after {what}"))?;
 
-    let (seen, (recorded, stops)) = (bot.stops_since(began, PRECISION), recorded_stops(desk, began).await?);
+    let seen = bot.stops_since(began, PRECISION);
+    let (recorded, stops) = recorded_stops(desk, began).await?;
     let seen_time: Duration = seen.iter().sum();
-    let story =
+    let summary =
         format!("{what}: problems {problems:?}; the bot stopped for {seen:?}, the records have {stops:?}");
 
+    // Each stop may be recorded with an error of `PRECISION`.
     let is_cause = |code: &String| fault.causes().contains(&code.as_str());
     let broken_rule = if problems.is_some_and(|codes| !codes.iter().any(is_cause)) {
         Some("no problem names the cause")
@@ -134,7 +139,7 @@ async fn try_fault(
     } else {
         None
     };
-    Ok((story, broken_rule))
+    Ok((summary, broken_rule))
 }
 
 /// Returns the codes of the problems when some node has taken no order for [`NAMED_WITHIN`]; `None` if all nodes trade on.

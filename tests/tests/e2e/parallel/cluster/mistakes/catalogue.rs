@@ -39,9 +39,11 @@ impl Kind {
             Self::None => Ok("no mistake".into()),
             Self::Certificate => renew(cluster, node.id, rng),
             Self::Content => change_content(&pick(&files, rng), rng),
-            Self::Rights => change_rights(&pick(&files, rng), rng),
+            Self::Rights => change_permissions(&pick(&files, rng), rng),
             Self::Address => change_address(node, rng),
-            Self::Backup if rng.one_in(5) => change_rights(&pick(&files_in(&cluster.backups())?, rng), rng),
+            Self::Backup if rng.one_in(5) => {
+                change_permissions(&pick(&files_in(&cluster.backups())?, rng), rng)
+            }
             Self::Backup => change_content(&pick(&files_in(&cluster.backups())?, rng), rng),
         }
     }
@@ -51,11 +53,14 @@ fn pick<T: Clone>(all: &[T], rng: &mut Rng) -> T {
     all[rng.below(all.len() as u64) as usize].clone()
 }
 
+/// Replaces a node's certificate, with a fault drawn at random or with none. Returns the description.
 fn renew(cluster: &SecuredCluster, node: u64, rng: &mut Rng) -> Result<String> {
     let read = |name| fs::read_to_string(cluster.authority.0.join(name));
     let mut signer = Pair { certificate: read("authority.crt")?, key: read("authority.key")? };
-    let (mut owner, mut hosts, mut now) =
-        (Owner::Node(node), vec!["127.0.0.1".to_owned()], SystemTime::now());
+    let mut owner = Owner::Node(node);
+    let mut hosts = vec!["127.0.0.1".to_owned()];
+    let mut now = SystemTime::now();
+
     let faults = [
         "none",
         "foreign",
@@ -79,6 +84,7 @@ fn renew(cluster: &SecuredCluster, node: u64, rng: &mut Rng) -> Result<String> {
         "early" => now += DAY,
         _ => {}
     }
+
     let pair =
         authority::issue(&signer, &Request { owner: &owner, hosts: &hosts, now, valid_for: 365 * DAY })?;
     let secrets = cluster.secrets(node);
@@ -92,6 +98,7 @@ fn renew(cluster: &SecuredCluster, node: u64, rng: &mut Rng) -> Result<String> {
     Ok(format!("renewal with the fault: {fault}"))
 }
 
+/// Damages a file, or changes it as an editor might. Returns the description.
 fn change_content(file: &Path, rng: &mut Rng) -> Result<String> {
     let mut bytes = fs::read(file)?;
     let at = rng.below(bytes.len() as u64) as usize;
@@ -105,6 +112,7 @@ fn change_content(file: &Path, rng: &mut Rng) -> Result<String> {
         "last newline" => bytes = bytes.trim_ascii_end().into(),
         _ => {}
     }
+
     if change == "removed" {
         fs::remove_file(file)?
     } else {
@@ -113,14 +121,17 @@ fn change_content(file: &Path, rng: &mut Rng) -> Result<String> {
     Ok(format!("{}: {change}", file.display()))
 }
 
-fn change_rights(file: &Path, rng: &mut Rng) -> Result<String> {
+fn change_permissions(file: &Path, rng: &mut Rng) -> Result<String> {
     let mode = pick(&[0o000, 0o200, 0o400, 0o666], rng);
     fs::set_permissions(file, Permissions::from_mode(mode))?;
     Ok(format!("{}: mode {mode:o}", file.display()))
 }
 
+/// Edits an address, the id or another setting in a node's config file. Returns the description.
 fn change_address(node: &NodeFile, rng: &mut Rng) -> Result<String> {
     let (peer, unused) = (node.peer(), format!("127.0.0.1:{}", node.first_port + 2));
+
+    // Each change is a text of the file and its replacement.
     let changes = [
         (peer.clone(), unused.clone()),
         (peer.clone(), node.api()),

@@ -14,7 +14,7 @@ use tests::{suite, wait};
 
 pub(super) const WITHIN: Duration = Duration::from_secs(40);
 
-/// Takes from root its right to ignore the modes of files.
+/// Command prefix that makes root obey the permissions of files.
 const WITHOUT_PRIVILEGE: &str = "setpriv --bounding-set -dac_override,-dac_read_search";
 
 pub(super) struct SecuredCluster {
@@ -26,19 +26,23 @@ pub(super) struct SecuredCluster {
 }
 
 impl SecuredCluster {
+    /// Starts and initialises the cluster. Its processes obey the permissions of files where `setpriv` works,
+    /// so that a wrong mode has an effect under root too.
     pub(super) async fn init(directory: &Path) -> Result<Self> {
-        let drops =
+        let can_drop_privilege =
             Command::new("sh").args(["-c", &format!("{WITHOUT_PRIVILEGE} true")]).output()?.status.success();
         let binary = suite::wrapped_binary(
             directory,
-            &format!("exec {}", if drops { WITHOUT_PRIVILEGE } else { "" }),
+            &format!("exec {}", if can_drop_privilege { WITHOUT_PRIVILEGE } else { "" }),
         )?;
+
         let ports = Ports::claim()?;
         let files = NodeFile::three(directory, ports.base);
         files.iter().try_for_each(|file| file.write().map(drop))?;
         let authority = Authority::create(directory.join("authority"), &files).await?;
         let cli = Cli::of_files(&files).with_binary(&binary).with_authority(&authority.certificate());
         let mut cluster = Self { directory: directory.into(), authority, nodes: Vec::new(), cli, ports };
+
         for mut file in files {
             let password = cluster.secrets(file.id).join("password");
             fs::write(&password, "a-long-password\n")?;
@@ -51,6 +55,7 @@ impl SecuredCluster {
             file.write()?;
             cluster.nodes.push(NodeFile { binary: binary.clone(), keeps_file: true, ..file }.start().await?);
         }
+
         cluster.cli.json(&["init"]).await?;
         Ok(cluster)
     }
@@ -91,6 +96,7 @@ impl SecuredCluster {
         for node in self.nodes.drain(..) {
             old.push(node.kill().await?);
         }
+
         let directory = tempfile::tempdir()?;
         let new = node::start_all(NodeFile::three(directory.path(), self.ports.base + 300)).await?;
         let cli = Cli::of_nodes(&new).with_binary(&old[0].binary);
@@ -98,6 +104,7 @@ impl SecuredCluster {
         let restored =
             cli.json(&["backup", "restore", &backups, "--reason", "all nodes lost", "--yes"]).await?;
         ensure!(restored["history_files_missing"] == 0, "{restored}");
+
         for node in new {
             node.kill().await?;
         }

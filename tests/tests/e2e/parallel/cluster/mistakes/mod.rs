@@ -23,13 +23,18 @@ use self::cluster::{SecuredCluster, WITHIN, files_in};
 fn green_checks_mean_survival() {
     suite::parallel(async {
         let number = |variable, default| std::env::var(variable).map_or(Ok(default), |text| text.parse());
-        let (count, seed) =
-            (number("TENURE_MISTAKES", Kind::ALL.len() as u64)?, number("TENURE_MISTAKES_SEED", 1)?);
+        let count = number("TENURE_MISTAKES", Kind::ALL.len() as u64)?;
+        let seed = number("TENURE_MISTAKES_SEED", 1)?;
+
         let directory = tempfile::tempdir()?;
-        let (mut cluster, mut rng) = (SecuredCluster::init(directory.path()).await?, Rng::new(seed));
+        let mut cluster = SecuredCluster::init(directory.path()).await?;
+        let mut rng = Rng::new(seed);
         suite::keep_on_failure(directory);
+
+        // Checks that are never green would notice every mistake, so a round without one must pass them.
         let control = try_mistake(&mut cluster, Kind::None, &mut rng).await?;
         ensure!(control == "survived", "{control} fails without a mistake");
+
         let mut outcomes = BTreeMap::<&str, u64>::new();
         for (round, kind) in (1..=count).zip(Kind::ALL.into_iter().cycle()) {
             let outcome = try_mistake(&mut cluster, kind, &mut rng).await;
@@ -46,6 +51,7 @@ fn green_checks_mean_survival() {
 async fn try_mistake(cluster: &mut SecuredCluster, kind: Kind, rng: &mut Rng) -> Result<&'static str> {
     let node = cluster.nodes[rng.below(3) as usize].file.clone();
     let backups = cluster.backups().display().to_string();
+
     let back_up = async |cluster: &SecuredCluster| {
         let written = cluster.write(&node).await?;
         let backed_up = cluster.cli.json(&["backup", "run", &backups]).await?;
@@ -54,19 +60,24 @@ async fn try_mistake(cluster: &mut SecuredCluster, kind: Kind, rng: &mut Rng) ->
     };
     back_up(cluster).await?;
     let mut written = back_up(cluster).await?;
+
+    // The original files undo the mistake at the end.
     let saved = files_in(&cluster.secrets(node.id))?.into_iter().chain([node.path()]);
     let saved = saved.map(|file| Ok((fs::read(&file)?, file))).collect::<Result<Vec<_>>>()?;
 
     let identity = identity_of(&node);
     let mistake = kind.make(cluster, &node, rng)?;
     let judged = async {
-        // A run must mend the damage. Without one, verification must find it.
-        let is_mended = kind == Kind::Backup && rng.one_in(2);
-        if is_mended {
+        // A new run of the backup must repair a damaged one. Without such a run, verification must find the
+        // damage.
+        let is_repaired = kind == Kind::Backup && rng.one_in(2);
+        if is_repaired {
             written = back_up(cluster).await?;
         }
-        let noticed = noticed_by(cluster, &node, identity != identity_of(&node), !is_mended).await?;
-        ensure!(!is_mended || noticed.is_none(), "{noticed:?} fails after a run");
+        let noticed = noticed_by(cluster, &node, identity != identity_of(&node), !is_repaired).await?;
+        ensure!(!is_repaired || noticed.is_none(), "{noticed:?} fails after a run");
+
+        // All checks are green, so the cluster must survive what they promise.
         if noticed.is_none() {
             cluster.restart_each().await?;
             let restored = cluster.restore().await?;
@@ -77,6 +88,7 @@ async fn try_mistake(cluster: &mut SecuredCluster, kind: Kind, rng: &mut Rng) ->
     let outcome = judged.await.with_context(|| mistake.clone())?;
     println!("{outcome}: node {}: {mistake}", node.id);
 
+    // Each file is replaced by a new one, which also undoes a change of its permissions.
     for (bytes, file) in saved {
         let new = file.with_extension("new");
         fs::write(&new, bytes).and_then(|()| fs::rename(new, file))?;
@@ -99,7 +111,9 @@ fn identity_of(node: &NodeFile) -> [Option<toml::Value>; 4] {
     ["node", "listen", "advertise", "tls"].map(|section| file.remove(section))
 }
 
-/// Returns the first command that fails. If the node's files are wrong or its identity was edited, the running node must report that.
+/// Returns the first command that notices a mistake, or `None` if all checks are green. If the node's files
+/// are wrong or its identity `is_edited`, the running node must report that in the status. `verifies` adds
+/// `backup verify` to the checks.
 async fn noticed_by(
     cluster: &SecuredCluster,
     node: &NodeFile,
@@ -108,6 +122,7 @@ async fn noticed_by(
 ) -> Result<Option<&'static str>> {
     let (file, backups) = (node.path().display().to_string(), cluster.backups().display().to_string());
     let fails = async |command: &[&str]| anyhow::Ok(cluster.cli.run(command).await?.code != 0);
+
     let running = cluster.nodes.iter().find(|running| running.file.id == node.id).context("the node runs")?;
     process::signal(running.pid()?, Signal::HUP)?;
     let refused = if fails(&["cert", "reload"]).await? {
@@ -117,6 +132,7 @@ async fn noticed_by(
     } else {
         is_edited.then_some("check health")
     };
+
     if refused.is_some() {
         let codes = ["certificate_unusable", "peer_connection_failed", "restart_unsafe"];
         return wait::until(WITHIN, "a problem in the status", || async {
@@ -128,6 +144,7 @@ async fn noticed_by(
         })
         .await;
     }
+
     if fails(&["check", "backup", &backups]).await? {
         return Ok(Some("check backup"));
     }
