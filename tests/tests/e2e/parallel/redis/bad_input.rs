@@ -60,7 +60,7 @@ fn malformed_frame_closes_only_its_connection() {
             ensure!(timeout(LIMIT, bad.next()).await?.is_err(), "{text:?}: the connection stays open");
             ensure!(other.ask(&["PING"]).await?.text()? == "PONG", "{text:?}: another client is disturbed");
         }
-        alive(&cluster).await
+        ensure_all_serve(&cluster).await
     });
 }
 
@@ -81,7 +81,7 @@ fn invalid_requests_get_redis_errors() {
                 "an invalid request changed a value"
             );
         }
-        alive(&cluster).await
+        ensure_all_serve(&cluster).await
     });
 }
 
@@ -95,20 +95,23 @@ fn oversized_value_error_names_limit() {
         ensure!(connection.ask(&["SET", "key", &fits]).await?.is_ok(), "a value of 64 KiB was refused");
         for request in [["SET", "key", &long], ["LEASE.TOKEN", "key", &long], ["SET", &long, "value"]] {
             let reply = connection.call(&request).await?;
-            let told = reply.error().is_some_and(|error| error.contains("limit of"));
+            let names_limit = reply.error().is_some_and(|error| error.contains("limit of"));
             let harmless = request[0] == "LEASE.TOKEN" && reply == Value::Null;
-            ensure!(told || harmless, "{}: {reply:?}", request[0]);
+            ensure!(names_limit || harmless, "{}: {reply:?}", request[0]);
         }
         ensure!(
             connection.ask(&["GET", "key"]).await?.text()?.len() == fits.len(),
             "a refused request changed the value"
         );
+
         // An incomplete request must not delay other clients.
         let mut half = Connection::open(port).await?;
         half.push_raw(b"*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$1000\r\nhalf");
         half.flush().await?;
-        alive(&cluster).await?;
+        ensure_all_serve(&cluster).await?;
         drop(half);
+
+        // gRPC refuses such a value too.
         let status = grpc::leases(cluster.api(1))?.acquire(grpc::acquire("desk", &long, 1000)).await;
         let status = status.err().context("a holder that is too long was accepted")?;
         ensure!(grpc::reason(&status).as_deref() == Some("INVALID"), "{status:?}");
@@ -123,7 +126,7 @@ async fn next(connection: &mut Connection) -> Result<Value> {
 }
 
 /// Checks that every node still serves.
-async fn alive(cluster: &Cluster) -> Result<()> {
+async fn ensure_all_serve(cluster: &Cluster) -> Result<()> {
     for node in [1, 2, 3] {
         tests::resp::ask(cluster.redis(node), &["SET", "alive", &node.to_string()]).await?;
     }

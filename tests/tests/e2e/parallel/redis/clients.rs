@@ -32,6 +32,7 @@ fn node_redis_connects_and_locks() {
     node("node-redis");
 }
 
+/// Runs the handshake of a Node.js library against a new cluster, and records its report.
 fn node(library: &str) {
     let Some(modules) = suite::tool("TENURE_NODE_MODULES") else { return };
     suite::parallel(async {
@@ -55,25 +56,29 @@ fn redis_cli_connects_and_locks() {
             Ok::<_, anyhow::Error>(run(command).await?.trim().to_owned())
         };
         ensure!(ask(&["PING"]).await? == "PONG", "PING");
+
         // The command that `tenure dev` suggests at its start.
         let try_this = ["SET", "leader", "bot-1", "NX", "PX", "60000"];
         ensure!(ask(&try_this).await? == "OK", "the first SET NX must succeed");
         ensure!(ask(&try_this).await?.is_empty(), "the second SET NX must fail");
+
         for protocol in ["-2", "-3"] {
             ensure!(ask(&[protocol, "GET", "leader"]).await? == "bot-1", "GET");
             let info = ask(&[protocol, "LEASE.INFO", "leader"]).await?;
             ensure!(["owner", "bot-1", "token", "pttl"].iter().all(|word| info.contains(word)), "{info}");
         }
-        let compare =
+
+        let release_script =
             "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
         ensure!(
-            ask(&["EVAL", compare, "1", "leader", "bot-2"]).await? == "0",
+            ask(&["EVAL", release_script, "1", "leader", "bot-2"]).await? == "0",
             "another holder must not release the lock"
         );
         ensure!(
-            ask(&["EVAL", compare, "1", "leader", "bot-1"]).await? == "1",
+            ask(&["EVAL", release_script, "1", "leader", "bot-1"]).await? == "1",
             "the holder must release the lock"
         );
+
         let error = ask(&["SET", "leader", "x", "NONSENSE"]).await?;
         ensure!(error.contains("ERR syntax error"), "{error}");
         Ok(())
@@ -89,7 +94,7 @@ async fn run(mut command: Command) -> Result<String> {
     command.stdin(Stdio::null()).kill_on_drop(true);
     let output =
         tokio::time::timeout(LIMIT, command.output()).await.context("the program does not end")??;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{command:?}: {said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{command:?}: {stderr}");
     Ok(String::from_utf8(output.stdout)?)
 }

@@ -36,6 +36,7 @@ fn replies_equal_redis() {
     suite::parallel(async move { run(Path::new(&cli), steps, SEED_OF_EVERY_RUN).await });
 }
 
+/// Tests the comparison itself: two databases of one Redis server that hold different values must fail it.
 #[test]
 fn comparison_detects_a_difference() {
     let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
@@ -57,7 +58,8 @@ fn comparison_detects_a_difference() {
     });
 }
 
-/// Compares `steps` requests, distributed over all streams.
+/// Compares `steps` requests, distributed over all streams. Also fails if the run proves too little: too many
+/// replies were errors, or an important command never succeeded.
 pub(crate) async fn run(cli: &Path, steps: usize, seed: u64) -> Result<()> {
     let started = Instant::now();
     let seen = compare(cli, steps as u64, seed).await.with_context(|| {
@@ -70,6 +72,7 @@ pub(crate) async fn run(cli: &Path, steps: usize, seed: u64) -> Result<()> {
     ] {
         ensure!(seen.answered.contains_key(kind), "{kind} never succeeded: {seen:?}");
     }
+
     let Statistics { steps, errors, answered } = seen;
     let commands = answered.len();
     let seconds = started.elapsed().as_secs();
@@ -79,23 +82,26 @@ pub(crate) async fn run(cli: &Path, steps: usize, seed: u64) -> Result<()> {
     )
 }
 
+/// Sends the same streams of requests to a new cluster and to redis-server. Fails at the first reply that
+/// differs.
 async fn compare(cli: &Path, steps: u64, seed: u64) -> Result<Statistics> {
     let cluster = Cluster::start().await?;
     let redis = RedisServer::start(cli).await?;
     let mut streams = JoinSet::new();
     for number in 0..STREAMS {
-        let mut here = Connection::open(cluster.redis(1 + number % 3)).await?;
-        let mut there = redis.connect().await?;
+        let mut tenure = Connection::open(cluster.redis(1 + number % 3)).await?;
+        let mut reference = redis.connect().await?;
         streams.spawn(async move {
             let protocol = if number % 2 == 0 { "2" } else { "3" };
             let database = usize::try_from(number)?;
-            let hashes = differential::prepare(&mut here, database, protocol).await?;
-            differential::prepare(&mut there, database, protocol).await?;
+            let hashes = differential::prepare(&mut tenure, database, protocol).await?;
+            differential::prepare(&mut reference, database, protocol).await?;
             let mut stream = Stream::new(seed.wrapping_add(number), hashes);
-            let compared = differential::compare(&mut here, &mut there, &mut stream, steps / STREAMS);
+            let compared = differential::compare(&mut tenure, &mut reference, &mut stream, steps / STREAMS);
             compared.await.with_context(|| format!("stream {number}, RESP{protocol}"))
         });
     }
+
     let mut seen = Statistics::default();
     while let Some(stream) = streams.join_next().await {
         seen.add(stream??);

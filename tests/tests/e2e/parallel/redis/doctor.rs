@@ -17,7 +17,7 @@ use crate::parallel::security::access::{add_roles_with, enforce, run_as};
 /// Libraries that may fail here: they need channels, or wait for an element of a list.
 const MAY_FAIL: [&str; 3] = ["StackExchange.Redis", "python-redis-lock", "Redisson RLock"];
 
-fn at(port: u16) -> String {
+fn address_of(port: u16) -> String {
     format!("127.0.0.1:{port}")
 }
 
@@ -35,17 +35,19 @@ fn failing(report: &Value, endpoint: usize) -> Result<Vec<&Value>> {
     Ok(libraries.iter().filter(|library| library["works"] == false).collect())
 }
 
+/// Returns whether the report has a warning with this text.
 fn warned(report: &Value, what: &str) -> bool {
     lists(report, "warnings", what)
 }
 
+/// Returns whether the report lists this text among the things that the doctor could not examine.
 fn left_open(report: &Value, what: &str) -> bool {
     lists(report, "unexamined", what)
 }
 
 fn lists(report: &Value, list: &str, what: &str) -> bool {
     let warnings = report[list].as_array().map(Vec::as_slice).unwrap_or_default();
-    warnings.iter().any(|warning| warning["what"].as_str().is_some_and(|said| said.contains(what)))
+    warnings.iter().any(|warning| warning["what"].as_str().is_some_and(|text| text.contains(what)))
 }
 
 async fn leaves_nothing(port: u16) -> Result<()> {
@@ -60,7 +62,7 @@ fn doctor_passes_redis_server() {
     suite::parallel(async {
         let ports = Ports::claim()?;
         let _server = RedisServer::start_at(Path::new(&cli), ports.base, &[]).await?;
-        let report = doctor(&[&at(ports.base)]).await?.expect(0, "")?.json()?;
+        let report = doctor(&[&address_of(ports.base)]).await?.expect(0, "")?.json()?;
         ensure!(failing(&report, 0)?.is_empty() && report["works"] == true, "{report:#}");
         ensure!(
             report["endpoints"][0]["server"] == "redis" && report["endpoints"][0]["resp3"] == true,
@@ -73,7 +75,7 @@ fn doctor_passes_redis_server() {
 
 /// Examines a server with one library that only connects.
 async fn examine(port: u16, login: &[&str]) -> Result<Value> {
-    doctor(&[&["--only", "go-redis", &at(port)], login].concat()).await?.expect(0, "")?.json()
+    doctor(&[&["--only", "go-redis", &address_of(port)], login].concat()).await?.expect(0, "")?.json()
 }
 
 /// Writes the largest value of each type that fits into Tenure, plus `ARGV[1]` bytes or elements. An element counts 32 bytes more
@@ -88,6 +90,7 @@ const FILL_TO_LIMITS: &str = r"
     for i = 1, 2048 + more do redis.call('rpush', 'list', '') end
     for i = 1, 1365 + more do redis.call('sadd', '\255', '100000000000' .. (1000 + i)) end";
 
+/// Values of exactly Tenure's limits must fit. With one more byte or element, each must be reported.
 #[test]
 fn doctor_judges_sizes_at_limits() {
     let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
@@ -111,6 +114,8 @@ fn doctor_judges_sizes_at_limits() {
     });
 }
 
+/// The server has one of each obstacle: too many keys to scan, a 17th database, a stream, a reserved key, a
+/// large value and an unknown command.
 #[test]
 fn doctor_reports_what_cannot_move() {
     let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
@@ -142,6 +147,7 @@ fn doctor_reports_what_cannot_move() {
         ensure!(!warned(&report, "SLOWLOG") && left_open(&report, "some keys"), "{report:#}");
         ensure!(report["endpoints"][0]["fit"]["fits"] == false, "{report:#}");
 
+        // The doctor runs against servers in use, so it must not read values, list all keys or delete any.
         let executed = redis.ask(&["INFO", "commandstats"]).await?;
         for command in ["keys", "get", "strlen", "lrange", "flushall", "flushdb"] {
             ensure!(!executed.text()?.contains(&format!("cmdstat_{command}:")), "the doctor sent {command}");
@@ -191,8 +197,9 @@ fn doctor_judges_sync_and_permissions() {
             left_open(&report, "some keys") && report["endpoints"][0]["fit"]["fits"].is_null(),
             "{report:#}"
         );
-        let refused =
-            doctor(&[&[at(ports.base).as_str()], &login[..]].concat()).await?.expect(4, "NOT_PERMITTED")?;
+        let refused = doctor(&[&[address_of(ports.base).as_str()], &login[..]].concat())
+            .await?
+            .expect(4, "NOT_PERMITTED")?;
         ensure!(refused.error()?["next"].to_string().contains("ACL SETUSER"), "{refused:?}");
         Ok(())
     });
@@ -205,7 +212,7 @@ fn doctor_uses_password_file() {
         let ports = Ports::claim()?;
         let _server =
             RedisServer::start_at(Path::new(&cli), ports.base, &["--requirepass", "secret"]).await?;
-        let address = at(ports.base);
+        let address = address_of(ports.base);
         let only = ["--only", "redlock-py", &address];
         doctor(&only).await?.expect(4, "NOT_PERMITTED")?;
         let directory = tempfile::tempdir()?;
@@ -228,7 +235,7 @@ fn doctor_uses_password_file() {
 fn doctor_recognizes_nodes_as_one_server() {
     suite::parallel(async {
         let cluster = Cluster::start().await?;
-        let all = cluster.redis_ports().map(at);
+        let all = cluster.redis_ports().map(address_of);
         let report = doctor(&[&all[0], &all[1], &all[2]]).await?;
         let code = report.code;
         let report = report.json()?;
@@ -251,9 +258,10 @@ fn doctor_recognizes_nodes_as_one_server() {
         let none = doctor(&["--only", "no such library", &all[1]]).await?.expect(2, "USAGE")?;
         ensure!(none.stdout.is_empty(), "{none:?}");
 
-        let sentinel = doctor(&[&at(cluster.sentinel(1))]).await?.expect(1, "INCOMPATIBLE")?.json()?;
+        let sentinel =
+            doctor(&[&address_of(cluster.sentinel(1))]).await?.expect(1, "INCOMPATIBLE")?.json()?;
         ensure!(warned(&sentinel, "this is a Sentinel"), "{sentinel:#}");
-        doctor(&[&at(cluster.api(1))]).await?.expect(5, "UNREACHABLE")?;
+        doctor(&[&address_of(cluster.api(1))]).await?.expect(5, "UNREACHABLE")?;
         leaves_nothing(cluster.redis(3)).await
     });
 }
@@ -271,7 +279,8 @@ fn doctor_connects_over_tls_as_user() {
             run_as(&cluster, &tokens[3], "secret\n", &["user", "password", user]).await?.expect(0, "")?;
         }
         enforce(&cluster, &tokens[3]).await?;
-        let address = at(cluster.redis(2));
+
+        let address = address_of(cluster.redis(2));
         let (password, authority) =
             (password.to_str().context("a plain name")?, authority.to_str().context("a plain name")?);
         let examine = async |user: &str, tls: &[&str]| {
@@ -283,6 +292,7 @@ fn doctor_connects_over_tls_as_user() {
         for library in failing(&report, 0)? {
             ensure!(MAY_FAIL.iter().any(|name| library["library"] == *name), "{library:#}");
         }
+
         let refused = examine("viewer", &tls).await?.expect(4, "NOT_PERMITTED")?;
         ensure!(refused.error()?["next"].to_string().contains("tenure user grant"), "{refused:?}");
         let plain = examine("trader", &[]).await?.expect(5, "UNREACHABLE")?;

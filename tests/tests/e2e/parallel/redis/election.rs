@@ -26,24 +26,28 @@ fn documented_election_holds_with_redis_py() {
         let cluster = Cluster::start().await?;
         let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/python/election.py");
         let ports = cluster.redis_ports().map(|port| port.to_string()).join(",");
+
+        // The last bytes of a UUID are random.
         let seed =
             u32::from_le_bytes(*uuid::Uuid::now_v7().as_bytes().last_chunk().context("sixteen bytes")?);
         let turns = suite::rounds(suite::rounds(TURNS));
+
         let mut command = Command::new(python);
         command.arg(program).args(["sync", &ports, &turns.to_string(), &seed.to_string()]);
         command.stdin(Stdio::null()).stderr(Stdio::inherit()).kill_on_drop(true);
         let output = tokio::time::timeout(LIMIT, command.output()).await;
         let output = output.with_context(|| format!("seed {seed}: no end within {LIMIT:?}"))??;
-        let said = String::from_utf8(output.stdout)?;
-        let seen: Value =
-            serde_json::from_str(said.trim()).with_context(|| format!("seed {seed}: {said}"))?;
-        figures::record("election", &seen)?;
-        verdict(&seen, output.status.success())
+
+        let output_text = String::from_utf8(output.stdout)?;
+        let report: Value = serde_json::from_str(output_text.trim())
+            .with_context(|| format!("seed {seed}: {output_text}"))?;
+        figures::record("election", &report)?;
+        check_report(&report, output.status.success())
     });
 }
 
-fn verdict(seen: &Value, ended_well: bool) -> Result<()> {
-    ensure!(seen["wrong"] == serde_json::json!([]), "{seen:#}");
-    ensure!(ended_well, "the program failed: {seen:#}");
+fn check_report(report: &Value, ended_well: bool) -> Result<()> {
+    ensure!(report["wrong"] == serde_json::json!([]), "{report:#}");
+    ensure!(ended_well, "the program failed: {report:#}");
     Ok(())
 }

@@ -22,16 +22,19 @@ fn pipelined_getdel_gets_every_reply() {
     });
 }
 
+/// Sets [`VALUES`] keys, and then takes them all with one pipeline of `GETDEL`. Fails unless each reply has
+/// the whole value.
 async fn take_all(port: u16, client: usize, value: &[u8]) -> Result<()> {
     let mut connection = Connection::open(port).await?;
     let keys: Vec<String> = (0..VALUES).map(|key| format!("{client}-{key}")).collect();
-    for some in keys.chunks(50) {
-        some.iter().for_each(|key| connection.push(&[b"SET", key.as_bytes(), value]));
+    for batch in keys.chunks(50) {
+        batch.iter().for_each(|key| connection.push(&[b"SET", key.as_bytes(), value]));
         connection.flush().await?;
-        for _ in some {
+        for _ in batch {
             ensure!(connection.next().await?.is_ok(), "the value was not set");
         }
     }
+
     keys.iter().for_each(|key| connection.push(&[b"GETDEL", key.as_bytes()]));
     connection.flush().await?;
     for key in &keys {

@@ -6,6 +6,8 @@ use tests::cluster::Cluster;
 use tests::contest::{self, Contest, GIVE_UP, Interpreter, Verdict};
 use tests::{figures, suite};
 
+/// Each library has a contender at every node, and the three compete for one lock. No two may hold it at
+/// once.
 #[test]
 fn library_locks_survive_leader_kills() {
     // The Rust libraries take a minute to build and run only with `cargo xtask clients`.

@@ -36,6 +36,9 @@ fn messages_arrive_once_and_in_order() {
             events: &["published", "heard", "looks"],
         };
         let seen = program.run(python).await?;
+
+        // Each of the three subscribers begins with one connection, so only a fourth shows that a kill has
+        // ended one.
         ensure!(seen["lives"].as_u64() > Some(3), "inconclusive, no connection ended: {seen:#}");
         Ok(())
     });

@@ -33,18 +33,19 @@ struct Keeper {
 }
 
 impl Keeper {
+    /// Starts the program, and follows its lines `held COUNT PORT`.
     fn start(mut command: Command) -> Result<Self> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::inherit()).kill_on_drop(true);
         let mut child = command.spawn().with_context(|| format!("{command:?} cannot be run"))?;
         let stdout = child.stdout.take().context("standard output is not piped")?;
-        let (tell, renewed) = watch::channel((0, 0));
+        let (renewals, renewed) = watch::channel((0, 0));
         let last = tokio::spawn(async move {
             let mut lines = BufReader::new(stdout).lines();
             let mut last = String::new();
             while let Some(line) = lines.next_line().await? {
                 if let Some((count, port)) = line.strip_prefix("held ").and_then(|held| held.split_once(' '))
                 {
-                    tell.send_replace((count.parse()?, port.parse()?));
+                    renewals.send_replace((count.parse()?, port.parse()?));
                 }
                 last = line;
             }
@@ -54,11 +55,11 @@ impl Keeper {
     }
 
     /// Waits for further renewals, the last of them at one of these ports.
-    async fn goes_on_at(&self, ports: &[u16]) -> Result<()> {
+    async fn renews_at(&self, ports: &[u16]) -> Result<()> {
         let enough = self.renewed.borrow().0 + RENEWALS;
-        let there = |(count, port): &(u64, u16)| *count >= enough && ports.contains(port);
+        let is_reached = |(count, port): &(u64, u16)| *count >= enough && ports.contains(port);
         let mut renewed = self.renewed.clone();
-        let waited = timeout(GOES_ON_WITHIN, renewed.wait_for(there)).await;
+        let waited = timeout(GOES_ON_WITHIN, renewed.wait_for(is_reached)).await;
         let seen = *self.renewed.borrow();
         waited
             .with_context(|| format!("no {enough} renewals at {ports:?}, but {seen:?}"))?
@@ -107,21 +108,22 @@ fn python(protocol: &str) {
     keeps_a_lock(&figure, command, false);
 }
 
-fn node(library: &str, hears: bool) {
+fn node(library: &str, follows_leader: bool) {
     let figure = format!("sentinel_{}", library.replace('-', "_"));
     let Some(modules) = suite::tool("TENURE_NODE_MODULES") else { return };
     let mut command = Command::new("node");
     command.env("NODE_PATH", modules).arg(program("node/sentinel.js")).arg(library);
-    keeps_a_lock(&figure, command, hears);
+    keeps_a_lock(&figure, command, follows_leader);
 }
 
 fn program(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join(name)
 }
 
-/// Tests one client. If it `hears` of a new leader it connects there at once, even if nothing forces it to.
-/// Its report is recorded under the name `figure`.
-fn keeps_a_lock(figure: &str, mut command: Command, hears: bool) {
+/// Runs a client program through a kill, a drain and a stop of the leader. It must keep its lock. A client
+/// that `follows_leader` must also move to the new leader after the drain, although its old node still
+/// serves. Its report is recorded under the name `figure`.
+fn keeps_a_lock(figure: &str, mut command: Command, follows_leader: bool) {
     suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let sentinels = [1, 2, 3].map(|node| cluster.sentinel(node).to_string()).join(",");
@@ -131,23 +133,23 @@ fn keeps_a_lock(figure: &str, mut command: Command, hears: bool) {
             command
         })?;
         let killed = cluster.leader().await?;
-        keeper.goes_on_at(&[cluster.redis(killed)]).await?;
+        keeper.renews_at(&[cluster.redis(killed)]).await?;
 
         let pid = cluster.pid(killed).await?;
         cluster.signal_pid(killed, pid, Signal::KILL)?;
         // Any port is right: a node that has just started accepts requests too, and its Sentinel returns its own address
         // until it knows the leader.
-        keeper.goes_on_at(&all).await?;
+        keeper.renews_at(&all).await?;
         cluster.wait_ready().await?;
 
         let drained = cluster.leader().await?;
         let node = drained.to_string();
         cluster.cli().run_json(&["drain", &node, "--yes"]).await?.expect(0, "")?;
         let next = next_leader(&cluster, drained).await?;
-        if hears {
-            keeper.goes_on_at(&[cluster.redis(next)]).await?;
+        if follows_leader {
+            keeper.renews_at(&[cluster.redis(next)]).await?;
         } else {
-            keeper.goes_on_at(&all).await?;
+            keeper.renews_at(&all).await?;
         }
         cluster.cli().run_json(&["drain", &node, "--undo"]).await?.expect(0, "")?;
 
@@ -155,9 +157,9 @@ fn keeps_a_lock(figure: &str, mut command: Command, hears: bool) {
         let stopped = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
         cluster.signal(stopped, Signal::TERM).await?;
         next_leader(&cluster, stopped).await?;
-        keeper.goes_on_at(&all).await?;
+        keeper.renews_at(&all).await?;
         cluster.wait_ready().await?;
-        keeper.goes_on_at(&all).await?;
+        keeper.renews_at(&all).await?;
         figures::record(figure, &keeper.ends().await?)
     });
 }
@@ -187,29 +189,32 @@ fn sentinels_announce_the_new_leader() {
             listener.ask(&["SUBSCRIBE", "+switch-master"]).await?;
             listeners.push(listener);
         }
+
+        // Each Sentinel lists the two others, by id and port.
         for (own, node) in ids.iter().zip([1, 2, 3]) {
             let sentinels = resp::ask(cluster.sentinel(node), &["SENTINEL", "SENTINELS", "mymaster"]).await?;
-            let told = sentinels.array()?;
-            ensure!(told.len() == 2, "not two other Sentinels: {told:?}");
-            for other in told {
+            let others = sentinels.array()?;
+            ensure!(others.len() == 2, "not two other Sentinels: {others:?}");
+            for other in others {
                 let fields = other.array()?;
                 let (id, port) = (fields[1].text()?, fields[5].integer()?);
-                let of =
+                let other_node =
                     ids.iter().position(|known| known == id).context("unknown id of a Sentinel")? as u64 + 1;
-                ensure!(id != own && port == i64::from(cluster.sentinel(of)), "{other:?}");
+                ensure!(id != own && port == i64::from(cluster.sentinel(other_node)), "{other:?}");
             }
         }
 
         cluster.cli().run_json(&["leader", "transfer", "--yes"]).await?.expect(0, "")?;
         let after = next_leader(&cluster, before).await?;
         let (from, to) = (cluster.redis(before), cluster.redis(after));
+
         for mut listener in listeners {
-            let news = timeout(GOES_ON_WITHIN, listener.next())
+            let message = timeout(GOES_ON_WITHIN, listener.next())
                 .await
                 .context("no message about the new leader")??;
-            let [kind, channel, text] = news.array()? else { bail!("{news:?}") };
-            ensure!(kind.text()? == "message" && channel.text()? == "+switch-master", "{news:?}");
-            ensure!(text.text()? == format!("mymaster 127.0.0.1 {from} 127.0.0.1 {to}"), "{news:?}");
+            let [kind, channel, text] = message.array()? else { bail!("{message:?}") };
+            ensure!(kind.text()? == "message" && channel.text()? == "+switch-master", "{message:?}");
+            ensure!(text.text()? == format!("mymaster 127.0.0.1 {from} 127.0.0.1 {to}"), "{message:?}");
         }
         for node in [1, 2, 3] {
             ensure!(
@@ -244,6 +249,7 @@ fn isolated_sentinel_returns_no_address() {
             taken.push(figures::millis(cut.elapsed()));
             let nothing = resp::ask(sentinel, &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"]).await?;
             ensure!(nothing == resp::Value::Null, "node {node} gives {nothing:?}");
+
             for other in pids.keys().filter(|other| **other != node) {
                 cluster.thaw(*other)?;
             }
@@ -253,6 +259,7 @@ fn isolated_sentinel_returns_no_address() {
                     .await?;
             ensure!(cluster.redis_ports().contains(&port), "node {node} gives {port}");
         }
+
         let metrics = http::get(cluster.http(leader), "/metrics").await?.body;
         let asked = "tenure_resp_commands_total{command=\"sentinel\",door=\"sentinel\",result=\"done\"}";
         ensure!(http::metric(&metrics, asked)? > 0, "the metric counts no requests to the Sentinel");
@@ -260,14 +267,15 @@ fn isolated_sentinel_returns_no_address() {
     });
 }
 
-/// Whether a Sentinel reports its master as down.
+/// Returns whether a Sentinel reports its master as down. The tenth element of its reply is the value of
+/// `flags`.
 async fn is_down(sentinel: u16) -> Result<bool> {
-    let told = resp::ask(sentinel, &["SENTINEL", "MASTER", "mymaster"]).await?;
-    Ok(told.array()?.get(9).context("no flags")?.text()? == "s_down,o_down,master")
+    let reply = resp::ask(sentinel, &["SENTINEL", "MASTER", "mymaster"]).await?;
+    Ok(reply.array()?.get(9).context("no flags")?.text()? == "s_down,o_down,master")
 }
 
 /// Returns the port of the master that a Sentinel reports.
 async fn address(sentinel: u16) -> Result<u16> {
-    let told = resp::ask(sentinel, &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"]).await?;
-    Ok(u16::try_from(told.array()?.get(1).context("no address")?.integer()?)?)
+    let reply = resp::ask(sentinel, &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"]).await?;
+    Ok(u16::try_from(reply.array()?.get(1).context("no address")?.integer()?)?)
 }

@@ -28,12 +28,15 @@ fn redlock_over_three_nodes_gets_hint() {
         let mut order = cluster.followers().await?;
         order.push(leader);
         let ports: Vec<String> = order.iter().map(|node| cluster.redis(*node).to_string()).collect();
+
         let mut command = Command::new(python);
         command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/python/three_masters.py"));
         command.args([ports.join(","), TRIES.to_string()]).kill_on_drop(true);
-        let said = timeout(ENDS_WITHIN, command.output()).await.context("the program does not end")??;
-        let taken = String::from_utf8(said.stdout)?;
-        ensure!(said.status.success() && taken.trim() == "0", "redlock-py took {taken:?} locks");
+        let output = timeout(ENDS_WITHIN, command.output()).await.context("the program does not end")??;
+        let taken = String::from_utf8(output.stdout)?;
+        ensure!(output.status.success() && taken.trim() == "0", "redlock-py took {taken:?} locks");
+
+        // The first node grants each lock, and the two others refuse it to the same client.
         for node in &order[1..] {
             let metrics = http::get(cluster.http(*node), "/metrics").await?.body;
             let sightings = http::metric(&metrics, SIGHTINGS)?;

@@ -1,5 +1,5 @@
-//! Users and their rights over gRPC, HTTP and the command line: who may send which request, the dry run, and the change to enforced
-//! rights on a running cluster.
+//! Users and their permissions over gRPC, HTTP and the command line: who may send which request, the dry run, and the change to enforced
+//! permissions on a running cluster.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -31,7 +31,8 @@ pub(super) const ROLES: [&str; 4] = ["viewer", "trader", "operator", "admin"];
 /// Time for a method to answer, or to open its stream.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(30);
 
-/// A command as a user: with an access token, and with text on standard input.
+/// Runs a command with `-o json` and with text on standard input. `token` is the access token of a user, or
+/// empty for no login.
 pub(crate) async fn run_as(
     cluster: &Cluster,
     token: &str,
@@ -58,13 +59,15 @@ pub(crate) async fn run_as(
     })
 }
 
+/// Runs a command as [`run_as`] does, and returns its output. Fails if the command does.
 pub(crate) async fn json_as(cluster: &Cluster, token: &str, arguments: &[&str]) -> Result<Value> {
     let ran = run_as(cluster, token, "", arguments).await?;
     ensure!(ran.code == 0, "{arguments:?}: {ran:?}");
     ran.json()
 }
 
-/// Adds a user for each role, all with the leases under `desk/` and the account `main`. Returns their tokens.
+/// Adds a user for each role, all with the leases under `desk/` and the account `main`. Returns their tokens
+/// in the order of [`ROLES`]: that of the admin has the index 3.
 pub(crate) async fn add_roles(cluster: &Cluster) -> Result<Vec<String>> {
     add_roles_with(cluster, &["--lease-prefix", "desk/", "--account", "main"]).await
 }
@@ -80,48 +83,55 @@ pub(crate) async fn add_roles_with(cluster: &Cluster, scope: &[&str]) -> Result<
     Ok(tokens)
 }
 
+/// Enforces permissions, and fails unless all three nodes confirm that. `admin` is the access token of an
+/// admin.
 pub(crate) async fn enforce(cluster: &Cluster, admin: &str) -> Result<()> {
     let enforced = json_as(cluster, admin, &["user", "enforce", "on", "--reason", "test"]).await?;
     ensure!(enforced["nodes"].as_array().is_some_and(|nodes| nodes.len() == 3), "{enforced}");
     Ok(())
 }
 
+/// Sends every gRPC method and HTTP route without a login and with each role. The least role that is allowed
+/// must be that of `access_matrix.txt`.
 #[test]
 fn matrix_shows_who_may_send_what() {
     suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         let tokens = add_roles_with(&cluster, &["--all-leases", "--all-accounts"]).await?;
         enforce(&cluster, &tokens[3]).await?;
+
+        let mut callers = vec![("anyone", "")];
+        callers.extend(ROLES.into_iter().zip(tokens.iter().map(String::as_str)));
+
         let mut matrix = String::new();
         for method in Method::ALL {
             let mut allowed = Vec::new();
-            for (role, token) in
-                [("anyone", "")].into_iter().chain(ROLES.into_iter().zip(tokens.iter().map(|token| &**token)))
-            {
+            for &(role, token) in &callers {
                 if is_method_allowed(cluster.api(1), method, token).await? {
                     allowed.push(role);
                 }
             }
-            matrix += &format!("{}: {}\n", method.name(), shortest(&allowed));
+            matrix += &format!("{}: {}\n", method.name(), least_role(&allowed));
         }
+
         for (verb, path) in routes() {
             let mut allowed = Vec::new();
-            for (role, token) in
-                [("anyone", "")].into_iter().chain(ROLES.into_iter().zip(tokens.iter().map(|token| &**token)))
-            {
+            for &(role, token) in &callers {
                 if is_route_allowed(cluster.http(1), verb, path, token).await? {
                     allowed.push(role);
                 }
             }
-            matrix += &format!("{verb} {path}: {}\n", shortest(&allowed));
+            matrix += &format!("{verb} {path}: {}\n", least_role(&allowed));
         }
+
         ensure!(matrix == MATRIX, "the matrix has changed; access_matrix.txt must have:\n{matrix}");
         Ok(())
     });
 }
 
-/// Returns the first role that is allowed. Each one includes those before it.
-fn shortest(allowed: &[&'static str]) -> String {
+/// Returns the least role that is allowed. Each role includes those before it; if the list breaks that rule,
+/// it is returned whole, so that the matrix differs.
+fn least_role(allowed: &[&'static str]) -> String {
     let all = ["anyone", "viewer", "trader", "operator", "admin"];
     match allowed.first() {
         Some(first) if all.ends_with(allowed) => (*first).to_owned(),
@@ -129,7 +139,7 @@ fn shortest(allowed: &[&'static str]) -> String {
     }
 }
 
-/// Returns the routes with a verb for each handler.
+/// Returns the HTTP method and the path of every route, from the source text of the router.
 fn routes() -> Vec<(&'static str, &'static str)> {
     let routes = ROUTER.split(".route(\"").skip(1).flat_map(|route| {
         let (path, rest) = route.split_once('"').unwrap_or_default();
@@ -140,6 +150,7 @@ fn routes() -> Vec<(&'static str, &'static str)> {
     routes.collect()
 }
 
+/// Returns whether a request passes the check of permissions. It may still fail for another reason.
 async fn is_route_allowed(port: u16, verb: &str, path: &str, token: &str) -> Result<bool> {
     let path =
         path.replace("{name}", "desk%2Fa").replace("{scope}", "account:main").replace("{venue}", "sim");
@@ -152,10 +163,11 @@ async fn is_route_allowed(port: u16, verb: &str, path: &str, token: &str) -> Res
     Ok(!["LOGIN_REQUIRED", "ACCESS_DENIED"].iter().any(|reason| answer.body.contains(reason)))
 }
 
-/// Calls a method with a request that changes nothing.
+/// Returns whether a call passes the check of permissions. Its request changes nothing.
 async fn is_method_allowed(port: u16, method: Method, token: &str) -> Result<bool> {
     let body = match method {
-        // An empty request would end the enforcement, and another one hand over to any node.
+        // Protobuf for field 1: `enforced = true`, and `to = 99`. Empty requests would end the enforcement, and hand over to
+        // any node.
         Method::AccessEnforce => &[8, 1][..],
         Method::ClusterTransferLeader => &[8, 99],
         _ => &[],
@@ -215,6 +227,8 @@ impl Decoder for Raw {
     }
 }
 
+/// Before permissions are enforced, the bot uses one lease within its prefix and one outside. The dry run
+/// must list exactly the two requests that would be denied.
 #[test]
 fn dry_run_lists_requests_of_bot() {
     suite::parallel(async {
@@ -230,6 +244,7 @@ fn dry_run_lists_requests_of_bot() {
             json_as(&cluster, bot, &["lease", "acquire", name, "--holder", "h", "--ttl", "10m"]).await?;
             json_as(&cluster, bot, &["lease", "get", name]).await?;
         }
+
         let rows = json_as(&cluster, root, &["user", "enforce", "--dry-run"]).await?;
         let of_bot: Vec<_> = rows
             .as_array()
@@ -271,6 +286,7 @@ fn last_admin_stays() {
             .await?
             .expect(6, "REFUSED")?;
         run_as(&cluster, &tokens[2], "", &["user", "list"]).await?.expect(4, "ACCESS_DENIED")?;
+
         let denied = wait::until(Duration::from_secs(10), "the audit record of the denial", || async {
             let records = json_as(&cluster, admin, &["audit", "list", "--action", "access denied"]).await?;
             Ok(records.as_array().and_then(|records| records.first().cloned()))
@@ -285,6 +301,7 @@ fn last_admin_stays() {
     });
 }
 
+/// A watch that is already open must end when its user loses the permission for that lease.
 #[test]
 fn stream_ends_with_the_right() {
     suite::parallel(async {
@@ -296,6 +313,7 @@ fn stream_ends_with_the_right() {
         request.metadata_mut().insert("authorization", value);
         let mut watch = grpc::leases(cluster.api(1))?.watch(request).await?.into_inner();
         ensure!(watch.message().await?.is_some(), "the present state");
+
         let revoke = ["user", "revoke", "viewer", "--lease-prefix", "desk/"];
         json_as(&cluster, &tokens[3], &revoke).await?;
         let ended = tokio::time::timeout(Duration::from_secs(10), watch.message()).await?;
@@ -305,6 +323,8 @@ fn stream_ends_with_the_right() {
     });
 }
 
+/// `access.without_login` lists only two probes, so the metrics and the gRPC health service need a login once
+/// permissions are enforced.
 #[test]
 fn closed_endpoints_need_a_login() {
     suite::parallel(async {
@@ -332,6 +352,7 @@ fn closed_endpoints_need_a_login() {
                     .code,
             )
         };
+
         ensure!(metrics("").await? == 200 && health("").await? == "ok", "rights are not enforced");
         let rows = json_as(&cluster, &tokens[3], &["user", "enforce", "--dry-run"]).await?.to_string();
         ensure!(rows.contains("GET /metrics") && rows.contains("grpc.health.v1.Health"), "{rows}");
@@ -352,12 +373,13 @@ fn dev_opens_data_with_enforced_rights() {
         enforce(&cluster, &tokens[3]).await?;
         cluster.stop().await?;
         cluster.start_again().await?;
-        let said = cluster.announced.join("\n");
-        ensure!(said.contains("TENURE_TOKEN"), "{said}");
+        let announced = cluster.announced.join("\n");
+        ensure!(announced.contains("TENURE_TOKEN"), "{announced}");
         // The command that it suggests issues a token without a login.
-        let suggested = said.lines().find_map(|line| line.trim().strip_prefix("tenure token issue NAME "));
+        let suggested =
+            announced.lines().find_map(|line| line.trim().strip_prefix("tenure token issue NAME "));
         let [option, endpoint] = suggested.context("a command")?.split(' ').collect::<Vec<_>>()[..] else {
-            anyhow::bail!("{said}");
+            anyhow::bail!("{announced}");
         };
         let issued = json_as(&cluster, "", &["token", "issue", "trader", option, endpoint]).await?;
         let token = issued["token"].as_str().context("the token")?;

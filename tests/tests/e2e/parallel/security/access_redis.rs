@@ -12,12 +12,14 @@ pub(super) const PASSWORD: &str = "correct horse";
 /// Each command with the first role that may send it.
 const MATRIX: &str = include_str!("access_redis_matrix.txt");
 
+/// Sets the password of a user to [`PASSWORD`]. `token` is the access token of the caller.
 pub(crate) async fn with_password(cluster: &Cluster, token: &str, user: &str) -> Result<()> {
     let set = run_as(cluster, token, PASSWORD, &["user", "password", user]).await?;
     ensure!(set.code == 0, "{set:?}");
     Ok(())
 }
 
+/// Returns a connection on which this user has logged in with [`PASSWORD`].
 pub(crate) async fn logged_in(port: u16, user: &str) -> Result<Connection> {
     let mut client = Connection::open(port).await?;
     let answer = client.call(&["AUTH", user, PASSWORD]).await?;
@@ -44,9 +46,10 @@ fn user_sees_only_keys_with_its_prefix() {
 
         let mut stranger = Connection::open(port).await?;
         ensure!(
-            stranger.call(&["GET", "desk/a"]).await?.error().is_some_and(|it| it.starts_with("NOAUTH")),
+            stranger.call(&["GET", "desk/a"]).await?.error().is_some_and(|error| error.starts_with("NOAUTH")),
             "no login"
         );
+
         let mut trader = logged_in(port, "trader").await?;
         let key_denied = "NOPERM No permissions to access a key";
         for request in [
@@ -64,15 +67,19 @@ fn user_sees_only_keys_with_its_prefix() {
             &["EVAL", "return redis.call('del', ARGV[1])", "0", "other/a"],
         ] {
             let answer = trader.call(request).await?;
-            ensure!(answer.error().is_some_and(|it| it.contains(key_denied)), "{request:?}: {answer:?}");
+            ensure!(
+                answer.error().is_some_and(|error| error.contains(key_denied)),
+                "{request:?}: {answer:?}"
+            );
         }
         // One denied part ends the transaction, and returns no value of the others.
         trader.call(&["MULTI"]).await?;
         trader.call(&["GET", "desk/a"]).await?;
         trader.call(&["GET", "other/a"]).await?;
         let aborted = trader.call(&["EXEC"]).await?;
-        ensure!(aborted.error().is_some_and(|it| it.starts_with("EXECABORT")), "{aborted:?}");
+        ensure!(aborted.error().is_some_and(|error| error.starts_with("EXECABORT")), "{aborted:?}");
 
+        // Commands over all keys must show only those with the prefix.
         ensure!(trader.call(&["DBSIZE"]).await? == Value::Integer(1), "DBSIZE");
         ensure!(trader.call(&["RANDOMKEY"]).await?.text()? == "desk/a", "RANDOMKEY");
         let own = Value::Array(vec![Value::Bulk(b"desk/a".to_vec())]);
@@ -86,7 +93,7 @@ fn user_sees_only_keys_with_its_prefix() {
         {
             let answer = trader.call(request).await?;
             ensure!(
-                answer.error().is_some_and(|it| it.starts_with("NOPERM User trader has no")),
+                answer.error().is_some_and(|error| error.starts_with("NOPERM User trader has no")),
                 "{request:?}: {answer:?}"
             );
         }
@@ -129,19 +136,21 @@ fn matrix_shows_who_may_send_which_command() {
         enforce(&cluster, &tokens[3]).await?;
         let port = cluster.redis(1);
         let commands = logged_in(port, "admin").await?.call(&["COMMAND", "INFO"]).await?;
+
+        // Each command is sent with as many arguments as its arity demands. The arity counts the name too.
         let mut matrix = String::new();
         for command in commands.array()? {
             let [name, arity, ..] = command.array()? else { bail!("{command:?}") };
             let (name, arity) = (name.text()?, arity.integer()?.unsigned_abs() as usize);
-            let found = SUBCOMMANDS.iter().find(|(container, _)| *container == name);
-            let requests: Vec<Vec<&str>> = match found {
+            let container_entry = SUBCOMMANDS.iter().find(|(container, _)| *container == name);
+            let requests: Vec<Vec<&str>> = match container_entry {
                 Some((_, subcommands)) => {
-                    subcommands.iter().map(|one| vec![name, one, "desk", "desk"]).collect()
+                    subcommands.iter().map(|subcommand| vec![name, subcommand, "desk", "desk"]).collect()
                 }
                 None => vec![[&[name][..], &vec!["desk"; arity - 1]].concat()],
             };
             for request in requests {
-                let name = if found.is_some() { request[..2].join("|") } else { name.to_owned() };
+                let name = if container_entry.is_some() { request[..2].join("|") } else { name.to_owned() };
                 matrix += &format!("{name}: {}\n", least_role(port, &request).await?);
             }
         }
@@ -163,6 +172,7 @@ async fn least_role(port: u16, request: &[&str]) -> Result<&'static str> {
     Ok("nobody")
 }
 
+/// Returns whether a request passes the check of permissions. It may still fail for another reason.
 async fn is_allowed(client: &mut Connection, request: &[&str]) -> Result<bool> {
     let mut request = request.to_vec();
     loop {
@@ -196,7 +206,7 @@ fn connection_string_with_user_works() {
         cluster.cli_at(2).json(&["user", "list"]).await?;
         let mut client = Connection::open(cluster.redis(2)).await?;
         let wrong = client.call(&["AUTH", "bot-1", "wrong"]).await?;
-        ensure!(wrong.error().is_some_and(|it| it.starts_with("WRONGPASS")), "{wrong:?}");
+        ensure!(wrong.error().is_some_and(|error| error.starts_with("WRONGPASS")), "{wrong:?}");
         let hello = client.call(&["HELLO", "2", "AUTH", "bot-1", PASSWORD]).await?;
         ensure!(hello.error().is_none(), "{hello:?}");
         ensure!(client.call(&["SET", "k", "v"]).await?.is_ok(), "it is logged in");

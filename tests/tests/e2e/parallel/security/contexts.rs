@@ -1,4 +1,6 @@
 //! Contexts with the real program. `cli-common` has the table of their precedence.
+//!
+//! A context is a named set of endpoints and credentials in the user's config directory.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -22,6 +24,7 @@ struct Shell<'a> {
 }
 
 impl Shell<'_> {
+    /// Returns a shell for a command line, in which `tenure` is the program under test.
     fn command(&self, line: &str) -> Command {
         let mut shell = Command::new("/bin/sh");
         shell.arg("-c").arg(line.replace("tenure ", "\"$PROGRAM\" ")).current_dir(self.home);
@@ -59,6 +62,8 @@ fn context_applies_only_where_it_is_named() {
         shell.expect("tenure context list -o json", 0, &["\"selected\":false", "/token\""]).await?;
 
         shell.command("cd /; tenure --context desk init").output().await?;
+
+        // A context that is named on the command line overrules the environment.
         let stale = "TENURE_TOKEN=stale TENURE_ENDPOINTS=unix:stale tenure --context desk user list";
         wait::until(SERVES_WITHIN, "the users", async || {
             shell.expect(stale, 0, &["overrules"]).await.map(Some)
@@ -74,6 +79,7 @@ fn context_applies_only_where_it_is_named() {
         shell.expect("tenure lease exec a --ttl 60s -- tenure lease list", 4, &["needs a login"]).await?;
         ensure_dev_warns(&shell).await?;
 
+        // A damaged file of contexts stops only the commands that need a cluster.
         let file = ".config/tenure/contexts.toml";
         shell.expect(&format!("cp {file} whole; echo damage >> {file}; tenure status"), 2, &[file]).await?;
         shell.expect("tenure role list && tenure node check node1.toml --file-only", 0, &[]).await?;

@@ -17,6 +17,8 @@ pub(super) const FIRST: [&str; 2] =
     ["tenure_first", "82efefa1850d55f464825cf34f8564bdd5723b79dcd5afcf489c77b31118a449"];
 const OTHER: [&str; 2] = ["tenure_other", "e1fd7db854344bf478dc4c83defabd1a4b9f832d0c2db889cd8d75a68fc91dc7"];
 
+/// The nodes must refuse anonymous callers before `init`, after it, and after a restore. The restore keeps
+/// the old admin token, and adds that of the new nodes.
 #[test]
 fn first_admins_close_every_edge() {
     suite::parallel(async {
@@ -74,7 +76,8 @@ fn first_admins_close_every_edge() {
     });
 }
 
-/// Repeats a command until it has created the cluster, or reports it with this text. A stall can refuse it, or hide its outcome.
+/// Repeats a command that creates the cluster until it succeeds, or fails with the text `exists`. A stall can
+/// refuse it, or hide its outcome.
 async fn create(cli: &Cli, command: &[&str], exists: &str) -> Result<CommandResult> {
     wait::until(SERVES_WITHIN, "the new cluster", || async {
         let ran = cli.run_json(command).await?;
@@ -84,6 +87,7 @@ async fn create(cli: &Cli, command: &[&str], exists: &str) -> Result<CommandResu
     .await
 }
 
+/// Adds the user `admin` with the hash of this token to a config file.
 pub(super) fn with_first_admin(mut file: NodeFile, [_, hash]: [&str; 2]) -> NodeFile {
     file.settings += &format!("[access.first_admins]\nadmin = {hash:?}\n");
     file

@@ -35,7 +35,9 @@ fn folders_of_releases_still_work() {
     suite::parallel(async move {
         for fixture in fs::read_dir(directory())? {
             let fixture = fixture?.path();
-            works(unpack(&fixture, &faketime)?).await.with_context(|| fixture.display().to_string())?;
+            check_folder(unpack(&fixture, &faketime)?)
+                .await
+                .with_context(|| fixture.display().to_string())?;
         }
         Ok(())
     });
@@ -46,7 +48,9 @@ pub(crate) fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/setups")
 }
 
-async fn works(mut folder: SetupFolder) -> Result<()> {
+/// Uses a released folder as an operator would: installs it, restores its backup, trades, adds a bot and a
+/// symbol, and renews the certificates.
+async fn check_folder(mut folder: SetupFolder) -> Result<()> {
     for (machine, part) in ["a", "operator", "backup", "bots/grid"].into_iter().enumerate() {
         fs::create_dir(folder.home.join(format!("machine{machine}")))?;
         folder.setup(&format!("install HOME/desk/{part} --root HOME/machine{machine}")).await?;
@@ -74,7 +78,7 @@ async fn works(mut folder: SetupFolder) -> Result<()> {
     Ok(())
 }
 
-/// Buys with the token of a bot.
+/// Buys with the token of a bot. A refused order keeps its key, so each attempt has a new one.
 async fn buy_as(folder: &SetupFolder, bot: &str) -> Result<()> {
     let cli = folder.login(&format!("bots/{bot}/token"))?;
     let grant = folder.run(&cli, &format!("lease acquire {bot} --holder test --ttl 1h --take-over")).await?;
@@ -91,6 +95,8 @@ async fn buy_as(folder: &SetupFolder, bot: &str) -> Result<()> {
     .await
 }
 
+/// Unpacks a fixture onto free ports. Its programs run with the wall clock of the day on which it was
+/// written.
 fn unpack(fixture: &Path, faketime: &OsStr) -> Result<SetupFolder> {
     let origin: Origin = serde_json::from_slice(&fs::read(fixture.join(ORIGIN))?)?;
     let mut folder = SetupFolder::new(&suite::binary())?;

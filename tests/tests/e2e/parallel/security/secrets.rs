@@ -23,6 +23,8 @@ const UNPACKED: &str = "unpacked";
 /// First bytes of a compressed part of a file.
 const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
+/// Uses every secret with logging at the level `trace`, takes snapshots and a backup, and then searches all
+/// replies and files for the secrets.
 #[test]
 fn secrets_are_written_nowhere() {
     suite::parallel(async {
@@ -39,6 +41,7 @@ fn secrets_are_written_nowhere() {
             ..Options::default()
         })
         .await?;
+
         let tokens = add_roles_with(&cluster, &["--all-leases", "--all-accounts"]).await?;
         let admin = &tokens[3];
         ensure!(run_as(&cluster, admin, PASSWORD, &["user", "password", "admin"]).await?.code == 0);
@@ -49,6 +52,7 @@ fn secrets_are_written_nowhere() {
         let backups = cluster.data().join("backups");
         let directory = backups.to_str().context("a path in UTF-8")?;
         json_as(&cluster, admin, &["backup", "run", directory]).await?;
+
         for (node, pid) in pids {
             let limits = fs::read_to_string(format!("/proc/{pid}/limits"))?;
             let core = limits.lines().find_map(|line| line.strip_prefix("Max core file size")).unwrap_or("");
@@ -66,6 +70,8 @@ fn secrets_are_written_nowhere() {
             let found = files_with(secret, cluster.data())?;
             ensure!(found.is_empty(), "{secret} is in {found}");
         }
+
+        // The same search must find an ordinary value in the log, the backup and a snapshot.
         let found = files_with(KNOWN, cluster.data())?;
         for part in ["/wal/", "backups/", UNPACKED] {
             ensure!(found.contains(part), "the search misses {part}: {found}");
@@ -90,6 +96,7 @@ async fn use_everywhere(cluster: &Cluster, admin: &str) -> Result<String> {
         for _ in 0..100 {
             ensure!(client.call(&["SET", "planted", KNOWN]).await?.is_ok(), "an admin may write");
         }
+
         let port = cluster.http(node);
         for token in [admin, PASSWORD] {
             let head = format!("Authorization: Bearer {token}\r\n");
@@ -101,6 +108,7 @@ async fn use_everywhere(cluster: &Cluster, admin: &str) -> Result<String> {
     for question in [&["user", "list"][..], &["token", "list"], &["audit", "list"], &["status"]] {
         shown += &json_as(cluster, admin, question).await?.to_string();
     }
+
     wait::until(Duration::from_secs(30), "a snapshot with the key", || async {
         unpack_snapshots(cluster.data())?;
         Ok(files_with(KNOWN, cluster.data())?.contains(UNPACKED).then_some(()))

@@ -33,6 +33,7 @@ pub(super) async fn succeeds(cli: &Cli, arguments: &[&str]) -> Result<Value> {
     wait::until(WITHIN, &arguments.join(" "), || async { cli.json(arguments).await.map(Some) }).await
 }
 
+/// Repeats a command until it fails with this exit code and reason.
 pub(super) async fn refuses(cli: &Cli, arguments: &[&str], code: i32, reason: &str) -> Result<()> {
     wait::until(WITHIN, reason, || async {
         cli.run_json(arguments).await?.expect(code, reason).map(|_| Some(()))
@@ -85,6 +86,7 @@ fn created_cluster_is_closed_and_repairable() {
         let replaced = succeeds(&plain, &replace).await?;
         ensure!(succeeds(&plain, &replace).await?["changed"] == false);
 
+        // The last command that `setup replace` suggests promotes the new member, and ends with its id.
         nodes[2] = start(&desk, "c")?;
         let promote = replaced["next"].as_array().and_then(|next| next.last()?.as_str()).unwrap_or_default();
         let id = promote.rsplit(' ').next().unwrap_or_default();

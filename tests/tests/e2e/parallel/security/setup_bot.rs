@@ -45,6 +45,9 @@ fn account_and_bot_lead_to_order() {
             exchange.address(),
             key_file.display()
         );
+
+        // A wrong symbol must leave no file. A repetition changes nothing, and the key of another account is
+        // a conflict.
         save_key(1)?;
         refuses(&plain, &words(&format!("{account} NOSUCH")), 3, "UNKNOWN_NAME").await?;
         ensure!(!desk_file.exists() && !desk.join("a/keys").exists());
@@ -64,6 +67,7 @@ fn account_and_bot_lead_to_order() {
         })
         .await?;
 
+        // `setup bot` needs the account in the cluster, so it is refused until the desk is applied.
         let bot = format!("setup bot {folder} grid --account main -- /bin/true");
         let apply = format!("desk apply {} --reason test", desk_file.display());
         let (bot, apply) = (words(&bot), words(&apply));

@@ -1,4 +1,4 @@
-//! TLS of a running cluster: every kind of client, refused connections, and an authority that replaces another under load.
+//! TLS of a running cluster: every kind of client, refused connections, and a CA that replaces another under load.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -28,6 +28,7 @@ const CLIENTS: u64 = 12;
 /// Time for a node to find a replaced file, and some more.
 const REPLACED_WITHIN: Duration = Duration::from_secs(40);
 
+/// Starts a cluster with TLS. Returns it with a client that trusts its CA.
 async fn secured() -> Result<(Cluster, tls::Client)> {
     let cluster = Cluster::start_with(Options { tls: true, ..Options::default() }).await?;
     let client = Authority(cluster.authority()).client()?;
@@ -107,19 +108,19 @@ fn authority_is_replaced_under_load() {
             });
         }
 
-        // As an operator does it: trust both authorities everywhere, then renew every certificate, then forget the old authority.
+        // As an operator does it: trust both CAs everywhere, then renew every certificate, then forget the old CA.
         let (directory, other) = (cluster.authority(), cluster.data().join("other"));
         let cli = cluster.cli();
         let other_directory = other.to_str().context("a path in UTF-8")?;
         cli.json(&["cert", "init", other_directory, "--name", "other"]).await?;
-        let both =
+        let [first, second] =
             [&directory, &other].map(|directory| std::fs::read_to_string(directory.join("authority.crt")));
-        let [first, second] = both;
         let both = first? + &second?;
         for node in 1..=3 {
             std::fs::write(directory.join(format!("node{node}/authority.crt")), &both)?;
         }
         wait_trust(&cluster, &old, true).await?;
+
         for node in 1..=3 {
             let file = cluster.data().join(format!("node{node}.toml"));
             cli.json(&["cert", "issue", other_directory, "--node", file.to_str().context("UTF-8")?]).await?;
@@ -130,6 +131,7 @@ fn authority_is_replaced_under_load() {
         }
         let new = Authority(other.clone()).client()?;
         wait_trust(&cluster, &new, true).await?;
+
         for node in 1..=3 {
             std::fs::copy(other.join("authority.crt"), directory.join(format!("node{node}/authority.crt")))?;
         }
@@ -140,7 +142,7 @@ fn authority_is_replaced_under_load() {
         }
         wait_trust(&cluster, &old, false).await?;
 
-        // A node that starts now must find the others under the new authority alone.
+        // A node that starts now must find the others under the new CA alone.
         let cli = cluster.cli().with_authority(&other.join("authority.crt"));
         restart_follower(&mut cluster, &cli).await?;
         figures::record("tls_replaced", &json!({ "connections": CLIENTS, "writes": written }))
@@ -186,8 +188,8 @@ struct Nodes {
 }
 
 impl Nodes {
-    /// Founds a cluster without TLS.
-    async fn found() -> Result<Self> {
+    /// Initialises a cluster without TLS.
+    async fn init() -> Result<Self> {
         let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
         let nodes = node::start_all(NodeFile::three(place.path(), ports.base)).await?;
         let cli = Cli::of_nodes(&nodes);
@@ -245,10 +247,11 @@ async fn write(ports: Vec<u16>, client: Option<tls::Client>, stopped: watch::Rec
     Ok(written)
 }
 
+/// Two rolling restarts, first to optional and then to required TLS, while a client writes.
 #[test]
 fn running_cluster_switches_to_tls() {
     suite::parallel(async {
-        let mut nodes = Nodes::found().await?;
+        let mut nodes = Nodes::init().await?;
         let authority = nodes.issue().await?;
         let mut written = Vec::new();
         for (mode, client) in [("optional", None), ("required", Some(authority.client()?))] {
@@ -267,6 +270,8 @@ fn running_cluster_switches_to_tls() {
     });
 }
 
+/// No client trusts a node whose certificate has expired. The local socket must still serve the operator, who
+/// stops trading and loads a new certificate.
 #[test]
 fn root_reaches_node_with_expired_certificate() {
     suite::parallel(async {
@@ -304,8 +309,8 @@ fn root_reaches_node_with_expired_certificate() {
             Ok(status.active.is_some().then_some(status))
         })
         .await?;
-        let told = status.problems.iter().map(|problem| problem["what"].to_string()).collect::<String>();
-        ensure!(told.contains("a certificate of node1 has ended"), "{told}");
+        let problems = status.problems.iter().map(|problem| problem["what"].to_string()).collect::<String>();
+        ensure!(problems.contains("a certificate of node1 has ended"), "{problems}");
         let secured = plain.with_authority(&trusted);
         let refused = secured.run_json(&["lease", "list"]).await?.expect(5, "UNREACHABLE")?;
         ensure!(refused.stderr.contains("has expired"), "{refused:?}");
@@ -315,6 +320,8 @@ fn root_reaches_node_with_expired_certificate() {
             authority::issue(&authority, &authority::Request { now: SystemTime::now(), ..request })?;
         write("node.crt", &renewed.certificate)?;
         let reload = ["cert", "reload"];
+
+        // A new certificate beside the old key is refused.
         let wrong = local.run_json(&reload).await?.expect(6, "REFUSED")?;
         ensure!(wrong.stderr.contains("does not belong to the certificate"), "{wrong:?}");
         write("node.key", &renewed.key)?;
@@ -382,6 +389,7 @@ fn every_listener_refuses_wrong_certificates() {
         let issue = |signer: &Pair, owner, now| {
             authority::issue(signer, &authority::Request { owner, hosts: &hosts, now, valid_for: day })
         };
+
         let write = |name: &str, pair: &Pair| -> Result<[PathBuf; 2]> {
             let files = ["crt", "key"].map(|kind| place.path().join(format!("{name}.{kind}")));
             std::fs::write(&files[0], &pair.certificate)?;
@@ -407,9 +415,11 @@ fn every_listener_refuses_wrong_certificates() {
             ("http", tls::Protocol::Http, file.http_port()),
         ];
         let node = file.launch()?;
+
         let mut refused = 0;
         for (listener, protocol, port) in listeners {
             for (client, reason) in WRONG {
+                // A user's certificate is wrong only at the port of the peers.
                 if client == "user" && listener != "peer" {
                     continue;
                 }
@@ -421,14 +431,16 @@ fn every_listener_refuses_wrong_certificates() {
                     // With TLS 1.3 the client learns of its refusal only when it reads.
                     let _ = connecting.connect(protocol, &format!("127.0.0.1:{port}")).await;
                     let log = std::fs::read_to_string(&log)?;
-                    let is_told = |line: &str| {
+                    let names_listener = |line: &str| {
                         line.contains(&format!("listener={listener}"))
                             || line.contains(&format!("\"listener\":\"{listener}\""))
                     };
-                    Ok(log.lines().any(|line| is_told(line) && line.contains(reason)).then_some(()))
+                    Ok(log.lines().any(|line| names_listener(line) && line.contains(reason)).then_some(()))
                 })
                 .await
                 .with_context(|| format!("{client} at {listener}"))?;
+
+                // The first attempt also waits for the start of the node.
                 ensure!(
                     refused == 0 || begun.elapsed() < Duration::from_secs(5),
                     "{client} at {listener} took long"

@@ -4,6 +4,8 @@
 //! A bot can be frozen at two dangerous moments. After it renewed the lease and before its next order is authorised, the log must
 //! refuse the order. After the authorisation and before the order is sent, the exchange must. The second moment lasts only a few
 //! milliseconds, so the test freezes the holder again and again until it hits it.
+//!
+//! The window of an order is the time after its timestamp in which the exchange accepts it.
 
 use std::ffi::OsString;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -61,7 +63,7 @@ const LEADER_FROZEN_MS: [u64; 2] = [80, 120];
 const ANSWERED_WITHIN: Duration = Duration::from_millis(300);
 
 /// Pause between two checks.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_PAUSE: Duration = Duration::from_millis(20);
 
 /// Delay of an order between its arrival at the exchange and its execution: longer than its window.
 const HELD_UP_MS: u64 = 2500;
@@ -118,11 +120,11 @@ struct Caught {
     frozen: Frozen,
 }
 
-/// Cluster with its bots, and the record of who held the lease.
+/// The cluster with its bots, and the record of which token held the lease at which serial (`reigns`).
 struct Floor {
     cluster: Cluster,
     bots: Bots,
-    chance: Rng,
+    rng: Rng,
     reigns: Arc<Mutex<Reigns>>,
     watches: JoinSet<()>,
     /// Number of bots whose request came after their lease was lost, and was refused by the log.
@@ -145,11 +147,12 @@ async fn run(python: OsString) -> Result<()> {
         Ok(cycles) => cycles.parse().with_context(|| format!("{CYCLES}={cycles}"))?,
         Err(_) => suite::rounds(CYCLES_DEFAULT),
     };
+
     let mut floor = Floor::open(python, seed).await?;
     let mut rounds = 0;
     for _ in 0..cycles {
         let mut cycle = ROUNDS;
-        floor.chance.shuffle(&mut cycle);
+        floor.rng.shuffle(&mut cycle);
         for round in cycle {
             floor.play(round).await.with_context(|| format!("{round:?}, {SEED}={seed}"))?;
             rounds += 1;
@@ -177,12 +180,13 @@ impl Floor {
             watches.spawn(watch(cluster.api(node), reigns.clone()));
         }
         let bots = Bots::start(&python, cluster.base_port(), BOTS, cluster.data())?;
-        let chance = Rng::new(seed);
-        let floor = Self { cluster, bots, chance, reigns, watches, refused_late: 0 };
+        let rng = Rng::new(seed);
+        let floor = Self { cluster, bots, rng, reigns, watches, refused_late: 0 };
         floor.trades_after(0).await?;
         Ok(floor)
     }
 
+    /// Causes one fault, and waits until the bots trade again.
     async fn play(&mut self, round: Round) -> Result<()> {
         match round {
             Round::FrozenBeforeSending => self.freeze_before_sending().await,
@@ -196,28 +200,31 @@ impl Floor {
         self.trades_after(newest).await
     }
 
+    /// The bot sends its authorised order only after it has lost the lease. The exchange must refuse the
+    /// order as late.
     async fn freeze_before_sending(&mut self) -> Result<()> {
         let Caught { holder, order, frozen } = self.catch(Next::Send).await?;
-        self.succeed(holder).await?;
+        self.wait_successor(holder).await?;
         drop(frozen);
-        let request = self.request(|request| of(request, &order)).await?;
+        let request = self.request(|request| is_request_for(request, &order)).await?;
         ensure!(request.is_refused_as_late(), "{request:?}");
         Ok(())
     }
 
+    /// The bot continues after it has lost the lease, and must end because of that.
     async fn freeze_before_asking(&mut self) -> Result<()> {
         let Caught { holder, frozen, .. } = self.catch(Next::Ask).await?;
-        self.succeed(holder).await?;
+        self.wait_successor(holder).await?;
         drop(frozen);
-        let said = wait::until(TAKES_OVER_WITHIN, "the end of the bot that was frozen", || async {
+        let last_words = wait::until(TAKES_OVER_WITHIN, "the end of the bot that was frozen", || async {
             Ok(self.bots.last_words(holder.pid))
         });
-        let said = said.await?;
+        let last_words = last_words.await?;
         // A bot whose next call renews the lease learns there that the lease is lost, and asks for no order.
-        match said.as_str() {
-            _ if said.contains(" stops: FENCED: ") => self.refused_late += 1,
-            _ if said.contains(" stops: the lease is lost") => {}
-            _ => bail!("the bot did not end because of its lost lease: {said}"),
+        match last_words.as_str() {
+            _ if last_words.contains(" stops: FENCED: ") => self.refused_late += 1,
+            _ if last_words.contains(" stops: the lease is lost") => {}
+            _ => bail!("the bot did not end because of its lost lease: {last_words}"),
         }
         Ok(())
     }
@@ -226,10 +233,10 @@ impl Floor {
         let deadline = Instant::now() + CAUGHT_WITHIN;
         loop {
             let holder = self.holder().await?;
-            sleep(self.chance.millis(0, 300)).await;
+            sleep(self.rng.millis(0, 300)).await;
             // The bot may have ended by itself before the signal.
             match process::signal(holder.pid, Signal::KILL) {
-                Ok(()) => return self.succeed(holder).await,
+                Ok(()) => return self.wait_successor(holder).await,
                 Err(why) => ensure!(Instant::now() < deadline, "no holder could be killed: {why:#}"),
             }
         }
@@ -245,22 +252,23 @@ impl Floor {
         Ok(())
     }
 
+    /// The exchange executes an order without an answer. The bot must report the outcome as unknown.
     async fn lose_an_answer(&mut self) -> Result<()> {
-        let request = self.meet("lost answer", &json!("drop_response")).await?;
+        let request = self.inject_at_exchange("lost answer", &json!("drop_response")).await?;
         ensure!(request.status == Some(200), "the order was not executed: {request:?}");
         let name = request.client_order_id.context("the order has no client order id")?;
         self.until("the report that the outcome is unknown", || async {
             let order = self.order(&name).await?;
             // Without a report the order gets the same status, but no reason.
-            let is_told = order.status() == OrderStatus::SubmitUnknown && order.reason.is_some();
-            Ok(is_told.then_some(()))
+            let is_reported = order.status() == OrderStatus::SubmitUnknown && order.reason.is_some();
+            Ok(is_reported.then_some(()))
         })
         .await
     }
 
     async fn hold_up(&mut self) -> Result<()> {
         let delay = json!({"delay": {"before_ms": HELD_UP_MS}});
-        let request = self.meet("held up", &delay).await?;
+        let request = self.inject_at_exchange("held up", &delay).await?;
         ensure!(request.is_refused_as_late(), "{request:?}");
         Ok(())
     }
@@ -271,16 +279,19 @@ impl Floor {
         let ended = |words| bots.ended_with(words);
         let (fenced, lost) = (ended(" stops: FENCED: "), ended(" stops: the lease is lost"));
         bots.stop().await;
+
         // The ledger first: the log then has the authorisation of every order in it.
         let ledger = cluster.exchange().ledger().await?;
         let orders = all_orders(&cluster).await?;
         watches.shutdown().await;
         let reigns = reigns.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let verdict = judge(&orders, &ledger, &reigns)?;
+
         let figure = json!({
             "seed": seed, "rounds": rounds, "verdict": verdict, "fenced": fenced, "lease_lost": lost,
         });
         figures::record("bot", &figure)?;
+
         ensure!(verdict.placed >= ORDERS_PER_ROUND_MIN * rounds, "inconclusive, too few orders: {figure}");
         ensure!(
             refused_late > 0,
@@ -307,12 +318,12 @@ impl Floor {
                 Next::Send => (Some(self.freeze_leader().await?), LEADER_FROZEN_MS),
                 _ => (None, UNTIL_FROZEN_MS),
             };
-            sleep(self.chance.millis(from, to)).await;
+            sleep(self.rng.millis(from, to)).await;
             let frozen = process::freeze(holder.pid);
             drop(leader);
             // The bot may have ended by itself.
             if let Ok(frozen) = frozen
-                && let Some((next, order)) = self.look(holder).await?
+                && let Some((next, order)) = self.next_action_of(holder).await?
                 && next == wanted
             {
                 return Ok(Caught { holder, order, frozen });
@@ -331,14 +342,15 @@ impl Floor {
 
     /// Returns the next action of a frozen holder and its last order, after the log has executed its last request. Returns `None`
     /// if the bot has lost the lease, has no order yet, or is not frozen.
-    async fn look(&self, last: Holder) -> Result<Option<(Next, v1::Order)>> {
+    async fn next_action_of(&self, last: Holder) -> Result<Option<(Next, v1::Order)>> {
         let deadline = Instant::now() + ANSWERED_WITHIN;
         loop {
             let seen = self.newest().await?.filter(|order| order.token == last.token);
             let ledger = self.cluster.exchange().ledger().await?;
             let holder = self.holder_now().await?.filter(|holder| holder.token == last.token);
+
             let seen = seen.zip(holder).map(|(order, Holder { renewed_ms, .. })| {
-                let is_sent = ledger.requests.iter().any(|request| of(request, &order));
+                let is_sent = ledger.requests.iter().any(|request| is_request_for(request, &order));
                 let next = match order.status() {
                     _ if !is_sent => Next::Send,
                     OrderStatus::Submitting => Next::Report,
@@ -347,31 +359,34 @@ impl Floor {
                 };
                 (next, order)
             });
+
+            // Only an unsent order is certain at once. In the other cases a request of the bot may still be
+            // on its way into the log.
             if matches!(seen, Some((Next::Send, _))) || Instant::now() > deadline {
-                return Ok(seen.filter(|_| process::is_stopped(last.pid).is_ok_and(|is_so| is_so)));
+                return Ok(seen.filter(|_| process::is_stopped(last.pid).is_ok_and(|is_stopped| is_stopped)));
             }
-            sleep(LOOK).await;
+            sleep(POLL_PAUSE).await;
         }
     }
 
     /// Waits until another bot holds the lease and the windows of the last holder's orders are over.
-    async fn succeed(&self, last: Holder) -> Result<()> {
+    async fn wait_successor(&self, last: Holder) -> Result<()> {
         self.until("another holder", || async {
             Ok(self.holder_now().await?.filter(|next| next.token != last.token))
         })
         .await?;
         self.until("the end of the last holder's windows", || async {
             let orders = all_orders(&self.cluster).await?;
-            let last = orders.into_iter().filter(|order| order.token == last.token);
-            let end =
-                last.filter_map(|order| Some(order.timestamp_ms? + i64::try_from(order.window_ms?).ok()?));
-            Ok((end.max().unwrap_or_default() < wall_ms()?).then_some(()))
+            let last_orders = orders.into_iter().filter(|order| order.token == last.token);
+            let window_ends = last_orders
+                .filter_map(|order| Some(order.timestamp_ms? + i64::try_from(order.window_ms?).ok()?));
+            Ok((window_ends.max().unwrap_or_default() < wall_ms()?).then_some(()))
         })
         .await
     }
 
     /// Makes the exchange apply a fault to the next order, and returns the request once it is finished there.
-    async fn meet(&self, name: &str, act: &Value) -> Result<Request> {
+    async fn inject_at_exchange(&self, name: &str, act: &Value) -> Result<Request> {
         let known = self.cluster.exchange().ledger().await?.requests.len();
         let matched = json!({"method": "POST", "path": "/api/v3/order"});
         let fault = json!({"name": name, "on": "request", "match": matched, "do": act});
@@ -391,15 +406,17 @@ impl Floor {
     async fn until<T, F: Future<Output = Result<Option<T>>>>(
         &self,
         what: &str,
-        look: impl FnMut() -> F,
+        check: impl FnMut() -> F,
     ) -> Result<T> {
-        wait::until(TAKES_OVER_WITHIN, what, look).await
+        wait::until(TAKES_OVER_WITHIN, what, check).await
     }
 
     async fn holder(&self) -> Result<Holder> {
         self.until("a holder", || self.holder_now()).await
     }
 
+    /// Returns the bot that holds the lease, or `None` if it is free. The second part of a holder's name is
+    /// its process id.
     async fn holder_now(&self) -> Result<Option<Holder>> {
         let lease = at_any_node(&self.cluster, async |port| {
             let request = v1::GetRequest { name: LEASE.into() };
@@ -412,12 +429,14 @@ impl Floor {
         };
         let pid =
             name.split('-').nth(1).with_context(|| format!("the holder {name} is not a bot"))?.parse()?;
+
         let since_ms =
             ttl_ms.zip(remaining_ms).map(|(ttl_ms, remaining_ms)| ttl_ms.saturating_sub(remaining_ms));
         let renewed_ms = wall_ms()? - i64::try_from(since_ms.context("the lease of a bot has no expiry")?)?;
         Ok(Some(Holder { pid, token, renewed_ms }))
     }
 
+    /// Returns the bots' newest order.
     async fn newest(&self) -> Result<Option<v1::Order>> {
         let reply = at_any_node(&self.cluster, async |port| {
             let request = v1::ListOrdersRequest { strategy: STRATEGY.into(), limit: 1, ..Default::default() };
@@ -435,10 +454,10 @@ impl Floor {
     }
 
     /// Returns the first request that `is_it` accepts, once it is finished at the exchange.
-    async fn request(&self, is_it: impl Fn(&Request) -> bool) -> Result<Request> {
+    async fn request(&self, is_wanted: impl Fn(&Request) -> bool) -> Result<Request> {
         self.until("the request at the exchange", || async {
             let requests = self.cluster.exchange().ledger().await?.requests;
-            Ok(requests.into_iter().find(|request| request.status.is_some() && is_it(request)))
+            Ok(requests.into_iter().find(|request| request.status.is_some() && is_wanted(request)))
         })
         .await
     }
@@ -453,7 +472,8 @@ impl Floor {
     }
 }
 
-fn of(request: &Request, order: &v1::Order) -> bool {
+/// Returns whether this request to the exchange places this order.
+fn is_request_for(request: &Request, order: &v1::Order) -> bool {
     request.is_new_order() && request.client_order_id.as_ref() == Some(&order.client_order_id)
 }
 
@@ -478,6 +498,7 @@ async fn all_orders(cluster: &Cluster) -> Result<Vec<v1::Order>> {
     }
 }
 
+/// Returns the first answer of any node. The nodes are asked in turn, because one may be down or frozen.
 async fn at_any_node<T>(cluster: &Cluster, ask: impl AsyncFn(u16) -> Result<T>) -> Result<T> {
     wait::until(TAKES_OVER_WITHIN, "a node that answers", || async {
         let mut refused = Vec::new();
@@ -497,17 +518,18 @@ async fn at_any_node<T>(cluster: &Cluster, ask: impl AsyncFn(u16) -> Result<T>) 
 async fn watch(port: u16, reigns: Arc<Mutex<Reigns>>) {
     loop {
         // The node may be down. Then the watches of the other nodes record the changes.
-        if let Err(_ended) = hear(port, &reigns).await {
-            sleep(LOOK).await;
+        if let Err(_ended) = record_changes(port, &reigns).await {
+            sleep(POLL_PAUSE).await;
         }
     }
 }
 
-async fn hear(port: u16, reigns: &Mutex<Reigns>) -> Result<()> {
+/// Records the changes of the lease that one node reports. Returns only with an error, when the watch ends.
+async fn record_changes(port: u16, reigns: &Mutex<Reigns>) -> Result<()> {
     let request = v1::WatchRequest { name: LEASE.into(), progress: false };
-    let mut told = grpc::leases(port)?.watch(request).await?.into_inner();
+    let mut changes = grpc::leases(port)?.watch(request).await?.into_inner();
     let mut before = None;
-    while let Some(v1::WatchResponse { header, lease }) = told.message().await? {
+    while let Some(v1::WatchResponse { header, lease }) = changes.message().await? {
         let token = lease.and_then(|lease| lease.token);
         let serial = header.context("the response has no header")?.serial;
         reigns.lock().unwrap_or_else(PoisonError::into_inner).heard(before, serial, token);

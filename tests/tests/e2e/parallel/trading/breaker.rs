@@ -29,7 +29,8 @@ async fn until_breaker(trader: &Trader, state: &str) -> Result<Value> {
     .await
 }
 
-async fn refused(trader: &Trader) -> Result<()> {
+/// Fails unless the open breaker refuses an order, and names the time until a retry.
+async fn ensure_order_refused(trader: &Trader) -> Result<()> {
     let error = trader.submit(RESTING).await?.expect(8, "BREAKER_OPEN")?.error()?;
     let pause_ms = error["retry_after_ms"].as_u64().context("the error has no retry_after_ms")?;
     ensure!((1..=33_000).contains(&pause_ms), "{error}");
@@ -51,8 +52,9 @@ fn breaker_opens_and_closes_by_itself() {
         }
         let open = until_breaker(&trader, "open").await?;
         ensure!(open["retry_after_ms"].is_u64() && open["reason"].is_string(), "{open}");
-        refused(&trader).await?;
+        ensure_order_refused(&trader).await?;
 
+        // A cancel passes an open breaker.
         trader.cancel(resting).await?.expect(0, "")?.json()?;
         trader.wait_status_soon(resting, "CANCELED").await?;
 
@@ -77,6 +79,8 @@ fn breaker_opens_and_closes_by_itself() {
             trader.submit(RESTING).await?.json()?;
         }
         until_breaker(&trader, "closed").await?;
+
+        // The history has the newest change first.
         let turns = trader.cli.json(&["breaker", "history", "sim"]).await?;
         let turns: Vec<&str> =
             turns.as_array().context("a list")?.iter().filter_map(|turn| turn["action"].as_str()).collect();

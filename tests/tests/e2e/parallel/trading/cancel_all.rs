@@ -28,7 +28,8 @@ async fn open() -> Result<(Desk, Trader, Vec<u64>, Value)> {
     Ok((desk, trader, placed, by_hand))
 }
 
-async fn only_rests(trader: &Trader, by_hand: &Value) -> Result<()> {
+/// Fails unless the order that was placed by hand is the only open one at the exchange.
+async fn ensure_only_open(trader: &Trader, by_hand: &Value) -> Result<()> {
     let ledger: Value = trader.exchange.get("/ledger").await?;
     let orders = ledger["orders"].as_array().into_iter().flatten();
     let open: Vec<_> =
@@ -51,7 +52,7 @@ fn cancel_all_spares_orders_placed_by_hand() {
             trader.wait_status_soon(order, "CANCELED").await?;
         }
 
-        only_rests(&trader, &by_hand).await?;
+        ensure_only_open(&trader, &by_hand).await?;
         ensure!(trader.run(&all).await? == json!([]), "an order was left to cancel");
         Ok(())
     });
@@ -64,10 +65,12 @@ fn kill_switch_cancels_without_lease() {
         let engaged =
             trader.cli.json(&["kill-switch", "engage", "--cancel", "--reason", "drill", "--yes"]).await?;
         ensure!(engaged["stage"] == "canceled" && engaged["canceled"] == ORDERS, "{engaged}");
-        only_rests(&trader, &by_hand).await
+        ensure_only_open(&trader, &by_hand).await
     });
 }
 
+/// With all nodes frozen, `--break-glass` takes the key from a node's config file and goes straight to the
+/// exchange.
 #[test]
 fn break_glass_cancels_without_cluster() {
     suite::parallel(async {
@@ -96,6 +99,7 @@ fn break_glass_cancels_without_cluster() {
         let canceled = trader.run(&format!("venue cancel-all {bypass} --yes")).await?;
         ensure!(counts(&canceled) == json!([3, 2, 0, 1]), "{canceled}");
 
+        // If the balances cannot be read, the command fails, but still shows the orders.
         let answer = json!({"answer": {"signal": "internal_error", "executed": false}});
         let fault =
             json!({"on": "request", "match": {"path": "/api/v3/account"}, "count": null, "do": answer});
@@ -105,6 +109,6 @@ fn break_glass_cancels_without_cluster() {
         ensure!(shown[0]["balances"].is_null() && shown[0]["orders"][0]["price"] == "56000", "{shown}");
 
         drop(frozen);
-        only_rests(&trader, &by_hand).await
+        ensure_only_open(&trader, &by_hand).await
     });
 }

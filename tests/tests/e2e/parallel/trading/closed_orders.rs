@@ -40,8 +40,8 @@ fn every_node_returns_archived_orders() {
 /// time of the slowest query.
 pub(crate) async fn run(count: usize, rounds: usize) -> Result<(Value, Duration)> {
     let directory = tempfile::Builder::new().prefix("tenure-days-").tempdir()?;
-    let days = LogClock::new(directory.path())?;
-    let environment = vec![(trading::TEST_STOPWATCH.into(), days.file().into())];
+    let log_clock = LogClock::new(directory.path())?;
+    let environment = vec![(trading::TEST_STOPWATCH.into(), log_clock.file().into())];
     let mut desk = Desk::start(Setup { settings: SETTINGS.into(), environment, ..trading::setup() }).await?;
     let ports = desk.api_ports();
     let token = desk.token;
@@ -54,29 +54,34 @@ pub(crate) async fn run(count: usize, rounds: usize) -> Result<(Value, Duration)
     let began = Instant::now();
     trading::close(&ports, &authorized).await?;
     let close_s = began.elapsed().as_secs_f64();
+
     // This order is closed alone and last, so that it moves to the history after all others.
     let number = trading::next_authorized(count);
     let last = trading::authorize(&ports, token, number..number + 1).await?;
     trading::close(&ports, &last).await?;
-    let (last, total) = (last[0].1, count + 1);
+    let last = last[0].1;
+    let total = count + 1;
     let closed = memory_mib(&desk)?;
+
     let (in_memory, list_memory) = trading::all(ports[0]).await?;
     ensure!(in_memory.len() == total, "{} orders of {total} were returned", in_memory.len());
     let middle_ms = in_memory[total / 2].submitted_at_ms.context("the order has no time of submission")?;
-    let asked = trading::queries(&in_memory[total / 2], middle_ms);
-    let queries_memory = measure(&asked, &ports, rounds).await?;
+    let queries = trading::queries(&in_memory[total / 2], middle_ms);
+    let queries_memory = measure(&queries, &ports, rounds).await?;
 
     // One node is frozen while the orders move to the history.
     let leader = desk.leader().await?;
     let away = (leader + 1) % 3;
     let stopped_at = node_status(&desk, away).await?.last_log;
     let frozen = desk.nodes[away].freeze()?;
-    let there = [leader, (leader + 2) % 3];
-    days.pass(1)?;
+    let running = [leader, (leader + 2) % 3];
+
+    // A day of log time passes.
+    log_clock.pass(1)?;
     let began = Instant::now();
     fill_until(&desk, leader, "the history", async || {
         let mut archived = true;
-        for node in &there {
+        for node in &running {
             archived &=
                 trading::get(ports[*node], last).await?.is_some_and(|order| trading::is_archived(&order));
         }
@@ -84,16 +89,18 @@ pub(crate) async fn run(count: usize, rounds: usize) -> Result<(Value, Duration)
     })
     .await?;
     let archive_s = began.elapsed().as_secs_f64();
-    for node in &there {
+    for node in &running {
         wait_indexed(&desk, *node).await?;
     }
     let indexed_s = began.elapsed().as_secs_f64();
-    let archived_ports = [ports[there[0]], ports[there[1]]];
-    let queries_history = measure(&asked, &archived_ports, rounds).await?;
+
+    let archived_ports = [ports[running[0]], ports[running[1]]];
+    let queries_history = measure(&queries, &archived_ports, rounds).await?;
     let (from_history, list_history) = trading::all(archived_ports[0]).await?;
     ensure!(from_history.iter().all(trading::is_archived), "some orders are not in the history");
-    compare_without_where(&in_memory, &from_history)?;
+    ensure_same_orders(&in_memory, &from_history)?;
 
+    // The frozen node must return by a snapshot, and fetch the history files that it has missed.
     fill_until(&desk, leader, "a log that begins after the frozen node's last entry", async || {
         Ok(node_status(&desk, leader).await?.purged_index > stopped_at)
     })
@@ -109,8 +116,8 @@ pub(crate) async fn run(count: usize, rounds: usize) -> Result<(Value, Duration)
     wait_indexed(&desk, away).await?;
     let restored_s = began.elapsed().as_secs_f64();
     for (node, port) in ports.iter().enumerate() {
-        let (told, _) = trading::all(*port).await?;
-        ensure!(told == from_history, "node {} returns other orders than the leader", node + 1);
+        let (returned, _) = trading::all(*port).await?;
+        ensure!(returned == from_history, "node {} returns other orders than the leader", node + 1);
     }
     let history = memory_mib(&desk)?;
 
@@ -123,10 +130,11 @@ pub(crate) async fn run(count: usize, rounds: usize) -> Result<(Value, Duration)
     let restart = began.elapsed();
     for (node, port) in ports.iter().enumerate() {
         wait_indexed(&desk, node).await?;
-        let (told, _) = trading::all(*port).await?;
-        ensure!(told == from_history, "node {} returns other orders after its restart", node + 1);
+        let (returned, _) = trading::all(*port).await?;
+        ensure!(returned == from_history, "node {} returns other orders after its restart", node + 1);
     }
     let restarted = memory_mib(&desk)?;
+
     let slowest =
         [&queries_memory, &queries_history].into_iter().map(Queries::worst).max().unwrap_or_default();
     let figure = json!({
@@ -146,14 +154,14 @@ pub(crate) async fn run(count: usize, rounds: usize) -> Result<(Value, Duration)
 }
 
 /// Fails unless both lists have the same orders, apart from the flag `archived` and the time of the last update.
-fn compare_without_where(memory: &[v1::Order], history: &[v1::Order]) -> Result<()> {
-    let unmoved = |order: &v1::Order| {
+fn ensure_same_orders(memory: &[v1::Order], history: &[v1::Order]) -> Result<()> {
+    let comparable = |order: &v1::Order| {
         let flags = order.flags.iter().filter(|flag| *flag != "archived").cloned().collect();
         v1::Order { flags, updated_at_ms: 0, ..order.clone() }
     };
     ensure!(memory.len() == history.len(), "{} orders, and {} before", history.len(), memory.len());
     for (before, after) in memory.iter().zip(history) {
-        ensure!(unmoved(before) == unmoved(after), "it was {before:?}, and is {after:?}");
+        ensure!(comparable(before) == comparable(after), "it was {before:?}, and is {after:?}");
     }
     Ok(())
 }
@@ -163,7 +171,7 @@ async fn fill_until(
     desk: &Desk,
     leader: usize,
     what: &str,
-    mut is_so: impl AsyncFnMut() -> Result<bool>,
+    mut is_done: impl AsyncFnMut() -> Result<bool>,
 ) -> Result<()> {
     let value = "x".repeat(FILLER_BYTES);
     let fill = async {
@@ -175,7 +183,7 @@ async fn fill_until(
                     break;
                 }
             }
-            if is_so().await? {
+            if is_done().await? {
                 return anyhow::Ok(());
             }
         }
@@ -183,12 +191,12 @@ async fn fill_until(
     timeout(STEP, fill).await.with_context(|| format!("waited {STEP:?} for {what}"))?
 }
 
+/// Waits until a node has all history files in its index, and answers queries.
 async fn wait_indexed(desk: &Desk, node: usize) -> Result<()> {
     wait::until(STEP, "an index of the whole history", || async {
         let metrics = http::get(desk.http_ports()[node], "/metrics").await?.body;
-        let lacking = ["missing", "unindexed"]
+        let [missing, unindexed] = ["missing", "unindexed"]
             .map(|what| http::metric(&metrics, &format!("tenure_history_files_{what}")));
-        let [missing, unindexed] = lacking;
         Ok((missing? == 0 && unindexed? == 0).then_some(()))
     })
     .await?;
@@ -220,16 +228,17 @@ impl Queries {
     }
 }
 
-async fn measure(asked: &[(&'static str, Query)], ports: &[u16], rounds: usize) -> Result<Queries> {
+/// Times each query `rounds` times at each of these ports.
+async fn measure(named_queries: &[(&'static str, Query)], ports: &[u16], rounds: usize) -> Result<Queries> {
     let mut queries = Vec::new();
-    for (name, asked) in asked {
+    for (name, query) in named_queries {
         let (mut took, mut orders) = (Vec::new(), 0);
         for port in ports {
             let mut client = grpc::orders(*port)?;
             // The first query opens the connection.
-            asked.ask(&mut client).await?;
+            query.ask(&mut client).await?;
             for _ in 0..rounds {
-                let (count, time) = asked.ask(&mut client).await?;
+                let (count, time) = query.ask(&mut client).await?;
                 took.push(time);
                 orders = count;
             }
@@ -239,6 +248,7 @@ async fn measure(asked: &[(&'static str, Query)], ports: &[u16], rounds: usize) 
     Ok(Queries(queries))
 }
 
+/// Returns the resident memory of each node.
 fn memory_mib(desk: &Desk) -> Result<Vec<u64>> {
     desk.nodes.iter().map(|node| Ok(process::resident_bytes(node.pid()?)? >> 20)).collect()
 }
@@ -255,6 +265,7 @@ fn disk_bytes(data: &Path) -> Result<Value> {
             kinds.insert(name, json!(mib(tree_bytes(&path)?)));
         }
     }
+
     let mut newest = (std::time::SystemTime::UNIX_EPOCH, 0);
     for entry in std::fs::read_dir(node.join("snap"))? {
         let metadata = entry?.metadata()?;
@@ -264,6 +275,7 @@ fn disk_bytes(data: &Path) -> Result<Value> {
     Ok(Value::Object(kinds))
 }
 
+/// Returns the size of all files below a directory.
 fn tree_bytes(directory: &Path) -> Result<u64> {
     let mut bytes = 0;
     for entry in std::fs::read_dir(directory)? {

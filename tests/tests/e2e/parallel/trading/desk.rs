@@ -64,12 +64,12 @@ impl DeskCommands {
 
     async fn apply(&self, text: &str, more: &[&str]) -> Result<tests::cli::CommandResult> {
         let file = self.file(text)?;
-        let apply = ["desk", "apply", name(&file), "--reason", "test"];
+        let apply = ["desk", "apply", path_text(&file), "--reason", "test"];
         self.cli.run_json(&[&apply, more].concat()).await
     }
 }
 
-fn name(file: &Path) -> &str {
+fn path_text(file: &Path) -> &str {
     file.to_str().expect("a temporary directory has a plain name")
 }
 
@@ -86,7 +86,7 @@ fn desk_file_round_trips() {
 
         let nothing = desk.shown().await?;
         let file = desk.file(EXAMPLE)?;
-        let tried = desk.cli.run(&["desk", "apply", name(&file), "--dry-run"]).await?;
+        let tried = desk.cli.run(&["desk", "apply", path_text(&file), "--dry-run"]).await?;
         ensure!(tried.code == 0, "{tried:?}");
         let lines: Vec<&str> = tried.stdout.lines().collect();
         ensure!(lines.len() == 13 && lines[..12].iter().all(|line| line.starts_with("+ ")), "{lines:?}");
@@ -110,8 +110,8 @@ fn desk_file_round_trips() {
         let again = desk.apply(&text, &[]).await?.expect(0, "")?.json()?;
         ensure!(again["changes"] == json!([]) && again["revision"] == done["revision"], "{again}");
         let file = desk.file(&text)?;
-        let said = desk.cli.run(&["desk", "apply", name(&file), "--reason", "test"]).await?;
-        ensure!(said.stdout == "no changes\n", "{said:?}");
+        let unchanged = desk.cli.run(&["desk", "apply", path_text(&file), "--reason", "test"]).await?;
+        ensure!(unchanged.stdout == "no changes\n", "{unchanged:?}");
 
         let changed = text.replace("quantity_max = \"30\"", "quantity_max = \"40\"");
         let applied = desk.apply(&changed, &[]).await?.expect(0, "")?.json()?;
@@ -141,46 +141,51 @@ fn desk_file_errors_name_the_line() {
         let cluster = Cluster::start().await?;
         let desk = DeskCommands::new(&cluster)?;
         let nothing = desk.shown().await?;
-        for (what, instead, at, says) in BAD {
-            ensure!(EXAMPLE.contains(what), "{what} is not in the example");
-            let text = EXAMPLE.replacen(what, instead, 1);
+        for (old, new, marker, expected_text) in BAD {
+            ensure!(EXAMPLE.contains(old), "{old} is not in the example");
+            let text = EXAMPLE.replacen(old, new, 1);
             let bad = desk.apply(&text, &[]).await?.expect(2, "INVALID")?;
             let message = bad.error()?["message"].as_str().unwrap_or_default().to_owned();
-            ensure!(message.contains(says), "{instead}: {message}");
-            let line = line_of(&text, at)?;
+            ensure!(message.contains(expected_text), "{new}: {message}");
+            let line = line_of(&text, marker)?;
             let places =
                 [format!("desk.toml:{line}: "), format!("desk.toml: TOML parse error at line {line},")];
-            ensure!(
-                places.iter().any(|place| message.contains(place)),
-                "{instead}: not line {line}: {message}"
-            );
+            ensure!(places.iter().any(|place| message.contains(place)), "{new}: not line {line}: {message}");
         }
+
         // All faults are reported at once.
         let twice = EXAMPLE.replace("\"0.01\" ", "\"0\" ").replace("venue = \"sim\"", "venue = \"x\"");
         let all = desk.apply(&twice, &[]).await?.expect(2, "INVALID")?.error()?["message"].to_string();
-        for at in [TICK.replace("0.01", "0"), "venue = \"x\"".into()] {
-            let line = line_of(&twice, &at)?;
+        for marker in [TICK.replace("0.01", "0"), "venue = \"x\"".into()] {
+            let line = line_of(&twice, &marker)?;
             ensure!(all.contains(&format!("desk.toml:{line}: ")), "not line {line}: {all}");
         }
+
         // An empty file must not delete the configuration.
         let empty = desk.apply("", &[]).await?.expect(2, "INVALID")?.error()?["message"].to_string();
         ensure!(empty.contains("missing field `day_offset_minutes`"), "{empty}");
+
+        // `config check` is for the config file of a node, and must point to the right command.
         let file = desk.file(EXAMPLE)?;
         let check =
-            desk.cli.run_json(&["config", "check", name(&file)]).await?.expect(1, "ERROR")?.error()?;
+            desk.cli.run_json(&["config", "check", path_text(&file)]).await?.expect(1, "ERROR")?.error()?;
         ensure!(check["next"].as_str().is_some_and(|next| next.contains("desk apply")), "{check}");
+
         let missing = ["desk", "apply", "no-such-file.toml", "--reason", "test"];
         let missing =
             desk.cli.run_json(&missing).await?.expect(2, "INVALID")?.error()?["message"].to_string();
         ensure!(missing.contains("no-such-file.toml: cannot be read"), "{missing}");
+
         let file = desk.file(EXAMPLE)?;
-        let silent = desk.cli.run_json(&["desk", "apply", name(&file)]).await?.expect(2, "USAGE")?;
+        let silent = desk.cli.run_json(&["desk", "apply", path_text(&file)]).await?.expect(2, "USAGE")?;
         ensure!(silent.stderr.contains("--reason"), "{silent:?}");
         ensure!(desk.shown().await? == nothing, "a refused file changed the configuration");
         Ok(())
     });
 }
 
+/// An operator applies a file that was made from an older revision. It must be refused, so that it does not
+/// undo the change of another.
 #[test]
 fn stale_desk_revision_is_refused() {
     suite::parallel(async {

@@ -28,20 +28,21 @@ fn binance_clients_trade_at_simulated_exchange() {
     });
 }
 
-/// Runs one client at its own exchange and returns its report. Fails unless it has completed `deeds` steps.
-async fn trade(python: &OsStr, client: &str, deeds: usize) -> Result<Value> {
+/// Runs one client at its own exchange and returns its report. Fails unless it has completed `step_count` steps.
+async fn trade(python: &OsStr, client: &str, step_count: usize) -> Result<Value> {
     let exchange = Exchange::start().await?;
     let program = format!("clients/venue/with_{client}.py");
     let mut command = Command::new(python);
     command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(program));
     command.args([exchange.address(), exchange.control().address()]);
     command.stdin(Stdio::null()).kill_on_drop(true);
+
     let ran = timeout(DONE_WITHIN, command.output()).await.with_context(|| format!("{client} hangs"))??;
     let error = String::from_utf8_lossy(&ran.stderr);
     ensure!(ran.status.success(), "{client}: {error}");
-    let said: Value = serde_json::from_slice(&ran.stdout)?;
-    ensure!(said["did"].as_array().is_some_and(|did| did.len() == deeds), "{client}: {said}");
-    Ok(said)
+    let report: Value = serde_json::from_slice(&ran.stdout)?;
+    ensure!(report["did"].as_array().is_some_and(|did| did.len() == step_count), "{client}: {report}");
+    Ok(report)
 }
 
 #[test]
@@ -55,7 +56,9 @@ fn exchange_keeps_orders_after_kill() {
                 "price": "30000", "newClientOrderId": id,
             })
         };
+
         let first: Value = serde_json::from_str(&exchange.control().post("/orders", &order("a")).await?)?;
+
         let exchange = exchange.restart_in(data.path()).await?;
         let ledger: Value = exchange.control().get("/ledger").await?;
         ensure!(ledger["orders"][0]["orderId"] == first["orderId"], "{ledger}");

@@ -1,4 +1,7 @@
 //! `tenure drill exchange`: it passes on the simulator, finds each planted deviation, cleans up, and refuses a live venue.
+//!
+//! The drill sends real orders to check how an exchange behaves. A deviation is a setting with which the
+//! simulator breaks one rule of Binance.
 
 use std::net::TcpListener;
 use std::process::Stdio;
@@ -24,6 +27,7 @@ fn drill_passes_and_leaves_nothing() {
         let result = drill(&desk, "BTCUSDT").await?.expect(0, "")?.json()?;
         ensure!(result["passed"] == true && with_status(&result, "warning").is_empty(), "{result}");
 
+        // The report is meant to be shared, so it must have no secret and no signature.
         let report = std::fs::read_to_string(desk.directory.join("report.json"))?;
         let identity: Value = desk.exchange.control().get("/identity").await?;
         let main =
@@ -102,6 +106,7 @@ fn hidden_fee_fails_balances() {
     });
 }
 
+/// The exchange's queries lag by 12 s, which is more than the 10 s that the cluster allows for.
 #[test]
 fn slow_queries_fail_read_lag() {
     suite::parallel(async {
@@ -118,28 +123,30 @@ fn disturbed_drill_leaves_no_order_open() {
 
         // The market reaches the order of the check `cancel`, the third one, while its cancel is on its way.
         let slow = json!({"match": {"method": "DELETE"}, "nth": 3, "do": {"delay": {"before_ms": 2_000}}});
-        let (running, order) = catch(&desk, slow).await?;
+        let (running, order) = start_with_fault(&desk, slow).await?;
         desk.control("/fill", json!({"account": "main", "symbol": "BTCUSDT", "order_id": order.order_id}))
             .await?;
-        end(running).await?.expect(0, "")?;
+        wait_result(running).await?.expect(0, "")?;
 
         // The drill stays in the check `query`, with an open order.
         let forgetful = json!({"match": {"method": "GET", "parameter": "origClientOrderId"}, "count": null,
             "do": {"answer": {"signal": "no_such_order", "executed": false}}});
-        let (running, _) = catch(&desk, forgetful.clone()).await?;
+        let (running, _) = start_with_fault(&desk, forgetful.clone()).await?;
 
         // The exchange confirms the cluster's cancel, and keeps the order.
         desk.control("/settings", json!({"deviations": ["cancel_leaves_order"]})).await?;
         signal(&running, Signal::TERM)?;
-        let result = end(running).await?.expect(1, "DRILL_FAILED")?.json()?;
+        let result = wait_result(running).await?.expect(1, "DRILL_FAILED")?.json()?;
         ensure!(
             with_status(&result, "critical") == ["query"] && open_order(&desk).await?.is_none(),
             "{result}"
         );
         desk.discard().await?;
 
+        // The exchange is unreachable during the cleanup. A second signal ends the drill, which must name the
+        // order that it leaves.
         let desk = Desk::start(setup(1)).await?;
-        let (running, order) = catch(&desk, forgetful).await?;
+        let (running, order) = start_with_fault(&desk, forgetful).await?;
         desk.control("/firewall", json!({"block": "connections"})).await?;
         signal(&running, Signal::INT)?;
         wait::until(WITHIN, "the release of the lease", || async {
@@ -147,7 +154,7 @@ fn disturbed_drill_leaves_no_order_open() {
         })
         .await?;
         signal(&running, Signal::INT)?;
-        let result = end(running).await?.expect(1, "DRILL_FAILED")?.json()?;
+        let result = wait_result(running).await?.expect(1, "DRILL_FAILED")?.json()?;
         ensure!(message(&result, "cleanup").contains(&order.client_order_id), "{result}");
 
         // The cancel is in the log, so it leaves when the exchange is back.
@@ -165,11 +172,11 @@ fn kill_switch_stops_orders_outside_log() {
         // The drill stays in the check `query`, before any order of its own, until the faults are disarmed.
         let forgetful = json!({"match": {"method": "GET", "parameter": "origClientOrderId"}, "count": null,
             "do": {"answer": {"signal": "no_such_order", "executed": false}}});
-        let (running, _) = catch(&desk, forgetful).await?;
+        let (running, _) = start_with_fault(&desk, forgetful).await?;
         desk.cli().run(&["kill-switch", "engage", "--reason", "test", "--yes"]).await?.expect(0, "")?;
         desk.disarm().await?;
 
-        let result = end(running).await?.expect(1, "DRILL_FAILED")?.json()?;
+        let result = wait_result(running).await?.expect(1, "DRILL_FAILED")?.json()?;
         ensure!(message(&result, "window").contains("kill switch"), "{result}");
         Ok(())
     });
@@ -212,8 +219,9 @@ fn setup(node_count: u64) -> Setup {
     Setup { lease: "desk", node_count, ..Setup::example() }
 }
 
+/// Runs a drill in this symbol to its end.
 async fn drill(desk: &Desk, symbol: &str) -> Result<CommandResult> {
-    end(spawn(desk, symbol)?).await
+    wait_result(spawn(desk, symbol)?).await
 }
 
 /// Runs a drill that must fail this check and no other, and leave no order open.
@@ -226,7 +234,7 @@ async fn fails_at(desk: &Desk, check: &str) -> Result<()> {
 }
 
 /// Starts a drill, and returns it with its open order once a request has met the fault.
-async fn catch(desk: &Desk, fault: Value) -> Result<(Child, Placed)> {
+async fn start_with_fault(desk: &Desk, fault: Value) -> Result<(Child, Placed)> {
     desk.disarm().await?;
     arm(desk, fault).await?;
     let running = spawn(desk, "BTCUSDT")?;
@@ -245,6 +253,7 @@ async fn arm(desk: &Desk, mut fault: Value) -> Result<()> {
     desk.control("/faults", json!({"faults": [fault]})).await
 }
 
+/// Returns an order of the account that is open at the exchange, if there is one.
 async fn open_order(desk: &Desk) -> Result<Option<Placed>> {
     let orders = desk.exchange.control().ledger().await?.of_account("main").orders;
     Ok(orders.into_iter().find(|order| ["NEW", "PARTIALLY_FILLED"].contains(&order.status.as_str())))
@@ -281,7 +290,7 @@ fn signal(drill: &Child, signal: Signal) -> Result<()> {
     process::signal(drill.id().context("the drill runs")?, signal)
 }
 
-async fn end(drill: Child) -> Result<CommandResult> {
+async fn wait_result(drill: Child) -> Result<CommandResult> {
     let output = timeout(WITHIN, drill.wait_with_output()).await??;
     Ok(CommandResult {
         code: output.status.code().context("the drill ended by a signal")?,
@@ -291,10 +300,12 @@ async fn end(drill: Child) -> Result<CommandResult> {
     })
 }
 
+/// Returns the names of the checks that have this status in the report of a drill.
 fn with_status<'a>(result: &'a Value, status: &str) -> Vec<&'a Value> {
     rows(&result["checks"]).filter(|check| check["status"] == status).map(|check| &check["name"]).collect()
 }
 
+/// Returns the message of a check in the report of a drill.
 fn message<'a>(result: &'a Value, name: &str) -> &'a str {
     let check = rows(&result["checks"]).find(|check| check["name"] == name);
     check.and_then(|check| check["message"].as_str()).unwrap_or_default()

@@ -28,6 +28,8 @@ struct Experiment {
 }
 
 impl Experiment {
+    /// Starts the runner on an experiment file. Its environment has planted secrets, which must not reach the
+    /// bot.
     fn start(file: &str, bot: &[&OsStr]) -> Result<Self> {
         let directory = tempfile::tempdir()?;
         let path = directory.path().join("experiment.toml");
@@ -46,7 +48,8 @@ impl Experiment {
         Ok(Self { runner: runner.stdout(Stdio::piped()).kill_on_drop(true).spawn()?, directory })
     }
 
-    /// Starts an experiment with a bot that places no orders.
+    /// Starts an experiment with a bot that places no orders. `within` is the time limit for the steady
+    /// state, and `rest` the TOML of the first fault and of all that follows.
     fn idle(command: &str, within: &str, rest: &str) -> Result<Self> {
         let bot = format!(
             "[bot]\nlease = 'desk'\ncommand = {command}\n[steady_state]\norders = 0\nwithin = '{within}'"
@@ -54,13 +57,16 @@ impl Experiment {
         Self::start(&format!("hypothesis = 'h'\n{bot}\n[[fault]]\n{rest}"), &[])
     }
 
-    /// Waits for the verdict. Checks its outcome, the exit code, and that no process is left.
+    /// Waits for the verdict. Checks its outcome, the exit code, and that no process is left. Returns the
+    /// verdict and the log of the first bot.
     async fn verdict(self, outcome: &str) -> Result<(Value, String)> {
         let output = tokio::time::timeout(LIMIT, self.runner.wait_with_output()).await??;
-        let (path, verdict) =
-            (self.directory.path().to_owned(), serde_json::from_slice::<Value>(&output.stdout));
+        let path = self.directory.path().to_owned();
+        let verdict = serde_json::from_slice::<Value>(&output.stdout);
         suite::keep_on_failure(self.directory);
-        let (verdict, passed) = (verdict?, outcome == "passed");
+
+        let verdict = verdict?;
+        let passed = outcome == "passed";
         ensure!(verdict["outcome"] == outcome && verdict["passed"] == passed, "{verdict:#}");
         ensure!(output.status.code() == Some(i32::from(!passed)), "{}", output.status);
         ensure!(processes(&path)?.is_empty(), "left: {:?}", processes(&path)?);
@@ -71,8 +77,10 @@ impl Experiment {
     /// Sends the runner a signal when both `sleep` of [`IDLE`] run.
     async fn interrupt(&self, signal: Signal) -> Result<()> {
         wait::until(LIMIT, "the bot's processes", || async {
-            let sleeping =
-                processes(self.directory.path())?.iter().filter(|it| it.starts_with("sleep")).count();
+            let sleeping = processes(self.directory.path())?
+                .iter()
+                .filter(|command| command.starts_with("sleep"))
+                .count();
             Ok((sleeping == 2).then_some(()))
         })
         .await?;
@@ -102,6 +110,7 @@ fn frozen_bot() -> Result<String> {
     Ok(format!("observe_for = '2s'\n{}", lines.collect::<Vec<_>>().join("\n")))
 }
 
+/// Returns the check with this name in a verdict.
 fn check<'a>(verdict: &'a Value, name: &str) -> Result<&'a Value> {
     let mut checks = verdict["checks"].as_array().into_iter().flatten();
     checks.find(|check| check["name"] == name).with_context(|| format!("no {name} in {verdict:#}"))
@@ -143,6 +152,7 @@ fn standby_continues_from_hung_bot() {
         let (verdict, _) = Experiment::start(file, &[])?.verdict("passed").await?;
         ensure!(verdict["timeline"].to_string().contains("exited with code 76"), "{verdict:#}");
 
+        // The standby has continued from the state file of the hung bot, so its copy has the lines of both.
         let logs = PathBuf::from(verdict["logs"].as_str().context("no logs")?);
         let read = |copy| std::fs::read_to_string(logs.join(copy).join("copies"));
         let mut lengths = [read("bot1")?, read("bot2")?].map(|copies| copies.lines().count());
@@ -205,6 +215,7 @@ fn nothing_survives_signal() {
         let interrupted = start()?;
         interrupted.interrupt(Signal::INT).await?;
         interrupted.verdict("interrupted").await?;
+
         let killed = start()?;
         killed.interrupt(Signal::KILL).await?;
         wait::until(LIMIT, "the end of all processes", || async {

@@ -90,6 +90,8 @@ async fn flatten_warns_of_order_by_hand(trader: &Trader) -> Result<()> {
     Ok(())
 }
 
+/// The desk wants another position mode, margin type and leverage than the exchange has. `venue configure`
+/// must change all three, and report those that the exchange refuses.
 #[test]
 fn operator_sets_up_and_configures_account() {
     suite::parallel(async {
@@ -149,6 +151,7 @@ fn operator_sets_up_and_configures_account() {
             .await?;
         wait_positions(&trader, 0.001, 0.0).await?;
 
+        // Without the cluster, a mass cancel keeps the stop unless `--all-stops` is given.
         let stop = trader.place(&STOP.replace("0.01", "0.001"), "OPEN").await?;
         trader.place(&RESTING.replace("57000", "58000"), "OPEN").await?;
         let config = desk.nodes[0].file.path();

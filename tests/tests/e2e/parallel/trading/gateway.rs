@@ -67,7 +67,9 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
     let cluster = Cluster::start_with(options).await?;
     let token = gateway::acquire(&cluster).await?;
     let control = cluster.exchange();
-    let fault = |act: Value, chance: &str| json!({"on": "request", "match": {"path": "/api/v3/order"}, "count": null, "chance": chance, "do": act});
+
+    // The exchange loses answers and requests at random, which leaves orders with an unknown outcome.
+    let fault = |act: Value, probability: &str| json!({"on": "request", "match": {"path": "/api/v3/order"}, "count": null, "chance": probability, "do": act});
     let faults = [
         fault(json!("drop_response"), "0.05"),
         fault(json!({"cut_body": {"after_bytes": 9}}), "0.05"),
@@ -83,6 +85,9 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
             if number >= orders {
                 return anyhow::Ok(());
             }
+
+            // The crashes are spread evenly over the orders. The next node that reaches the step in this file
+            // aborts.
             if number % (orders / kills) == orders / kills / 2 {
                 let kill = killed.fetch_add(1, Ordering::Relaxed);
                 std::fs::write(&crash, STEPS[kill % STEPS.len()])?;
@@ -117,7 +122,8 @@ async fn submit(cluster: &Cluster, token: u64, number: usize) -> Result<()> {
     Ok(())
 }
 
-/// Submits an order under one key until the log has authorised it, and returns its number.
+/// Submits an order under one key until the log has authorised it, and returns its id. Even numbers buy, and
+/// odd ones sell. An order that `rests` has a limit far from the market; any other is a market order.
 pub(crate) async fn place(cluster: &Cluster, token: u64, number: usize, rests: bool) -> Result<u64> {
     let buys = number.is_multiple_of(2);
     let mut order = market_order(&format!("k{number}"), token);
@@ -129,7 +135,7 @@ pub(crate) async fn place(cluster: &Cluster, token: u64, number: usize, rests: b
     }
     // While its account is not reconciled an order waits. Each further request with its key tries it again.
     wait::until(RESOLVED_WITHIN, "an authorised order", || async {
-        let answer = ask(cluster, "", &order).await?;
+        let answer = post_to_any_node(cluster, "", &order).await?;
         let order = if answer["order"].is_object() { &answer["order"] } else { &answer };
         let is_authorized = order["status"] != "INTENT";
         // Random faults can come so close together that they open the breaker, and again for minutes.
@@ -143,11 +149,14 @@ pub(crate) async fn place(cluster: &Cluster, token: u64, number: usize, rests: b
 
 /// Requests a cancel. The order may be closed already: then there is nothing to cancel.
 pub(crate) async fn cancel(cluster: &Cluster, token: u64, id: u64) {
-    let _ = ask(cluster, &format!("/{id}/cancel"), &json!({ "lease": "manual", "token": token })).await;
+    let _ =
+        post_to_any_node(cluster, &format!("/{id}/cancel"), &json!({ "lease": "manual", "token": token }))
+            .await;
 }
 
-/// Returns the first answer of any node.
-async fn ask(cluster: &Cluster, path: &str, body: &Value) -> Result<Value> {
+/// Posts to a path below `/api/v1/orders` at one node after the other. Returns the first success, and fails
+/// at once for a status of 400 to 499.
+async fn post_to_any_node(cluster: &Cluster, path: &str, body: &Value) -> Result<Value> {
     let mut last = String::new();
     for attempt in 0..600 {
         let port = cluster.http(1 + attempt % 3);

@@ -51,6 +51,7 @@ async fn trade(python: &OsStr, seed: u64) -> Result<Value> {
     let mut cluster = gateway::cluster_at(format!("http://{}", exchange.address())).await?;
     let token = gateway::acquire(&cluster).await?;
     gateway::wait_settled(&cluster).await?;
+
     let lost = |act: Value| json!({"on": "request", "match": {"path": "/api/v3/order"}, "count": null, "chance": "0.05", "do": act});
     let faults = [
         lost(json!("drop_response")),
@@ -65,6 +66,8 @@ async fn trade(python: &OsStr, seed: u64) -> Result<Value> {
             let leader = cluster.leader().await?;
             cluster.signal(leader, Signal::KILL).await?;
         }
+
+        // The client reads while the order is placed.
         reader.ask().await?;
         let id = place(&cluster, token, number, number % 3 > 0).await?;
         if number % 3 == 1 {
@@ -73,13 +76,14 @@ async fn trade(python: &OsStr, seed: u64) -> Result<Value> {
         reader.answer().await?;
     }
     gateway::wait_settled(&cluster).await?;
+
     let settled = Instant::now();
     let seen = loop {
         reader.ask().await?;
         let seen = reader.answer().await?;
         let (logged, at_exchange) = (logged(&cluster).await?, read_by_client(&seen)?);
         if logged == at_exchange {
-            let Picture { open, fills } = logged;
+            let AccountView { open, fills } = logged;
             ensure!(open.len() == ORDERS / 3 && fills.len() >= ORDERS / 3, "{open:?}, {fills:?}");
             break seen;
         }
@@ -93,7 +97,7 @@ async fn trade(python: &OsStr, seed: u64) -> Result<Value> {
 
 /// Open orders and all fills of an account.
 #[derive(Debug, PartialEq, Eq)]
-struct Picture {
+struct AccountView {
     /// Both ids, side, quantity, price and filled quantity of each open order.
     open: BTreeSet<[String; 6]>,
     /// Order id at the exchange, trade id, quantity, price, commission and its asset of each fill.
@@ -101,7 +105,7 @@ struct Picture {
 }
 
 /// Returns the account as `tenure order list` and `tenure order get` show it.
-async fn logged(cluster: &Cluster) -> Result<Picture> {
+async fn logged(cluster: &Cluster) -> Result<AccountView> {
     let cli = cluster.cli();
     let (mut open, mut fills) = (BTreeSet::new(), BTreeSet::new());
     for listed in rows(&cli.json(&["order", "list", "--account", ACCOUNT]).await?)? {
@@ -117,15 +121,15 @@ async fn logged(cluster: &Cluster) -> Result<Picture> {
             fills.insert([text(&order["venue_order_id"]), trade, quantity, price, commission, asset]);
         }
     }
-    Ok(Picture { open, fills })
+    Ok(AccountView { open, fills })
 }
 
 /// Returns the account as the client read it at the exchange.
-fn read_by_client(seen: &Value) -> Result<Picture> {
+fn read_by_client(seen: &Value) -> Result<AccountView> {
     let all = |list: &str, names: [&str; 6]| -> Result<BTreeSet<[String; 6]>> {
         Ok(rows(&seen[list])?.iter().map(|row| names.map(|name| text(&row[name]))).collect())
     };
-    Ok(Picture {
+    Ok(AccountView {
         open: all("open", ["clientOrderId", "orderId", "side", "origQty", "price", "executedQty"])?,
         fills: all("trades", ["orderId", "id", "qty", "price", "commission", "commissionAsset"])?,
     })

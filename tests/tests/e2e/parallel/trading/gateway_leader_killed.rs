@@ -21,6 +21,7 @@ fn gateway_trades_soon_after_leader_kill() {
         let mut cluster = Cluster::start_with_desk().await?;
         let token = gateway::acquire(&cluster).await?;
         let mut outages = Vec::new();
+
         for round in 0..suite::rounds(suite::rounds(KILLS)) {
             let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
             gateway::wait_settled(&cluster).await?;
@@ -31,10 +32,12 @@ fn gateway_trades_soon_after_leader_kill() {
             take_order(&cluster, &survivors, round, token).await?;
             outages.push(killed.elapsed());
         }
+
         gateway::wait_settled(&cluster).await?;
         let filled = ["order", "list", "--account", gateway::ACCOUNT, "--status", "filled"];
         let filled = cluster.cli().json(&filled).await?.as_array().map_or(0, Vec::len);
         ensure!(filled >= outages.len(), "only {filled} orders are filled after {} kills", outages.len());
+
         let (median, worst) = figures::median_and_worst(&outages);
         let figure = serde_json::json!({
             "kills": outages.len(), "median_ms": figures::millis(median), "worst_ms": figures::millis(worst),

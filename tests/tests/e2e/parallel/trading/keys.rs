@@ -58,6 +58,7 @@ fn sighup_adds_venue_and_account() {
             added += &format!("{part} = {{ file = {file:?} }}\n");
         }
 
+        // A file with a mistake is reported, and nothing of it is applied.
         reload(&desk, |file| format!("{file}{added}typo = 1\n"))?;
         main.wait_for("status", |status| status["problems"].to_string().contains("typo")).await?;
         main.wait_for("status", |status| status["key_faults"][2]["account"] == "second").await?;
@@ -69,7 +70,7 @@ fn sighup_adds_venue_and_account() {
         let metrics = http::get(desk.http_ports()[0], "/metrics").await?.body;
         ensure!(metrics.contains(r#"tenure_venue_request_duration_seconds_count{venue="other"}"#));
 
-        // The accounts trade on at the old address.
+        // A reload does not change an existing venue, so the accounts trade on at the old address.
         reload(&desk, |file| file.replace(&address, "127.0.0.1:1"))?;
         main.wait_for("status", |status| status["notes"].to_string().contains("venues.sim was changed"))
             .await?;

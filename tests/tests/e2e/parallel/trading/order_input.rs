@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 use tests::order_entry::OrderEntry;
 use tests::suite;
 
-/// Invalid order as options and as fields, with the exit code, the status, and all reasons in order, each with a part of its
-/// message.
-struct Wrong {
+/// An invalid order, as options of the command line and as fields of JSON. It has the expected exit code and
+/// HTTP status, and all reasons in order, each with a part of its message.
+struct InvalidOrder {
     options: &'static [(&'static str, &'static str)],
     fields: Value,
     exit: i32,
@@ -16,8 +16,9 @@ struct Wrong {
     reasons: &'static [(&'static str, &'static str)],
 }
 
-fn all() -> Vec<Wrong> {
-    let wrong = |options, fields, (exit, status), reasons| Wrong { options, fields, exit, status, reasons };
+fn invalid_orders() -> Vec<InvalidOrder> {
+    let wrong =
+        |options, fields, (exit, status), reasons| InvalidOrder { options, fields, exit, status, reasons };
     let invalid = (2, 400);
     vec![
         wrong(
@@ -130,11 +131,11 @@ fn invalid_order_gets_every_reason() {
     suite::parallel(async {
         let entry = OrderEntry::open().await?;
         entry.authorized("k1").await?;
-        let mut differs = Vec::new();
-        for (at, wrong) in all().iter().enumerate() {
-            differs.extend(judge(&entry, &format!("wrong-{at}"), wrong).await.err());
+        let mut failures = Vec::new();
+        for (at, wrong) in invalid_orders().iter().enumerate() {
+            failures.extend(judge(&entry, &format!("wrong-{at}"), wrong).await.err());
         }
-        ensure!(differs.is_empty(), "{differs:#?}");
+        ensure!(failures.is_empty(), "{failures:#?}");
         let cli = entry.cli();
         let token = entry.desk.token.to_string();
 
@@ -150,7 +151,7 @@ fn invalid_order_gets_every_reason() {
         let expected =
             [("INVALID_ORDER", "trader: missing"), ("INVALID_ORDER", "lease"), ("INVALID_ORDER", "token")];
         ensure!(code == 400, "{code} {refused}");
-        told(&refused, &expected)?;
+        ensure_reasons(&refused, &expected)?;
 
         // Words that no field accepts.
         let word = entry.ask("authorize", "bots", "k2", &[("--side", "long")]).await?.expect(2, "USAGE")?;
@@ -192,26 +193,26 @@ fn invalid_order_gets_every_reason() {
     });
 }
 
-/// Sends an invalid order over the command line and HTTP.
-async fn judge(entry: &OrderEntry, key: &str, wrong: &Wrong) -> Result<()> {
-    let Wrong { options, fields, exit, status, reasons } = wrong;
+/// Sends an invalid order over the command line and HTTP. Fails unless both refuse it as expected.
+async fn judge(entry: &OrderEntry, key: &str, wrong: &InvalidOrder) -> Result<()> {
+    let InvalidOrder { options, fields, exit, status, reasons } = wrong;
     let (reason, _) = reasons.first().context("the case has no reason")?;
     let ran = entry.ask("authorize", "bots", key, options).await?.expect(*exit, reason)?;
-    told(&ran.error()?, reasons)?;
+    ensure_reasons(&ran.error()?, reasons)?;
     ensure!(ran.stdout.is_empty(), "{options:?}: {ran:?}");
     let (code, refused) = entry.post("/api/v1/orders/authorize", key, fields.clone()).await?;
     ensure!(code == *status && refused["reason"] == *reason, "{fields}: {code} {refused}");
-    told(&refused, reasons)
+    ensure_reasons(&refused, reasons)
 }
 
 /// Fails unless the error has exactly these reasons, in this order.
-fn told(error: &Value, expected: &[(&str, &str)]) -> Result<()> {
+fn ensure_reasons(error: &Value, expected: &[(&str, &str)]) -> Result<()> {
     let reasons = error["reasons"].as_array().context("the error has no reasons")?;
     ensure!(reasons.len() == expected.len(), "{error}, expected {expected:?}");
     for (reason, (name, words)) in reasons.iter().zip(expected) {
         let message = reason["message"].as_str().unwrap_or_default();
         ensure!(reason["reason"] == *name && message.contains(words), "{reason}, expected {name}: {words}");
-        ensure!(error["message"].as_str().is_some_and(|all| all.contains(message)), "{error}");
+        ensure!(error["message"].as_str().is_some_and(|summary| summary.contains(message)), "{error}");
     }
     Ok(())
 }

@@ -14,8 +14,9 @@ use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
 
 /// Time for an election, and for finding a node that lives.
-const TOLD_WITHIN: Duration = Duration::from_secs(30);
+const REPORTED_WITHIN: Duration = Duration::from_secs(30);
 
+/// A running `tenure order tail`.
 struct Tail {
     _child: Child,
     lines: Lines<BufReader<ChildStdout>>,
@@ -36,7 +37,8 @@ impl Tail {
 
     /// Returns the key, status and serial of the next change.
     async fn next(&mut self) -> Result<(String, String, u64)> {
-        let line = timeout(TOLD_WITHIN, self.lines.next_line()).await.context("no change was reported")??;
+        let line =
+            timeout(REPORTED_WITHIN, self.lines.next_line()).await.context("no change was reported")??;
         let order: Value = serde_json::from_str(&line.context("`tenure order tail` ended")?)?;
         let text = |name: &str| order[name].as_str().unwrap_or_default().to_owned();
         // An order without a report is shown as SUBMIT_UNKNOWN after its window of 2 s.
@@ -45,6 +47,8 @@ impl Tail {
     }
 }
 
+/// The node at which the command watches is killed before the second of three rounds. Each order must still
+/// be shown once, and in order.
 #[test]
 fn order_tail_survives_node_kill() {
     suite::parallel(async {
@@ -63,8 +67,8 @@ fn order_tail_survives_node_kill() {
                 entry.authorized(key).await?;
             }
             for key in &keys {
-                let (told, status, serial) = tail.next().await?;
-                ensure!(told == *key && status == "SUBMITTING", "{told} {status} instead of {key}");
+                let (shown_key, status, serial) = tail.next().await?;
+                ensure!(shown_key == *key && status == "SUBMITTING", "{shown_key} {status} instead of {key}");
                 serials.push(serial);
             }
         }
@@ -85,7 +89,7 @@ fn submit_waits_for_venue_outcome() {
         let open = trader.submit(&waiting).await?.expect(0, "")?.json()?;
         ensure!(open["status"] == "OPEN", "{open}");
 
-        // The exchange alone says what became of an order of a gateway account.
+        // Only the exchange may report on an order of a gateway account.
         let report = format!("order report {} --ended canceled --filled 0", open["order_id"]);
         trader.attempt(&report).await?.expect(2, "ACCOUNT_MODE")?;
 

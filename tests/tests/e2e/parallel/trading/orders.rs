@@ -33,6 +33,7 @@ const KEYS: [&str; 24] = [
     "fills",
 ];
 
+/// Returns the id of an order as an argument of a command.
 fn id(order: &Value) -> Result<String> {
     Ok(order["order_id"].as_u64().with_context(|| format!("no order: {order}"))?.to_string())
 }
@@ -93,19 +94,19 @@ fn order_commands_return_documented_output() {
         cli.run_json(&["order", "report", "99999", "--acknowledged"]).await?.expect(3, "UNKNOWN_ORDER")?;
 
         // A replacement in which only the price changes.
-        let place = |id: String, key: &'static str| {
+        let replace = |id: String, key: &'static str| {
             let (cli, token) = (cli.clone(), token.clone());
             let words =
                 ["order", "replace", &id, "--key", key, "--price", "101.5", "--lease", "mm", "--token"];
             let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).chain([token]).collect();
             async move { cli.run_json(&words.iter().map(String::as_str).collect::<Vec<_>>()).await }
         };
-        let replaced = place(id(&direct)?, "k3").await?.expect(0, "")?.json()?;
+        let replaced = replace(id(&direct)?, "k3").await?.expect(0, "")?.json()?;
         ensure!(replaced["canceled"]["status"] == "PENDING_CANCEL", "{replaced}");
         let new = &replaced["order"];
         ensure!((&new["price"], &new["quantity"]) == (&json!("101.5"), &json!("1")), "{new}");
         ensure!(new["trader"] == "ann" && new["timestamp_ms"].is_i64(), "{new}");
-        place(id(&first)?, "k4").await?.expect(6, "ORDER_STATE")?;
+        replace(id(&first)?, "k4").await?.expect(6, "ORDER_STATE")?;
 
         // A cancel needs an authorisation, and so the present token of the lease.
         let cancel = |token: String| {
@@ -148,6 +149,9 @@ fn order_list_and_export_apply_filters() {
     suite::parallel(async {
         let entry = OrderEntry::open().await?;
         let (cli, token) = (entry.cli(), entry.desk.token.to_string());
+
+        // The fixture: k1 is filled, k2 has an unknown outcome, k3 is open, and k4 belongs to the gateway
+        // account.
         let mut ids = Vec::new();
         for key in ["k1", "k2", "k3"] {
             ids.push(id(&entry.authorized(key).await?)?);
@@ -196,6 +200,7 @@ fn order_list_and_export_apply_filters() {
             let listed = listed(words).await?;
             ensure!(listed.iter().collect::<Vec<_>>() == expected, "{words:?}: {listed:?}, not {expected:?}");
         }
+
         let lines = cli.run(&["-o", "jsonl", "order", "list"]).await?.stdout;
         ensure!(lines.lines().count() == 4 && lines.starts_with("{\"order_id\":"), "{lines}");
         let table = cli.run(&["order", "list"]).await?.stdout;
@@ -212,9 +217,11 @@ fn order_list_and_export_apply_filters() {
             "{}",
             rows[1]
         );
+
         let fills = cli.run(&["order", "export", "--format", "csv", "--fills"]).await?.stdout;
         let fills: Vec<&str> = fills.trim_end().split("\r\n").collect();
         ensure!(fills.len() == 3 && fills[1].contains(",t1,v1,0.4,99.5,"), "{fills:?}");
+
         let lines = cli.run(&["order", "export", "--from", "1h"]).await?.stdout;
         ensure!(lines.lines().count() == 4, "{lines}");
         let first: Value = serde_json::from_str(lines.lines().next().unwrap_or_default())?;

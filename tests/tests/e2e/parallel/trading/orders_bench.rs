@@ -12,20 +12,23 @@ fn bench_leaves_nothing_open() {
         let cluster = Cluster::start().await?;
         let cli = cluster.cli();
         let bench = ["bench", "orders", "--duration", "1s", "--clients", "2", "--rate", "100"];
+
         let mut orders = 0;
         for _ in 0..2 {
             let report = cli.json(&bench).await?;
             orders += report["operations"].as_u64().unwrap_or_default();
-            for of in [&report, &report["leases"]] {
-                ensure!(of["operations"].as_u64() > Some(0) && of["errors"] == 0, "{report}");
-                ensure!(of["latency_us"]["p50"].as_u64() > Some(0), "{report}");
+            for part in [&report, &report["leases"]] {
+                ensure!(part["operations"].as_u64() > Some(0) && part["errors"] == 0, "{report}");
+                ensure!(part["latency_us"]["p50"].as_u64() > Some(0), "{report}");
             }
             ensure!(report["ratio_p50"].as_f64() > Some(0.0), "{report}");
         }
+
         let list = cli.json(&["order", "list", "--limit", "50"]).await?;
         let all = list.as_array().map(Vec::as_slice).unwrap_or_default();
         ensure!(all.len() as u64 >= orders.min(50), "{orders} orders were placed: {list}");
         ensure!(all.len() <= 50 && all.iter().all(|order| order["status"] == "DENIED"), "{list}");
+
         let open = ["order", "list", "--status", "submitting,submit_unknown,open,pending_cancel"];
         ensure!(cli.json(&open).await?.as_array().is_some_and(Vec::is_empty), "the bench left open orders");
         ensure!(
@@ -48,13 +51,13 @@ fn bench_does_not_change_existing_desk() {
         let before = show().await?;
         let cli = entry.cli();
         cli.run_json(&["bench", "orders", "--duration", "1s"]).await?.expect(2, "USAGE")?;
-        let on = |account: &'static str| {
-            let of = ["--strategy", "mm", "--symbol", "BTCUSDT", "--quantity", "1", "--price", "100"];
-            [&["bench", "orders", "--duration", "1s", "--account", account], &of[..]].concat()
+        let bench_on = |account: &'static str| {
+            let terms = ["--strategy", "mm", "--symbol", "BTCUSDT", "--quantity", "1", "--price", "100"];
+            [&["bench", "orders", "--duration", "1s", "--account", account], &terms[..]].concat()
         };
         // An order that is authorised there could not be taken back.
-        cli.run_json(&on("bots")).await?.expect(2, "ACCOUNT_MODE")?;
-        cli.run_json(&on("none")).await?.expect(3, "UNKNOWN_NAME")?;
+        cli.run_json(&bench_on("bots")).await?.expect(2, "ACCOUNT_MODE")?;
+        cli.run_json(&bench_on("none")).await?.expect(3, "UNKNOWN_NAME")?;
         ensure!(show().await? == before, "the configuration was changed");
         ensure!(
             cli.json(&["order", "list"]).await?.as_array().is_some_and(Vec::is_empty),

@@ -1,4 +1,6 @@
 //! The exchange port. The tests are in `tests/port`; each class starts a cluster of its own.
+//!
+//! The port offers Binance's API to an unmodified bot, and turns its requests into orders of the cluster.
 
 use std::path::Path;
 
@@ -66,7 +68,7 @@ fn parallel(file: &str, classes: &[&str]) {
     suite::parallel(run(file, classes));
 }
 
-/// Runs some classes of a file, or all.
+/// Runs these classes of `tests/port/test_FILE.py`, or all if the list is empty.
 pub(crate) async fn run(file: &str, classes: &[&str]) -> Result<()> {
     let Some(python) = suite::tool("TENURE_VENUE_PYTHON") else { return Ok(()) };
     let (ports, mut tests) = (Ports::claim()?, Command::new(python));

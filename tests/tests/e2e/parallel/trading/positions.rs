@@ -35,6 +35,8 @@ fn position_counts_fees_and_adjustments() {
     });
 }
 
+/// A deposit with an event is a transfer. A withdrawal whose event is lost is a finding: a difference that
+/// stays until an operator accepts it.
 #[test]
 fn unreported_withdrawal_becomes_finding() {
     suite::parallel(async {
@@ -42,6 +44,7 @@ fn unreported_withdrawal_becomes_finding() {
         let trader = desk.trader();
         trader.control("/deposit", &json!({"account": ACCOUNT, "asset": "USDT", "amount": "7"})).await?;
         trader.wait_for("balance transfers", |transfers| transfers[0]["amount"] == "7").await?;
+
         trader.control("/faults", &json!({"faults": [{"on": "event", "do": "lose"}]})).await?;
         trader.control("/deposit", &json!({"account": ACCOUNT, "asset": "USDT", "amount": "-900"})).await?;
         let found = trader.wait_for("reconcile findings", |findings| findings[0]["asset"] == "USDT").await?;

@@ -12,6 +12,7 @@ use tests::{suite, wait};
 /// Open orders are compared every 30 s, and a missing one counts as forgotten after the read lag.
 const FORGOTTEN_WITHIN: Duration = Duration::from_secs(90);
 
+/// An operator must not resolve an order while the cluster can still find out its outcome.
 #[test]
 fn early_resolution_is_refused() {
     suite::parallel(async {
@@ -38,6 +39,8 @@ fn early_resolution_is_refused() {
     });
 }
 
+/// The exchange is reset, and no longer knows an open order. The order is flagged, and only an operator can
+/// close it.
 #[test]
 fn operator_resolves_forgotten_order() {
     suite::parallel(async {

@@ -36,10 +36,13 @@ fn set_for_strategy(desk: &mut toml::Table, key: &str, value: toml::Value) {
     desk["strategies"]["manual"].as_table_mut().expect("a strategy is a table").insert(key.into(), value);
 }
 
+/// Returns the problem with this code in a status.
 fn problem<'a>(status: &'a Value, code: &str) -> Option<&'a Value> {
     status["problems"].as_array()?.iter().find(|problem| problem["code"] == code)
 }
 
+/// A limit refuses the stop of a position. The warning, the refusal and the problem must lead to `limit_exits
+/// = false`, which lets it pass.
 #[test]
 fn refused_exit_names_its_way_out() {
     suite::parallel(async {
@@ -79,6 +82,8 @@ fn kill_switch_counts_and_keeps_stops() {
     });
 }
 
+/// A kill switch would keep the bot from placing a new stop, so the cancel of the old one is refused.
+/// `--force` cancels it, and leaves a problem until an operator acknowledges that.
 #[test]
 fn only_force_cancels_a_needed_stop() {
     suite::parallel(async {
@@ -111,6 +116,8 @@ fn only_force_cancels_a_needed_stop() {
     });
 }
 
+/// A strategy with a position and an open order is removed from the desk. The commands that the problem
+/// suggests must end it.
 #[test]
 fn stranded_position_ends_by_named_commands() {
     suite::parallel(async {

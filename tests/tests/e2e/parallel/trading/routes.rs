@@ -22,6 +22,7 @@ async fn proxy(listener: TcpListener, exchange: SocketAddr) -> Result<()> {
     }
 }
 
+/// Answers one `CONNECT` request, and then copies bytes between the node and the exchange.
 async fn tunnel(mut node: TcpStream, exchange: SocketAddr) -> Result<()> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
@@ -42,6 +43,9 @@ fn proxy_and_fallback_reach_exchange() {
         let (exchange, listener) = (Exchange::start().await?, TcpListener::bind("127.0.0.1:0").await?);
         let address = listener.local_addr()?;
         let proxy = tokio::spawn(proxy(listener, exchange.address().parse()?));
+
+        // The proxy refuses the host `localhost` of the first URL, so only the fallback leads to the
+        // exchange.
         let set = [
             format!("venues.sim.url='http://localhost:{}'", address.port()),
             format!("venues.sim.fallback_urls=['http://{address}']"),

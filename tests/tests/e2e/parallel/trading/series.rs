@@ -17,6 +17,8 @@ async fn first_sampled(port: u16) -> Result<Option<SystemTime>> {
     Ok(series.points.first().map(|point| from + step * point.step))
 }
 
+/// While all nodes are down, the samples of one are damaged and those of another removed. Both must get the
+/// old samples from the third.
 #[test]
 fn one_intact_file_restores_all_charts() {
     suite::parallel(async {

@@ -52,7 +52,7 @@ async fn with_desk(options: Options) -> Result<(Cluster, Cli)> {
 }
 
 /// Returns what is set now: kill switches, modes, and breakers that are forced open.
-async fn switched(cli: &Cli) -> Result<[Vec<Value>; 3]> {
+async fn active_switches(cli: &Cli) -> Result<[Vec<Value>; 3]> {
     let list = async |command: &[&str]| -> Result<Vec<Value>> {
         Ok(cli.json(command).await?.as_array().context("a list")?.clone())
     };
@@ -65,12 +65,12 @@ async fn switched(cli: &Cli) -> Result<[Vec<Value>; 3]> {
 fn switches_survive_failover() {
     suite::parallel(async {
         let (mut cluster, cli) = with_desk(Options::default()).await?;
-        ensure!(switched(&cli).await?.iter().all(Vec::is_empty), "a switch is set at the start");
-        for (command, code, reason, says) in WRONG {
+        ensure!(active_switches(&cli).await?.iter().all(Vec::is_empty), "a switch is set at the start");
+        for (command, code, reason, expected_text) in WRONG {
             let wrong = cli.run_json(command).await?.expect(code, reason)?;
-            ensure!(wrong.stderr.contains(says), "{command:?}: {says} is not in {wrong:?}");
+            ensure!(wrong.stderr.contains(expected_text), "{command:?}: {expected_text} is not in {wrong:?}");
         }
-        ensure!(switched(&cli).await?.iter().all(Vec::is_empty), "a refused command changed a switch");
+        ensure!(active_switches(&cli).await?.iter().all(Vec::is_empty), "a refused command changed a switch");
 
         let engage = ["kill-switch", "engage", "--scope", "strategy:mm", "--yes", "--reason", "drill"];
         for changed in [true, false] {
@@ -80,6 +80,7 @@ fn switches_survive_failover() {
                 "{engaged}"
             );
         }
+
         let halted = cli.json(&["mode", "set", "cancel-only", "--scope", "account:sim", "--yes"]).await?;
         ensure!(
             halted == json!({"scope": "account:sim", "mode": "cancel-only", "changed": true}),
@@ -93,14 +94,16 @@ fn switches_survive_failover() {
         );
         let problems = status["problems"].to_string();
         ensure!(problems.contains("strategy:mm") && problems.contains("account:sim"), "{problems}");
+
         let loosened = ["mode", "set", "reduce-only", "--scope", "account:sim", "--yes"];
         cli.run_json(&loosened).await?.expect(2, "INVALID")?;
         let tripped = cli.run(&["breaker", "trip", "sim", "--yes"]).await?;
         ensure!(tripped.code == 0 && tripped.stdout == "sim: forced_open\n", "{tripped:?}");
 
         // The switches must survive the kill of the leader.
-        let before = switched(&cli).await?;
+        let before = active_switches(&cli).await?;
         ensure!(before.iter().all(|all| all.len() == 1), "{before:?}");
+
         let mut redis = Connection::open(cluster.redis(1)).await?;
         for (key, value) in [
             ("tenure:mode:sim", Some("cancel-only")),
@@ -117,7 +120,7 @@ fn switches_survive_failover() {
         let leader = cluster.leader().await?;
         cluster.signal(leader, Signal::KILL).await?;
         cluster.wait_ready().await?;
-        ensure!(switched(&cli).await? == before, "the switches changed in the failover: {before:?}");
+        ensure!(active_switches(&cli).await? == before, "the switches changed in the failover: {before:?}");
 
         let one = cli.json(&["kill-switch", "show", "--scope", "strategy:mm"]).await?;
         ensure!(one["engaged"] == true && one["actor"].is_string(), "{one}");
@@ -135,7 +138,7 @@ fn switches_survive_failover() {
         cli.json(&["mode", "set", "normal", "--scope", "account:sim", "--reason", "over"]).await?;
         let reset = cli.json(&["breaker", "reset", "sim", "--reason", "over"]).await?;
         ensure!(reset == json!({"venue": "sim", "state": "closed", "changed": true}), "{reset}");
-        ensure!(switched(&cli).await?.iter().all(Vec::is_empty), "a switch is still set");
+        ensure!(active_switches(&cli).await?.iter().all(Vec::is_empty), "a switch is still set");
         Ok(())
     });
 }
@@ -148,16 +151,17 @@ fn frozen_node_does_not_delay_kill_switch() {
         cluster.signal(1, Signal::STOP).await?;
         let engaged = cli.run_json(&["kill-switch", "engage", "--yes"]).await?.expect(0, "")?;
         ensure!(engaged.took < Duration::from_secs(8), "it took {:?}", engaged.took);
-        ensure!(switched(&cli).await?[0].len() == 1, "the kill switch is not engaged");
+        ensure!(active_switches(&cli).await?[0].len() == 1, "the kill switch is not engaged");
         cluster.thaw(1)?;
         cluster.wait_ready().await?;
         // The command ran only once, although node 1 received it too.
         cli.json(&["kill-switch", "release", "--reason", "over"]).await?;
-        ensure!(switched(&cli).await?[0].is_empty(), "the kill switch is not released");
+        ensure!(active_switches(&cli).await?[0].is_empty(), "the kill switch is not released");
         Ok(())
     });
 }
 
+/// Exit code 5 means that the command was not executed, and 7 that its outcome is unknown.
 #[test]
 fn switches_fail_without_quorum() {
     suite::parallel(async {
@@ -185,6 +189,8 @@ fn switches_fail_without_quorum() {
 /// Time for two nodes that were frozen to lead or follow again, and for the log to get what waited.
 const THAWED_WITHIN: Duration = Duration::from_secs(30);
 
+/// A node without a quorum stops its own trading at once, and logs the kill switch when its followers return.
+/// It does not keep a flatten for later.
 #[test]
 fn kill_switch_works_without_quorum() {
     suite::parallel(async {
@@ -207,7 +213,8 @@ fn kill_switch_works_without_quorum() {
         }
         wait::until(THAWED_WITHIN, "the kill switch in the log", || async {
             let shown = cli.json(&["kill-switch", "show"]).await?;
-            let is_logged = shown.as_array().is_some_and(|all| all.iter().any(|it| it["scope"] == "all"));
+            let is_logged =
+                shown.as_array().is_some_and(|all| all.iter().any(|switch| switch["scope"] == "all"));
             Ok(is_logged.then_some(()))
         })
         .await

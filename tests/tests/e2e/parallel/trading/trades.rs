@@ -10,6 +10,7 @@ const FIRST: u64 = 10;
 const FREE: u64 = 20;
 const SECOND: u64 = 30;
 
+/// Returns the record of the lease: free, held under [`FIRST`], free again, and held under [`SECOND`].
 fn reigns() -> Reigns {
     let mut reigns = Reigns::default();
     reigns.heard(None, 5, None);
@@ -19,6 +20,7 @@ fn reigns() -> Reigns {
     reigns
 }
 
+/// Returns an order of the log that was authorised at `serial`. The exchange accepts it from 1000 to 3000 ms.
 fn order(name: &str, token: u64, serial: u64, status: OrderStatus) -> v1::Order {
     v1::Order {
         client_order_id: name.into(),
@@ -35,6 +37,8 @@ fn order(name: &str, token: u64, serial: u64, status: OrderStatus) -> v1::Order 
     }
 }
 
+/// Returns a new order as the exchange's ledger records it, with the HTTP status and the error code of its
+/// answer.
 fn request(name: &str, arrived_ms: i64, status: u16, code: Option<i64>) -> Value {
     json!({
         "arrived_ms": arrived_ms, "door": "POST /api/v3/order", "client_order_id": name, "symbol": "BTCUSDT",
@@ -44,7 +48,7 @@ fn request(name: &str, arrived_ms: i64, status: u16, code: Option<i64>) -> Value
 }
 
 /// Returns a good run: one order is filled, one was refused as late, one was never sent, and the answer for one was lost.
-fn good() -> (Vec<v1::Order>, Value) {
+fn good_run() -> (Vec<v1::Order>, Value) {
     let orders = vec![
         order("a", FIRST, 12, OrderStatus::Filled),
         order("b", FIRST, 14, OrderStatus::Rejected),
@@ -70,8 +74,8 @@ fn good() -> (Vec<v1::Order>, Value) {
 }
 
 /// Returns the judge's result for a good run after a change.
-fn found(change: impl FnOnce(&mut Vec<v1::Order>, &mut Value)) -> String {
-    let (mut orders, mut ledger) = good();
+fn verdict_after(change: impl FnOnce(&mut Vec<v1::Order>, &mut Value)) -> String {
+    let (mut orders, mut ledger) = good_run();
     change(&mut orders, &mut ledger);
     let ledger: Ledger = serde_json::from_value(ledger).expect("it is a ledger");
     match judge(&orders, &ledger, &reigns()) {
@@ -83,32 +87,44 @@ fn found(change: impl FnOnce(&mut Vec<v1::Order>, &mut Value)) -> String {
 #[test]
 fn judge_detects_wrong_trades() {
     assert_eq!(
-        found(|_, _| {}),
+        verdict_after(|_, _| {}),
         r#"{"authorized":4,"placed":2,"sent_late":1,"held_up":0,"unknown":2,"traders":2}"#
     );
     let cases: [(&str, String); 14] = [
-        ("not 10", found(|orders, _| orders[0].authorized_serial = Some(31))),
-        ("the lease was free", found(|orders, _| orders[0].authorized_serial = Some(FREE + 1))),
-        ("had not been granted yet", found(|orders, _| orders[0].authorized_serial = Some(FIRST))),
-        ("sent twice", found(|_, ledger| ledger["requests"][1] = request("a", 1600, 400, Some(-2010)))),
-        ("never authorised", found(|_, ledger| ledger["requests"][1]["client_order_id"] = json!("x"))),
-        ("but authorised", found(|_, ledger| ledger["requests"][0]["quantity"] = json!("0.002"))),
-        ("but authorised", found(|_, ledger| ledger["requests"][0]["timestamp"] = json!("1001"))),
-        ("was not rejected as late", found(|_, ledger| ledger["requests"][2]["arrived_ms"] = json!(3001))),
-        ("it was executed after 3000", found(|_, ledger| ledger["requests"][2]["executed_ms"] = json!(3001))),
-        ("was never sent", found(|_, ledger| ledger["orders"][0]["clientOrderId"] = json!("c"))),
-        ("the statuses differ", found(|_, ledger| ledger["orders"][0]["status"] = json!("EXPIRED"))),
+        ("not 10", verdict_after(|orders, _| orders[0].authorized_serial = Some(31))),
+        ("the lease was free", verdict_after(|orders, _| orders[0].authorized_serial = Some(FREE + 1))),
+        ("had not been granted yet", verdict_after(|orders, _| orders[0].authorized_serial = Some(FIRST))),
+        (
+            "sent twice",
+            verdict_after(|_, ledger| ledger["requests"][1] = request("a", 1600, 400, Some(-2010))),
+        ),
+        (
+            "never authorised",
+            verdict_after(|_, ledger| ledger["requests"][1]["client_order_id"] = json!("x")),
+        ),
+        ("but authorised", verdict_after(|_, ledger| ledger["requests"][0]["quantity"] = json!("0.002"))),
+        ("but authorised", verdict_after(|_, ledger| ledger["requests"][0]["timestamp"] = json!("1001"))),
+        (
+            "was not rejected as late",
+            verdict_after(|_, ledger| ledger["requests"][2]["arrived_ms"] = json!(3001)),
+        ),
+        (
+            "it was executed after 3000",
+            verdict_after(|_, ledger| ledger["requests"][2]["executed_ms"] = json!(3001)),
+        ),
+        ("was never sent", verdict_after(|_, ledger| ledger["orders"][0]["clientOrderId"] = json!("c"))),
+        ("the statuses differ", verdict_after(|_, ledger| ledger["orders"][0]["status"] = json!("EXPIRED"))),
         (
             "filled quantities differ",
-            found(|_, ledger| ledger["orders"][0]["executedQty"] = json!("0.00200000")),
+            verdict_after(|_, ledger| ledger["orders"][0]["executedQty"] = json!("0.00200000")),
         ),
-        ("quarantined or overfilled", found(|orders, _| orders[2].flags.push("quarantined".into()))),
+        ("quarantined or overfilled", verdict_after(|orders, _| orders[2].flags.push("quarantined".into()))),
         (
             "does not have the order",
-            found(|orders, _| orders[2] = order("c", SECOND, 31, OrderStatus::Filled)),
+            verdict_after(|orders, _| orders[2] = order("c", SECOND, 31, OrderStatus::Filled)),
         ),
     ];
-    for (what, said) in cases {
-        assert!(said.contains(what), "{what:?} is not found: {said}");
+    for (expected_text, verdict) in cases {
+        assert!(verdict.contains(expected_text), "{expected_text:?} is not found: {verdict}");
     }
 }

@@ -17,6 +17,7 @@ strategies.manual = { accounts = ["main"], lease = "manual" }
 kind = "binance-spot"
 "#;
 
+/// Results of the checks of one account without a fault. `way` is the route to the exchange.
 const ALL_WELL: &str = "way ok, clock ok, key ok, events ok";
 
 /// Cluster of one node without a desk.
@@ -66,10 +67,13 @@ fn check_names_faults_of_exchange() {
             (block("websockets"), "way ok, clock ok, key ok, events warning", "403"),
             (block("location"), "way critical", "451"),
         ];
+
+        // Each step changes the exchange. The check must find the same through the node and from its config
+        // file.
         for ((path, body), expected, cause) in steps {
             single.trader.control(path, &body).await?;
-            finds(&single.trader.attempt("venue check").await?, expected, cause)?;
-            finds(&single.check_file(str::to_owned).await?, expected, cause)?;
+            ensure_findings(&single.trader.attempt("venue check").await?, expected, cause)?;
+            ensure_findings(&single.check_file(str::to_owned).await?, expected, cause)?;
         }
         ensure!(single.ledger().await?["orders"] == json!([]), "a check placed an order");
         Ok(())
@@ -82,26 +86,30 @@ fn check_names_faults_of_file() {
         let single = SingleNode::start().await?;
         let (exchange, closed) =
             (single.desk.exchange.address(), format!("127.0.0.1:{}", single.desk.ports.base + 900));
-        finds(&single.check_file(|file| file.replace(&exchange, &closed)).await?, "way critical", &closed)?;
+        ensure_findings(
+            &single.check_file(|file| file.replace(&exchange, &closed)).await?,
+            "way critical",
+            &closed,
+        )?;
 
         let routes = format!("{closed}\"\nfallback_urls = [\"http://{exchange}\"]");
         let checked = single.check_file(|file| file.replace(&format!("{exchange}\""), &routes)).await?;
-        finds(&checked, &format!("way warning, {ALL_WELL}"), &closed)?;
+        ensure_findings(&checked, &format!("way warning, {ALL_WELL}"), &closed)?;
 
         let checked = single.check_file(|file| file.replace("/secret", "/lost")).await?;
-        finds(&checked, "way ok, clock ok, key critical", "/lost")?;
+        ensure_findings(&checked, "way ok, clock ok, key critical", "/lost")?;
 
         let (_, key) =
             single.file().settings.split_once("[accounts.main]").context("the file has the account")?;
         let checked = single.check_file(|file| format!("{file}[accounts.twin]{key}")).await?;
-        finds(&checked, &format!("{ALL_WELL}, key critical"), "as does that of main")?;
+        ensure_findings(&checked, &format!("{ALL_WELL}, key critical"), "as does that of main")?;
 
         let one_down = Cli::new(&[single.file().api(), closed.clone()]).run_json(&["venue", "check"]).await?;
-        finds(&one_down, &format!("{ALL_WELL}, node critical"), &closed)?;
+        ensure_findings(&one_down, &format!("{ALL_WELL}, node critical"), &closed)?;
         Cli::new(&[closed]).run_json(&["venue", "check"]).await?.expect(5, "UNREACHABLE")?;
 
         single.apply(&format!("accounts.new = {{ venue = \"sim\", mode = \"gateway\" }}{DESK}")).await?;
-        finds(
+        ensure_findings(
             &single.trader.attempt("venue check sim").await?,
             &format!("{ALL_WELL}, key critical"),
             "[accounts.new]",
@@ -123,7 +131,7 @@ fn check_logs_and_obeys_ban() {
         trader.wait_for("breaker list", |breakers| breakers[0]["state"] == "banned").await?;
 
         let sent_before = single.ledger().await?["requests_while_banned"].clone();
-        finds(&trader.attempt("venue check").await?, "way critical", "banned")?;
+        ensure_findings(&trader.attempt("venue check").await?, "way critical", "banned")?;
         trader.attempt("desk symbols sim").await?.expect(8, "BREAKER_OPEN")?;
         ensure!(
             single.ledger().await?["requests_while_banned"] == sent_before,
@@ -145,8 +153,8 @@ fn check_leaves_out_foreign_accounts() {
         let (admin, operator) = (log_in("admin").await?, log_in("operator").await?);
         admin.json(&["user", "enforce", "on", "--reason", "test"]).await?;
         single.trader.attempt("venue check").await?.expect(4, "LOGIN_REQUIRED")?;
-        finds(&admin.run_json(&["venue", "check"]).await?, ALL_WELL, "main")?;
-        finds(&operator.run_json(&["venue", "check"]).await?, "way ok, clock ok", "sim")
+        ensure_findings(&admin.run_json(&["venue", "check"]).await?, ALL_WELL, "main")?;
+        ensure_findings(&operator.run_json(&["venue", "check"]).await?, "way ok, clock ok", "sim")
     });
 }
 
@@ -181,7 +189,7 @@ impl SingleNode {
 }
 
 /// Fails unless the checks have these results and the exit code that follows, each fault has a remedy, and the cause is named.
-fn finds(checked: &CommandResult, expected: &str, cause: &str) -> Result<()> {
+fn ensure_findings(checked: &CommandResult, expected: &str, cause: &str) -> Result<()> {
     let findings: Vec<Value> = serde_json::from_value(checked.json()?)?;
     let results: Vec<_> =
         findings.iter().map(|result| format!("{} {}", result["check"], result["status"])).collect();

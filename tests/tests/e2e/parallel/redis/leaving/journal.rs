@@ -47,6 +47,7 @@ impl Journal {
     }
 }
 
+/// Fails if a term begins before the one before it has ended.
 pub(super) fn one_leader_at_a_time(terms: &[Term]) -> Result<()> {
     for [earlier, later] in terms.array_windows() {
         ensure!(earlier.until <= later.since, "two leaders: {earlier:?} and {later:?}");

@@ -1,4 +1,7 @@
 //! An operator who types the commands of `docs/leaving-redis.md`, and follows its advice when an output differs.
+//!
+//! `FLOOR` is the page's name for a number above all tokens of the old server, at which the tokens of the new
+//! one begin.
 
 use std::time::{Duration, Instant};
 
@@ -82,7 +85,7 @@ fn token_shown(site: &Site, command: &str, outputs: &[String]) -> Option<u64> {
 fn greatest_number(outputs: &[String]) -> Option<u64> {
     outputs
         .iter()
-        .filter_map(|said| said.trim_matches(|letter: char| !letter.is_ascii_digit()).parse().ok())
+        .filter_map(|output| output.trim_matches(|letter: char| !letter.is_ascii_digit()).parse().ok())
         .max()
 }
 
@@ -122,6 +125,8 @@ pub(super) async fn follow(
         let Some(outputs) =
             run(site, step, floor).await.with_context(|| format!("{title}: {}", step.command))?
         else {
+            // The output differs from the page, so the operator follows its advice: ask again, or close Redis
+            // once more.
             match step.command {
                 FIND_LEADER => sleep(TTL).await,
                 command if command.contains("EACH GET") => place = close,
@@ -157,6 +162,7 @@ pub(super) async fn run(site: &mut Site, step: &Step<'_>, floor: u64) -> Result<
 
     let mut outputs = Vec::new();
     match Vec::from_iter(command.splitn(4, ' '))[..] {
+        // The page waits for a lock to expire, and the locks of this test are shorter.
         ["sleep", "10"] => sleep(TTL).await,
         ["systemctl", "enable", "--now", unit] => site.start_bot(step.host, unit).await?,
         ["systemctl", "disable", "--now", units] => {
@@ -172,8 +178,8 @@ pub(super) async fn run(site: &mut Site, step: &Step<'_>, floor: u64) -> Result<
                 _ => bail!("an unknown host"),
             };
             for &port in ports {
-                let Some(said) = ask(site, port, request, &expected).await? else { return Ok(None) };
-                outputs.push(said);
+                let Some(output) = ask(site, port, request, &expected).await? else { return Ok(None) };
+                outputs.push(output);
             }
         }
         _ => bail!("an unknown program"),
@@ -188,14 +194,14 @@ async fn ask(site: &Site, port: u16, request: &str, expected: &str) -> Result<Op
     let attempt = || async {
         attempts.set(attempts.get() + 1);
         let ran = Command::new("sh").args(["-c", &line]).arg(&site.tools.redis_cli).output().await?;
-        let said = String::from_utf8(ran.stdout)?;
-        ensure!(ran.status.success() && !said.starts_with("(error)"), "{said}");
+        let output = String::from_utf8(ran.stdout)?;
+        ensure!(ran.status.success() && !output.starts_with("(error)"), "{output}");
 
         // An attempt that failed can have been executed all the same.
-        let was_executed_before = attempts.get() > 1 && changes_election(&line) && said.trim() == "(nil)";
-        let is_expected = was_executed_before || manual::is_like(&said, expected);
-        ensure!(is_expected || !request.starts_with("INFO"), "{said}");
-        Ok(Some(is_expected.then_some(said)))
+        let was_executed_before = attempts.get() > 1 && changes_election(&line) && output.trim() == "(nil)";
+        let is_expected = was_executed_before || manual::is_like(&output, expected);
+        ensure!(is_expected || !request.starts_with("INFO"), "{output}");
+        Ok(Some(is_expected.then_some(output)))
     };
     wait::until(SHOWN_WITHIN, "an answer", attempt).await
 }
