@@ -1,4 +1,6 @@
 //! Writes a data directory in the present format, which later builds must open: `cargo xtask fixture N`.
+//!
+//! A life is one run of the node's process, from its start to its kill.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -140,13 +142,13 @@ fn fixture_of_present_format_is_written() {
 /// Writes the directory in two lives of a node: it is killed after its snapshot, started again, and killed while it works.
 /// Returns the data directory, which is below `place`, and its contents.
 async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
-    let days = LogClock::new(place)?;
+    let log_clock = LogClock::new(place)?;
     let setup = Setup {
         desk_file: None,
         exchange_flags: fixture_futures::exchange_flags(),
         node_count: 1,
         settings: format!("{SNAPSHOT_SOON}{SETTINGS}"),
-        environment: vec![(TEST_STOPWATCH.into(), days.file().into())],
+        environment: vec![(TEST_STOPWATCH.into(), log_clock.file().into())],
         data: Some(place.into()),
         ..Setup::example()
     };
@@ -160,13 +162,14 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     let cluster_id = cli.status().await?.cluster_id.context("a founded cluster has an id")?;
     let mut expected = Expected { cluster_id, ..Expected::default() };
     let mut redis = Connection::open(node.file.redis_port()).await?;
-    set(&mut redis, &mut expected, 0, "plain", "value").await?;
-    set(&mut redis, &mut expected, 3, "in:database:3", "other").await?;
-    lease(&mut redis, &mut expected, "desk", "alice").await?;
-    lease(&mut redis, &mut expected, "venue", "bob").await?;
+    set_key(&mut redis, &mut expected, 0, "plain", "value").await?;
+    set_key(&mut redis, &mut expected, 3, "in:database:3", "other").await?;
+    acquire_lease(&mut redis, &mut expected, "desk", "alice").await?;
+    acquire_lease(&mut redis, &mut expected, "venue", "bob").await?;
     redis.ask(&["LEASE.RELEASE", "venue", "bob"]).await?;
     expected.leases.pop();
-    lease(&mut redis, &mut expected, "venue", "carol").await?;
+    acquire_lease(&mut redis, &mut expected, "venue", "carol").await?;
+
     let token = expected.leases[0].token;
     fixture_desk::set_switches(&cli).await?;
     let mut closed = fixture_desk::trade(&cli, "first", token).await?;
@@ -178,27 +181,34 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     fixture_books::cancel_all(&trader, node.file.http_port(), "bob", "canceled").await?;
     fixture_books::keep(&trader, node.file.http_port(), "USDT").await?;
     expected.logins = fixture_users::add(&cli, node.file.http_port(), "first").await?;
-    days.pass(1)?;
+
+    // A day of log time moves the closed orders to the history.
+    log_clock.pass(1)?;
     fixture_desk::archived(&cli, &closed).await?;
+
+    // The log gets a second segment.
     let filler = "x".repeat(FILLER_BYTES);
-    all(&mut redis, FILLERS, &["SET", "filler", &filler]).await?;
+    pipeline(&mut redis, FILLERS, &["SET", "filler", &filler]).await?;
     redis.ask(&["DEL", "filler"]).await?;
     redis.ask(&["SCRIPT", "LOAD", "return 'flushed'"]).await?;
     redis.ask(&["SCRIPT", "FLUSH"]).await?;
-    everything(&mut redis, &mut expected, "first").await?;
+    write_all_kinds(&mut redis, &mut expected, "first").await?;
+
+    // Flushes of an empty database seal a history file.
     redis.ask(&["SELECT", "15"]).await?;
-    all(&mut redis, FLUSHES, &["FLUSHDB"]).await?;
+    pipeline(&mut redis, FLUSHES, &["FLUSHDB"]).await?;
     redis.ask(&["SELECT", "0"]).await?;
     for _ in 0..COUNTS {
         redis.ask(&["INCR", "orders"]).await?;
     }
+
     let port = node.file.first_port;
     wait::until(WRITTEN_WITHIN, "a snapshot", || async {
         let status = grpc::cluster(port)?.status(StatusRequest { quorum_wait_ms: 0 }).await?.into_inner();
         Ok(status.node.is_some_and(|node| node.snapshot_index > 0).then_some(()))
     })
     .await?;
-    count_on(&mut redis).await?;
+    count_until_state_is_written(&mut redis).await?;
     let mut file = node.kill().await?;
 
     file.settings = file.settings.replace(SNAPSHOT_SOON, "");
@@ -208,9 +218,11 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     formats::active(&cli).await?;
     let log = std::fs::read_to_string(node.file.log())?;
     ensure!(log.contains(READ_BACK), "the node did not restore its state from the state store");
+
+    // The second life takes no snapshot, so later builds read all of this from the log.
     let mut redis = Connection::open(node.file.redis_port()).await?;
-    set(&mut redis, &mut expected, 0, "last", "after the snapshot").await?;
-    everything(&mut redis, &mut expected, "second").await?;
+    set_key(&mut redis, &mut expected, 0, "last", "after the snapshot").await?;
+    write_all_kinds(&mut redis, &mut expected, "second").await?;
     fixture_desk::trade(&cli, "second", token).await?;
     fixture_gateway::trade(&trader).await?;
     fixture_gateway::trade_lists(&trader).await?;
@@ -218,12 +230,15 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     fixture_books::rest_as(&mut trader, "carol").await?;
     fixture_books::keep(&trader, node.file.http_port(), "ETH").await?;
     expected.logins.extend(fixture_users::add(&cli, node.file.http_port(), "second").await?);
-    lease(&mut redis, &mut expected, "late", "dave").await?;
-    count_on(&mut redis).await?;
+    acquire_lease(&mut redis, &mut expected, "late", "dave").await?;
+    count_until_state_is_written(&mut redis).await?;
     let count = redis.ask(&["INCR", "orders"]).await?.integer()?;
     expected.counters.push(Counter { key: "orders".into(), count });
     let history = cli.json(&["history"]).await?;
     expected.tenures = history.as_array().context("a history is a list")?.clone();
+
+    // The node is killed amid unfinished work: an unknown order, a flatten, a mass cancel and unanswered
+    // writes.
     fixture_gateway::lose_order(&trader, "SUBMIT_UNKNOWN").await?;
     fixture_futures::begin_flatten(&second, node.file.http_port()).await?;
     fixture_books::lose_cancels(&trader).await?;
@@ -235,6 +250,7 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     // Later builds open the directory without the exchange, too.
     let file = NodeFile { settings: SETTINGS.into(), ..node.kill().await? };
     fixture_desk::record_output(file, &cli, &mut expected).await?;
+
     expected.sealed = names(&data, "history")?;
     for directory in ["history", "snap", "wal"] {
         ensure!(!names(&data, directory)?.is_empty(), "{directory} is empty");
@@ -242,7 +258,8 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     Ok((data, expected))
 }
 
-async fn set(
+/// Sets a key in a database, and adds it to the expected data.
+async fn set_key(
     redis: &mut Connection,
     expected: &mut Expected,
     database: u8,
@@ -257,7 +274,7 @@ async fn set(
 }
 
 /// Writes data under the name of a life, and records the replies to the questions about it.
-async fn everything(redis: &mut Connection, expected: &mut Expected, life: &str) -> Result<()> {
+async fn write_all_kinds(redis: &mut Connection, expected: &mut Expected, life: &str) -> Result<()> {
     let requests = |table: &str| -> Vec<Vec<String>> {
         let lines = table.lines().filter(|line| !line.trim().is_empty());
         lines.map(|line| line.split_whitespace().map(|word| word.replace('*', life)).collect()).collect()
@@ -276,7 +293,13 @@ async fn everything(redis: &mut Connection, expected: &mut Expected, life: &str)
     Ok(())
 }
 
-async fn lease(redis: &mut Connection, expected: &mut Expected, name: &str, holder: &str) -> Result<()> {
+/// Acquires a lease, and adds it to the expected data.
+async fn acquire_lease(
+    redis: &mut Connection,
+    expected: &mut Expected,
+    name: &str,
+    holder: &str,
+) -> Result<()> {
     let grant = redis.ask(&["LEASE.ACQUIRE", name, holder, "PX", LEASE_MS]).await?;
     let token = grant.array()?[1].integer()?;
     ensure!(token > expected.token_max, "token {token} after {}", expected.token_max);
@@ -286,7 +309,7 @@ async fn lease(redis: &mut Connection, expected: &mut Expected, name: &str, hold
 }
 
 /// Sends the same request many times at once.
-async fn all(redis: &mut Connection, count: usize, request: &[&str]) -> Result<()> {
+async fn pipeline(redis: &mut Connection, count: usize, request: &[&str]) -> Result<()> {
     let request: Vec<&[u8]> = request.iter().map(|argument| argument.as_bytes()).collect();
     for _ in 0..count {
         redis.push(&request);
@@ -299,7 +322,8 @@ async fn all(redis: &mut Connection, count: usize, request: &[&str]) -> Result<(
     Ok(())
 }
 
-async fn count_on(redis: &mut Connection) -> Result<()> {
+/// Increments a counter for [`STATE_WRITTEN_WITHIN`], so that the state store is written and flushed.
+async fn count_until_state_is_written(redis: &mut Connection) -> Result<()> {
     let started = Instant::now();
     while started.elapsed() < STATE_WRITTEN_WITHIN {
         redis.ask(&["INCR", "orders"]).await?;
@@ -308,6 +332,7 @@ async fn count_on(redis: &mut Connection) -> Result<()> {
     Ok(())
 }
 
+/// Returns the sorted paths of the files in a subdirectory, relative to the data directory.
 fn names(data: &Path, directory: &str) -> Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in std::fs::read_dir(data.join(directory))? {
@@ -317,6 +342,7 @@ fn names(data: &Path, directory: &str) -> Result<Vec<String>> {
     Ok(names)
 }
 
+/// Writes the data directory into a compressed archive.
 fn pack(data: &Path, archive: &Path) -> Result<()> {
     // An archive cannot hold the socket, and cannot compress the ballast. A node creates both anew.
     for name in ["admin.sock", "wal/ballast"] {

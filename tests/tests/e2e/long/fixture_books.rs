@@ -20,6 +20,8 @@ pub(crate) async fn keep(trader: &Trader, http_port: u16, asset: &str) -> Result
     for finding in trader.run("reconcile findings").await?.as_array().into_iter().flatten() {
         trader.run(&format!("reconcile accept {} --reason withdrawn --yes", finding["id"])).await?;
     }
+
+    // A withdrawal whose event is lost becomes a finding.
     trader.control("/faults", &json!({"faults": [{"on": "event", "do": "lose"}]})).await?;
     trader.control("/deposit", &transfer("-2")).await?;
     trader.wait_for("reconcile findings", has_asset).await?;

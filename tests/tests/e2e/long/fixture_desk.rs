@@ -101,16 +101,17 @@ pub(crate) async fn set_switches(cli: &Cli) -> Result<()> {
 
 /// Creates the orders of one life of the node, under the lease `desk`. Returns the numbers of those that are closed.
 pub(crate) async fn trade(cli: &Cli, life: &str, token: i64) -> Result<Vec<String>> {
-    let new = |key: &str, other: &str| {
+    let authorize_command = |key: &str, other: &str| {
         format!(
             "order authorize --account sim --strategy mm --symbol BTCUSDT --side buy --type limit --quantity 0.001 \
              --price 60000 --lease desk --token {token} --key {key}-{life} {other}"
         )
     };
+
     let mut closed = Vec::new();
     for (key, report, status) in REPORTS {
-        let mut order = run(cli, &new(key, "--trader ann")).await?;
-        let id = number(&order)?;
+        let mut order = run(cli, &authorize_command(key, "--trader ann")).await?;
+        let id = order_id(&order)?;
         for report in report.split('/').filter(|report| !report.is_empty()) {
             order = run(cli, &format!("order report {id} {report}")).await?;
         }
@@ -119,20 +120,24 @@ pub(crate) async fn trade(cli: &Cli, life: &str, token: i64) -> Result<Vec<Strin
             closed.push(id);
         }
     }
-    let canceled = number(&run(cli, &new("cancel", "--trader ann")).await?)?;
+
+    let canceled = order_id(&run(cli, &authorize_command("cancel", "--trader ann")).await?)?;
     let canceled = run(cli, &format!("order cancel {canceled} --lease desk --token {token}")).await?;
     ensure!(canceled["order"]["status"] == "PENDING_CANCEL", "{canceled}");
-    let replaced = number(&run(cli, &new("replace", "--trader ann")).await?)?;
+
+    let replaced = order_id(&run(cli, &authorize_command("replace", "--trader ann")).await?)?;
     run(cli, &format!("order report {replaced} --acknowledged")).await?;
     run(
         cli,
         &format!("order replace {replaced} --key new-{life} --price 60001 --lease desk --token {token}"),
     )
     .await?;
-    let words = new("held", &format!("--trader {STOPPED} --hold 1h"));
+
+    let words = authorize_command("held", &format!("--trader {STOPPED} --hold 1h"));
     let held = cli.run_json(&words.split_whitespace().collect::<Vec<_>>()).await?.expect(8, "KILLED")?;
     ensure!(held.json()?["status"] == "INTENT", "{held:?}");
-    let words = new("denied", "--trader ann").replace("--quantity 0.001", "--quantity 2");
+
+    let words = authorize_command("denied", "--trader ann").replace("--quantity 0.001", "--quantity 2");
     cli.run_json(&words.split_whitespace().collect::<Vec<_>>()).await?.expect(8, "LIMIT")?;
     Ok(closed)
 }
@@ -191,11 +196,12 @@ fn keep_day_figures(json: &mut Value) {
     }
 }
 
+/// Runs a command line with `-o json`, and returns its output. Fails if the command does.
 pub(crate) async fn run(cli: &Cli, words: &str) -> Result<Value> {
     cli.json(&words.split_whitespace().collect::<Vec<_>>()).await
 }
 
-fn number(order: &Value) -> Result<String> {
+fn order_id(order: &Value) -> Result<String> {
     Ok(order["order_id"].as_u64().with_context(|| format!("no order: {order}"))?.to_string())
 }
 

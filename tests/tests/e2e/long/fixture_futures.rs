@@ -73,6 +73,7 @@ pub(crate) async fn open(desk: &mut Desk, spot_desk: &str) -> Result<[Trader; 3]
     Ok([trader(HEDGE).await?, trader(ONE_WAY[0]).await?, trader(ONE_WAY[1]).await?])
 }
 
+/// Returns the tables of the desk file for an account and its strategy.
 fn tables(account: &str) -> String {
     let (mode, margin) = if account == HEDGE { ("hedge", "cross") } else { ("one-way", "isolated") };
     format!(
@@ -113,6 +114,7 @@ pub(crate) async fn trade(hedge: &Trader, one_way: &Trader) -> Result<()> {
     hedge.wait_status(triggered, "FILLED").await?;
     hedge.place(&stop, "OPEN").await?;
 
+    // The one-way account is liquidated, accepts the finding, and opens a new position.
     let positions = format!("position list --account {}", one_way.account);
     one_way.place(MARKET, "FILLED").await?;
     one_way.control("/futures/liquidate", &json!({"account": one_way.account, "symbol": "BTCUSDT"})).await?;

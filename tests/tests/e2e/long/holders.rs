@@ -105,6 +105,8 @@ impl Holder {
             match answer.and_then(|answer| answer) {
                 Ok(reply) if !is_uncertain(&reply) => {
                     ensure!(reply.error().is_none(), "refused: {reply:?}");
+
+                    // The reply begins with 1 for a success, and the token.
                     let grant = reply.array()?;
                     ensure!(grant[0].integer()? == 1, "the lease is lost: {reply:?}");
                     ensure!(grant[1].integer()? == self.token, "the token was {}: {reply:?}", self.token);
@@ -122,6 +124,7 @@ impl Holder {
         }
     }
 
+    /// Sends `LEASE.ACQUIRE` or `LEASE.RENEW` to the present node, and returns its reply.
     async fn ask(&mut self, verb: &str) -> Result<Value> {
         let node = self.at % self.ports.len();
         // The connection is taken out: one that failed, or whose answer was not awaited, is not used again.

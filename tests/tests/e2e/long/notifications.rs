@@ -64,7 +64,7 @@ fn each_fault_is_one_incident() {
             let faults =
                 stream::iter([KilledFollower, KilledLeader, LostQuorum, ExchangeOutage, DeadStandby]);
             let mut results =
-                faults.map(async |fault| (fault, suffer(fault).await)).buffer_unordered(CLUSTERS_MAX);
+                faults.map(async |fault| (fault, run_fault(fault).await)).buffer_unordered(CLUSTERS_MAX);
 
             let mut failures = Vec::new();
             while let Some((fault, result)) = results.next().await {
@@ -80,7 +80,7 @@ fn each_fault_is_one_incident() {
 }
 
 /// Makes a fault, restarts the nodes that are left in the middle of it, and repairs it. Returns the times of the messages.
-async fn suffer(fault: Fault) -> Result<Value> {
+async fn run_fault(fault: Fault) -> Result<Value> {
     let mut watched = Watched::start().await?;
     let leader = watched.desk.leader().await?;
     let follower = (leader + 1) % 3;
@@ -105,6 +105,7 @@ async fn suffer(fault: Fault) -> Result<Value> {
     let killed = try_join_all(killed.into_iter().map(Node::kill)).await?;
     let start = watched.webhook.wait_for("start", code, began, STARTS_WITHIN).await?;
 
+    // A restart in the middle of the fault must not send its message a second time.
     sleep(FAULT_LENGTH / 2).await;
     let survivors = try_join_all(watched.desk.nodes.drain(..).map(Node::kill)).await?;
     watched.desk.nodes = try_join_all(survivors.into_iter().map(NodeFile::start)).await?;
@@ -150,7 +151,7 @@ fn planned_work_sends_nothing() {
             });
             figures::record("notifications_quiet", &figure)?;
 
-            // The silence counts only if the nodes can still speak.
+            // The absence of messages proves something only if the nodes can still send one.
             let engaged = Instant::now();
             watched.operate(&["kill-switch", "engage", "--scope", "all"]).await?;
             watched.webhook.wait_for("start", "kill_switch_engaged", engaged, STARTS_WITHIN).await.map(drop)

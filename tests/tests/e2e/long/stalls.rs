@@ -23,11 +23,12 @@ const PERIOD: Duration = Duration::from_secs(2);
 const STALLS_SHARE_MIN: u64 = 2;
 
 /// Pause between two checks of the acknowledged requests, and the accuracy of gaps.
-const LOOK: Duration = Duration::from_millis(2);
+const POLL_PAUSE: Duration = Duration::from_millis(2);
 
 /// Longest time without an acknowledged write. Nothing in this test explains a longer one.
 const GAP_MAX: Duration = Duration::from_secs(20);
 
+/// Time between two lines of progress.
 const PROGRESS: Duration = Duration::from_secs(60);
 
 /// Time for the start and for reading everything back, after which a run that hangs ends.
@@ -49,6 +50,7 @@ async fn soak(length: Duration) -> Result<()> {
     let before = cluster.wait_ready().await?;
     let pids = cluster.pids().await?;
     let rss_start = resident_mib(&pids)?;
+
     let mut load = Load::start(&Options::full("soak", cluster.redis_ports()));
     let end = Instant::now() + length;
     let (stalls, gap, kept) = tokio::try_join!(
@@ -56,11 +58,12 @@ async fn soak(length: Duration) -> Result<()> {
         watch(&mut load, &pids, end),
         holders::keep(cluster.redis_ports(), end),
     )?;
+
     let rss_end = resident_mib(&pids)?;
-    let ledgers: Vec<ClientHistory> =
-        load.finish().await?.into_iter().map(|account| account.ledger).collect();
+    let ledgers: Vec<ClientHistory> = load.finish().await?.into_iter().map(|client| client.ledger).collect();
     let after = cluster.wait_ready().await?;
     let changes = changes_since(&cluster, before.term).await?;
+
     let (took, took_max) = figures::median_and_worst(&stalls);
     let (renewal, renewal_max) = figures::median_and_worst(&kept.renewals);
     let figure = json!({
@@ -68,8 +71,8 @@ async fn soak(length: Duration) -> Result<()> {
         "stalls": stalls.len(), "stall_ms": figures::millis(took), "stall_max_ms": figures::millis(took_max),
         "stall_period_ms": figures::millis(PERIOD), "syncs_over_128_ms_by_node": slow_syncs(&cluster).await?,
         "elections": after.term - before.term, "leader_changes": changes,
-        "acknowledged": sum(&ledgers, |l| l.acknowledged), "unknown": sum(&ledgers, |l| l.unknown),
-        "refused": sum(&ledgers, |l| l.refused), "overtaken": sum(&ledgers, |l| l.overtaken),
+        "acknowledged": sum(&ledgers, |ledger| ledger.acknowledged), "unknown": sum(&ledgers, |ledger| ledger.unknown),
+        "refused": sum(&ledgers, |ledger| ledger.refused), "overtaken": sum(&ledgers, |ledger| ledger.overtaken),
         "longest_gap_ms": figures::millis(gap),
         "leases_held": kept.leases, "leases_lost": kept.lost.len(), "renewals": kept.renewals.len(),
         "renewal_retries": kept.retries, "renewal_p50_ms": figures::millis(renewal),
@@ -105,9 +108,13 @@ async fn stall_leaders(cluster: &Cluster, pids: &BTreeMap<u64, u32>, end: Instan
 /// Returns the longest time without an acknowledged write of any client. Fails if a client ends early.
 async fn watch(load: &mut Load, pids: &BTreeMap<u64, u32>, end: Instant) -> Result<Duration> {
     let started = Instant::now();
-    let (mut longest, mut last, mut last_at, mut told_at) = (Duration::ZERO, 0, started, started);
+    let mut longest = Duration::ZERO;
+    // The number of acknowledged writes, and the time at which it last grew.
+    let (mut last, mut last_at) = (0, started);
+    let mut printed_at = started;
+
     while Instant::now() < end {
-        sleep(LOOK).await;
+        sleep(POLL_PAUSE).await;
         load.check_alive().await?;
         if load.acknowledged() > last {
             last = load.acknowledged();
@@ -115,8 +122,9 @@ async fn watch(load: &mut Load, pids: &BTreeMap<u64, u32>, end: Instant) -> Resu
             last_at = Instant::now();
         }
         ensure!(last_at.elapsed() < GAP_MAX, "nothing acknowledged for {GAP_MAX:?}");
-        if told_at.elapsed() >= PROGRESS {
-            told_at = Instant::now();
+
+        if printed_at.elapsed() >= PROGRESS {
+            printed_at = Instant::now();
             let minutes = started.elapsed().as_secs() / 60;
             let rss = resident_mib(pids)?;
             eprintln!("{minutes} min: {last} acknowledged, longest gap {longest:?}, RSS {rss:?} MiB");
@@ -129,7 +137,8 @@ async fn watch(load: &mut Load, pids: &BTreeMap<u64, u32>, end: Instant) -> Resu
 async fn changes_since(cluster: &Cluster, term: u64) -> Result<Vec<Value>> {
     let history = cluster.cli().json(&["history"]).await?;
     let changes = history.as_array().context("a history is a list")?;
-    let since = changes.iter().filter(|change| change["term"].as_u64().is_some_and(|its| its > term));
+    let since =
+        changes.iter().filter(|change| change["term"].as_u64().is_some_and(|change_term| change_term > term));
     Ok(since.cloned().collect())
 }
 

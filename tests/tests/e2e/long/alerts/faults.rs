@@ -66,6 +66,8 @@ async fn lost_quorum() -> Result<Value> {
         cluster.signal_pid(node, *pids.get(&node).context("a follower answers")?, Signal::KILL)?;
     }
     let figure = delivered(&prometheus, "TenureQuorumLost", "platform-pager", began).await?;
+
+    // The two dead nodes have alerts too, which that of the lost quorum must inhibit.
     let has_both =
         |alerts: &[Value]| alerts.iter().filter(|alert| alert["alertname"] == "TenureNodeDown").count() == 2;
     prometheus.alertmanager.wait_inhibited(DELIVERED_WITHIN, has_both).await?;
@@ -129,6 +131,7 @@ async fn stale_backup() -> Result<Value> {
     Ok(figure)
 }
 
+/// Starts a cluster with the example desk, and a Prometheus that scrapes it.
 async fn watched_desk() -> Result<(Cluster, Prometheus)> {
     let cluster = desk().await?;
     let prometheus = Prometheus::start(&cluster, &[]).await?;

@@ -91,7 +91,7 @@ async fn operate(cluster: &Cluster, halfway: Instant) -> Result<()> {
 async fn alerts(prometheus: &Prometheus, state: &str, minutes: u64) -> Result<Vec<Value>> {
     let query =
         format!("count by (alertname) (last_over_time(ALERTS{{alertstate={state:?}}}[{}m]))", minutes + 2);
-    Ok(prometheus.query(&query).await?.iter().map(|it| it["metric"]["alertname"].clone()).collect())
+    Ok(prometheus.query(&query).await?.iter().map(|sample| sample["metric"]["alertname"].clone()).collect())
 }
 
 /// Returns the queries that give no number.

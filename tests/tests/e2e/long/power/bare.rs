@@ -31,7 +31,7 @@ const RECOVERY_MAX_MS: u64 = 15;
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
 
 /// Number of acknowledged operations in the message of a failure.
-const TOLD: usize = 20;
+const OPERATIONS_SHOWN: usize = 20;
 
 /// State of the log that its records add up to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,7 +52,7 @@ enum Operation {
 
 /// Operations since the log was last found.
 #[derive(Default)]
-struct Account {
+struct History {
     /// State in which the log was found, which is durable.
     found: Log,
     /// Operations that were sent since then, in order.
@@ -64,21 +64,23 @@ struct Account {
 #[derive(Default)]
 struct Totals {
     records: usize,
+    /// Operations that survived a cut although they were not acknowledged.
     found_beyond: usize,
+    /// Cuts that came before the log was open.
     in_recovery: u64,
     cut_sectors: u64,
 }
 
 /// Cuts the power of a log `cuts` times and returns the figures.
-pub(super) async fn cut(cuts: u64, chance: &mut Rng) -> Result<Value> {
+pub(super) async fn cut(cuts: u64, rng: &mut Rng) -> Result<Value> {
     let program = std::env::var(PROGRAM).with_context(|| format!("{PROGRAM} is not set"))?;
     let place = RunDirectory::claim()?;
     let mut switch = PowerSwitch::new()?;
     let disk = Disk::make(&place, "bare", DISK_BYTES).await?;
-    let mut account = Account::default();
+    let mut history = History::default();
     let mut totals = Totals::default();
     for number in 0..cuts {
-        let life = live(&program, &disk, &mut switch, chance, &mut account, &mut totals).await;
+        let life = run_until_cut(&program, &disk, &mut switch, rng, &mut history, &mut totals).await;
         life.with_context(|| format!("cut {number}"))?;
         disk.restore().await?;
     }
@@ -90,26 +92,30 @@ pub(super) async fn cut(cuts: u64, chance: &mut Rng) -> Result<Value> {
 }
 
 /// Runs the program from its start to the cut.
-async fn live(
+async fn run_until_cut(
     program: &str,
     disk: &Disk,
     switch: &mut PowerSwitch,
-    chance: &mut Rng,
-    account: &mut Account,
+    rng: &mut Rng,
+    history: &mut History,
     totals: &mut Totals,
 ) -> Result<()> {
     let mut command = Command::new(program);
-    command.arg(disk.path()).arg(chance.draw().to_string()).stdin(Stdio::null()).stdout(Stdio::piped());
+    command.arg(disk.path()).arg(rng.draw().to_string()).stdin(Stdio::null()).stdout(Stdio::piped());
     let mut child =
         command.kill_on_drop(true).spawn().with_context(|| format!("{program} cannot be started"))?;
     let mut lines = BufReader::new(child.stdout.take().context("standard output is not piped")?).lines();
-    let in_recovery = chance.one_in(IN_RECOVERY_ONE_IN);
-    let until = chance.millis(0, if in_recovery { RECOVERY_MAX_MS } else { LIFE_MAX_MS });
-    let mut moment = std::pin::pin!(sleep(until));
-    let (mut is_on, mut found) = (true, Some(Log::default()));
+
+    let in_recovery = rng.one_in(IN_RECOVERY_ONE_IN);
+    let until = rng.millis(0, if in_recovery { RECOVERY_MAX_MS } else { LIFE_MAX_MS });
+    let mut cut_timer = std::pin::pin!(sleep(until));
+
+    let mut is_on = true;
+    // The log as the program reports it while it recovers; `None` once it is open. The timer of an ordinary cut starts then.
+    let mut found = Some(Log::default());
     loop {
         tokio::select! {
-            () = &mut moment, if is_on && (in_recovery || found.is_none()) => {
+            () = &mut cut_timer, if is_on && (in_recovery || found.is_none()) => {
                 switch.cut(&[disk]).await?;
                 is_on = false;
             }
@@ -117,13 +123,14 @@ async fn live(
                 let line = line.with_context(|| format!("no output in time; power: {is_on}"))??;
                 let Some(line) = line else { break };
                 let was_open = found.is_none();
-                account.read(&line, &mut found, totals).with_context(|| format!("output line {line:?}"))?;
+                history.read(&line, &mut found, totals).with_context(|| format!("output line {line:?}"))?;
                 if !was_open && found.is_none() && !in_recovery {
-                    moment.as_mut().reset(Instant::now() + until);
+                    cut_timer.as_mut().reset(Instant::now() + until);
                 }
             }
         }
     }
+
     let ended = timeout(ENDS_WITHIN, child.wait()).await.context("the program does not end")??;
     // The program must end by itself, with the error that it reported; anything else is a bug.
     ensure!(!is_on && ended.code() == Some(3), "the program ended with {ended}; power: {is_on}");
@@ -131,14 +138,16 @@ async fn live(
     Ok(())
 }
 
-impl Account {
+impl History {
+    /// Takes one line of the program's output. Until `opened`, the lines describe the log that it has
+    /// `found`. After that they report operations that were sent or acknowledged.
     fn read(&mut self, line: &str, found: &mut Option<Log>, totals: &mut Totals) -> Result<()> {
-        let (what, rest) = line.split_once(' ').context("unknown line")?;
-        if matches!(what, "failed") {
+        let (keyword, rest) = line.split_once(' ').context("unknown line")?;
+        if matches!(keyword, "failed") {
             return Ok(());
         }
-        ensure!(what != "refused", "the log is refused");
-        match (what, found.as_mut()) {
+        ensure!(keyword != "refused", "the log is refused");
+        match (keyword, found.as_mut()) {
             ("purged", Some(found)) => found.purged = rest.parse()?,
             ("vote", Some(found)) => found.vote = rest.parse()?,
             ("run", Some(found)) => found.runs.push(numbers(rest)?),
@@ -156,25 +165,28 @@ impl Account {
         Ok(())
     }
 
-    /// Compares the log that was found with every state that is permitted.
+    /// Fails unless the log that was found results from all acknowledged operations, and perhaps from some
+    /// that were sent after them. It then becomes the start of the next run.
     fn opened(&mut self, found: Log, totals: &mut Totals) -> Result<()> {
         let mut log = self.found.clone();
-        let mut is_found = None;
+        let mut matching_count = None;
         for done in 0..=self.sent.len() {
             if done >= self.acknowledged && log == found {
-                is_found = Some(done);
+                matching_count = Some(done);
             }
             if let Some(operation) = self.sent.get(done) {
                 log.apply(*operation);
             }
         }
-        let Some(done) = is_found else {
+
+        let Some(done) = matching_count else {
             let (before, acknowledged) = (&self.found, self.acknowledged);
-            let last = &self.sent[acknowledged.saturating_sub(TOLD)..];
+            let last = &self.sent[acknowledged.saturating_sub(OPERATIONS_SHOWN)..];
             bail!(
                 "{found:?} is not {before:?} after {acknowledged} operations or more; the last and the rest: {last:?}"
             );
         };
+
         totals.records += self.acknowledged;
         totals.found_beyond += done - self.acknowledged;
         *self = Self { found, ..Self::default() };
@@ -198,6 +210,7 @@ impl Log {
         }
     }
 
+    /// Removes the entries outside `first..=last`.
     fn keep(&mut self, first: u64, last: u64) {
         for run in &mut self.runs {
             *run = [run[0], run[1].max(first), run[2].min(last)];
@@ -219,6 +232,7 @@ fn operation(text: &str) -> Result<Operation> {
     })
 }
 
+/// Parses exactly `N` numbers that are separated by spaces.
 fn numbers<const N: usize>(text: &str) -> Result<[u64; N]> {
     let numbers: Vec<u64> = text.split(' ').map(str::parse).collect::<Result<_, _>>()?;
     numbers.try_into().map_err(|numbers| anyhow::anyhow!("{numbers:?} are not {N} numbers"))

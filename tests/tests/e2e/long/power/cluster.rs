@@ -27,7 +27,7 @@ const SETTINGS: &str = "[raft]\nsnapshot_entries = 500\nsnapshot_bytes = \"1MiB\
 const LINGERS_MAX_MS: u64 = 200;
 
 const LEADER_WITHIN: Duration = Duration::from_secs(20);
-const LOOK: Duration = Duration::from_millis(3);
+const POLL_PAUSE: Duration = Duration::from_millis(3);
 
 /// Time limit for a status, longer than an idle node takes. A busy node is skipped.
 const STATUS_WITHIN: Duration = Duration::from_millis(200);
@@ -50,7 +50,7 @@ pub(super) struct PoweredCluster {
     /// Dropped first, because a disk in use cannot be unmounted. `None` while a node is down.
     nodes: [Option<Node>; 3],
     /// Length of each node's log before its present life, in bytes.
-    said_before: [usize; 3],
+    log_bytes_before: [usize; 3],
     files: Vec<NodeFile>,
     disks: Vec<Disk>,
     switch: PowerSwitch,
@@ -75,8 +75,16 @@ impl PoweredCluster {
         let switch = PowerSwitch::new()?;
         let lives = Lives::default();
         let nodes = [None, None, None];
-        let mut cluster =
-            Self { nodes, said_before: [0; 3], files, disks, switch, lives, _ports: ports, _place: place };
+        let mut cluster = Self {
+            nodes,
+            log_bytes_before: [0; 3],
+            files,
+            disks,
+            switch,
+            lives,
+            _ports: ports,
+            _place: place,
+        };
         for node in NODES {
             cluster.launch(node)?;
         }
@@ -134,30 +142,30 @@ impl PoweredCluster {
 
     /// Returns the node of these that begins to lead, shortly after that moment.
     pub(super) async fn elected(&self, among: &[u64]) -> Result<u64> {
-        let look = async {
+        let search = async {
             loop {
                 for node in among {
                     if self.status(*node).await.is_ok_and(|status| status.leader == Some(*node)) {
                         return *node;
                     }
                 }
-                sleep(LOOK).await;
+                sleep(POLL_PAUSE).await;
             }
         };
-        timeout(LEADER_WITHIN, look).await.context("no node was elected")
+        timeout(LEADER_WITHIN, search).await.context("no node was elected")
     }
 }
 
 // Power, and processes.
 impl PoweredCluster {
     /// Cuts the power of these nodes at the same moment, and kills their processes a little later.
-    pub(super) async fn cut(&mut self, nodes: &[u64], chance: &mut Rng) -> Result<()> {
+    pub(super) async fn cut(&mut self, nodes: &[u64], rng: &mut Rng) -> Result<()> {
         let disks: Vec<&Disk> = nodes.iter().map(|node| &self.disks[index(*node)]).collect();
         self.switch.cut(&disks).await?;
         self.lives.power_losses += nodes.len() as u64;
         // Answers that a node gives without its disk must be as true as those before.
-        if chance.one_in(2) {
-            sleep(chance.millis(0, LINGERS_MAX_MS)).await;
+        if rng.one_in(2) {
+            sleep(rng.millis(0, LINGERS_MAX_MS)).await;
         }
         for node in nodes {
             self.lives.ended_alone += u64::from(self.stop(*node).await?);
@@ -179,8 +187,9 @@ impl PoweredCluster {
         Ok(())
     }
 
+    /// Starts the process of a node without waiting for its answer.
     pub(super) fn launch(&mut self, node: u64) -> Result<()> {
-        self.said_before[index(node)] = self.log(node).map_or(0, |log| log.len());
+        self.log_bytes_before[index(node)] = self.log(node).map_or(0, |log| log.len());
         self.nodes[index(node)] = Some(self.files[index(node)].clone().launch()?);
         self.lives.restarts += 1;
         Ok(())
@@ -208,10 +217,11 @@ impl PoweredCluster {
         running.answers().await.with_context(|| format!("node {node} did not come back"))
     }
 
+    /// Returns whether the node's present process has logged a panic in sled.
     pub(super) fn has_panicked_in_state_store(&self, node: u64) -> Result<bool> {
         let log = self.log(node)?;
-        let said = &log[self.said_before[index(node)]..];
-        Ok(said.lines().any(|line| line.contains("panicked at") && line.contains("/sled-")))
+        let new_lines = &log[self.log_bytes_before[index(node)]..];
+        Ok(new_lines.lines().any(|line| line.contains("panicked at") && line.contains("/sled-")))
     }
 
     pub(super) fn has_ended(&mut self, node: u64) -> Result<bool> {
@@ -228,6 +238,7 @@ impl PoweredCluster {
 }
 
 impl PoweredCluster {
+    /// Fills a history file: each flush of the empty database 15 leaves an audit record.
     async fn seal_history(&self) -> Result<()> {
         let mut redis = Connection::open(self.redis_port(1)).await?;
         redis.ask(&["SELECT", "15"]).await?;

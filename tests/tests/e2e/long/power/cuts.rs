@@ -1,5 +1,7 @@
 //! One, two or all three nodes lose their power under load: everything acknowledged is still there, and they recover by
 //! themselves.
+//!
+//! A ledger is one client's record of its writes and their replies.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
@@ -24,15 +26,16 @@ use crate::parallel::cluster::status::digests_agree;
 const BEFORE: u64 = 3000;
 const AFTER: u64 = 1000;
 
+/// Longest random delay of a cut that waits for no event on the disk.
 const PLAIN_MAX_MS: u64 = 300;
 
 /// Time and interval of the search for a moment: a snapshot is being written, or a segment of the log has just been removed.
-const SIGHT_WITHIN: Duration = Duration::from_secs(8);
-const LOOK: Duration = Duration::from_millis(1);
-const SIGHT_TO_CUT_MAX_MS: u64 = 12;
+const MOMENT_WITHIN: Duration = Duration::from_secs(8);
+const POLL_PAUSE: Duration = Duration::from_millis(1);
+const MOMENT_TO_CUT_MAX_MS: u64 = 12;
 
 /// At most one in so many cuts may miss its moment: half of those that must be searched for.
-const UNSIGHTED_PART: u64 = 5;
+const MISSED_ONE_IN: u64 = 5;
 
 /// Time from an election to the cut, so that it hits the first entries of the new leader.
 const ELECTED_TO_CUT_MS: [u64; 2] = [10, 300];
@@ -45,7 +48,7 @@ const STARTED_TO_CUT_MS: [u64; 2] = [50, 500];
 const LOADS_KEPT: usize = 50;
 
 /// Log messages about the state of a disk. They are counted, not judged.
-const SAYINGS: [&str; 5] = [
+const DISK_MESSAGES: [&str; 5] = [
     "cut an unacknowledged write off",
     "restored the state from the state store",
     "the state store cannot be used",
@@ -75,23 +78,26 @@ struct Totals {
     outages_of_one: Vec<Duration>,
     ready_again: Vec<Duration>,
     /// Number of cuts whose moment was not seen.
-    unsighted: u64,
+    missed_moments: u64,
 }
 
 /// Cuts the power `cuts` times, then flips bits. Returns the figures of both.
-pub(super) async fn cut(cuts: u64, chance: &mut Rng) -> Result<(Value, Value)> {
+pub(super) async fn cut(cuts: u64, rng: &mut Rng) -> Result<(Value, Value)> {
     let mut cluster = PoweredCluster::init().await?;
     // The ledgers of each cut's load.
     let mut kept: VecDeque<Vec<Arc<ClientHistory>>> = VecDeque::new();
     let mut cleared: Vec<Arc<ClientHistory>> = Vec::new();
     let mut totals = Totals::default();
+
     for (number, moment) in (0..cuts).zip(MOMENTS.into_iter().cycle()) {
         let mut nodes = NODES.to_vec();
-        chance.shuffle(&mut nodes);
-        nodes.truncate(1 + usize::try_from(chance.below(3))?);
+        rng.shuffle(&mut nodes);
+        nodes.truncate(1 + usize::try_from(rng.below(3))?);
         let what = format!("cut {number}: {moment:?} of nodes {nodes:?}");
-        let ledgers = round(&mut cluster, number, moment, &nodes, chance, &mut totals).await.context(what)?;
+        let ledgers = round(&mut cluster, number, moment, &nodes, rng, &mut totals).await.context(what)?;
         kept.push_back(ledgers);
+
+        // The oldest load is checked once more, and its keys are deleted to make room.
         if kept.len() > LOADS_KEPT {
             let oldest = kept.pop_front().expect("more than one");
             read_back(&cluster, &oldest)
@@ -102,42 +108,45 @@ pub(super) async fn cut(cuts: u64, chance: &mut Rng) -> Result<(Value, Value)> {
             cleared.extend(oldest);
         }
     }
+
     let kept = kept.into_iter().flatten().collect::<Vec<_>>();
-    let unsighted = totals.unsighted;
-    ensure!(unsighted * UNSIGHTED_PART <= cuts, "{unsighted} of {cuts} cuts missed their moment");
+    let missed_moments = totals.missed_moments;
+    ensure!(missed_moments * MISSED_ONE_IN <= cuts, "{missed_moments} of {cuts} cuts missed their moment");
     read_back(&cluster, &kept).await.context("everything, at the end")?;
-    let books = || cleared.iter().chain(&kept).map(Arc::as_ref);
-    let tokens = ledger::verify_tokens(books())?;
+    let all_ledgers = || cleared.iter().chain(&kept).map(Arc::as_ref);
+    let tokens = ledger::verify_tokens(all_ledgers())?;
     let digests_at = digests_agree(&cluster.cli()).await?;
+
     let mut purged = Vec::new();
     for node in NODES {
         purged.push(cluster.status(node).await?.purged_index);
     }
-    let mut logs_say = Map::new();
-    for what in SAYINGS {
+    let mut message_counts = Map::new();
+    for what in DISK_MESSAGES {
         let mut times = 0;
         for node in NODES {
             times += cluster.log(node)?.matches(what).count();
         }
-        logs_say.insert(what.to_owned(), times.into());
+        message_counts.insert(what.to_owned(), times.into());
     }
-    let flips = flips::flip(&mut cluster, chance).await.context("a flipped bit")?;
+
+    let flips = flips::flip(&mut cluster, rng).await.context("a flipped bit")?;
     read_back(&cluster, &kept).await.context("everything, after the flips")?;
 
-    let sum = |what: fn(&ClientHistory) -> u64| books().map(what).sum::<u64>();
+    let sum = |what: fn(&ClientHistory) -> u64| all_ledgers().map(what).sum::<u64>();
     let (outage, outage_max) = figures::median_and_worst(&totals.outages);
     let (one, one_max) = figures::median_and_worst(&totals.outages_of_one);
     let (ready, ready_max) = figures::median_and_worst(&totals.ready_again);
     let figure = json!({
         "cuts": cuts, "cuts_by_moment": totals.by_moment, "cuts_by_nodes": totals.by_nodes,
         "power_losses": cluster.lives.power_losses, "ended_by_themselves": cluster.lives.ended_alone,
-        "starts": cluster.lives.restarts, "second_starts": cluster.lives.second_starts, "unsighted": totals.unsighted,
-        "acknowledged": sum(|l| l.acknowledged), "lost": 0, "unknown": sum(|l| l.unknown),
-        "refused": sum(|l| l.refused), "overtaken": sum(|l| l.overtaken), "tokens": tokens,
+        "starts": cluster.lives.restarts, "second_starts": cluster.lives.second_starts, "unsighted": totals.missed_moments,
+        "acknowledged": sum(|ledger| ledger.acknowledged), "lost": 0, "unknown": sum(|ledger| ledger.unknown),
+        "refused": sum(|ledger| ledger.refused), "overtaken": sum(|ledger| ledger.overtaken), "tokens": tokens,
         "outage_ms": figures::millis(outage), "outage_max_ms": figures::millis(outage_max),
         "outage_of_one_ms": figures::millis(one), "outage_of_one_max_ms": figures::millis(one_max),
         "ready_again_ms": figures::millis(ready), "ready_again_max_ms": figures::millis(ready_max),
-        "digests_equal_at": digests_at, "purged_to": purged, "logs_say": logs_say,
+        "digests_equal_at": digests_at, "purged_to": purged, "logs_say": message_counts,
     });
     Ok((figure, flips))
 }
@@ -148,30 +157,31 @@ async fn round(
     number: u64,
     moment: Moment,
     nodes: &[u64],
-    chance: &mut Rng,
+    rng: &mut Rng,
     totals: &mut Totals,
 ) -> Result<Vec<Arc<ClientHistory>>> {
     cluster.ready().await?;
     let mut load = Load::start(&Options::full(format!("power{number}"), cluster.redis_ports()));
     load.run_until(BEFORE, 0).await?;
-    totals.unsighted += u64::from(!sight(cluster, moment, nodes[0]).await?);
+    totals.missed_moments += u64::from(!wait_for_moment(cluster, moment, nodes[0]).await?);
     sleep(match moment {
-        Moment::Snapshot | Moment::Purge => chance.millis(0, SIGHT_TO_CUT_MAX_MS),
-        _ => chance.millis(0, PLAIN_MAX_MS),
+        Moment::Snapshot | Moment::Purge => rng.millis(0, MOMENT_TO_CUT_MAX_MS),
+        _ => rng.millis(0, PLAIN_MAX_MS),
     })
     .await;
 
     let began = Instant::now();
     let mut gap = Gap::new(&load);
     let down = {
-        let mut fault = std::pin::pin!(fault(cluster, moment, nodes, chance));
+        let mut fault = std::pin::pin!(cut_and_recover(cluster, moment, nodes, rng));
         loop {
             tokio::select! {
                 down = &mut fault => break down?,
-                () = sleep(LOOK) => gap.update(&load),
+                () = sleep(POLL_PAUSE) => gap.update(&load),
             }
         }
     };
+
     totals.ready_again.push(began.elapsed());
     load.run_until(AFTER, 0).await?;
     gap.update(&load);
@@ -181,21 +191,22 @@ async fn round(
     }
     *totals.by_moment.entry(format!("{moment:?}").to_lowercase()).or_default() += 1;
     *totals.by_nodes.entry(down.len()).or_default() += 1;
+
     let (ready, outage) = (began.elapsed(), gap.longest);
     eprintln!(
         "cut {number}: {moment:?}, nodes {down:?}: no acknowledged write for {outage:?}, ready after {ready:?}"
     );
 
     let ledgers: Vec<Arc<ClientHistory>> =
-        load.finish().await?.into_iter().map(|account| Arc::new(account.ledger)).collect();
+        load.finish().await?.into_iter().map(|client| Arc::new(client.ledger)).collect();
     read_back(cluster, &ledgers).await?;
     Ok(ledgers)
 }
 
 /// Waits for the event that the moment is named after. Returns whether it came.
-async fn sight(cluster: &PoweredCluster, moment: Moment, node: u64) -> Result<bool> {
+async fn wait_for_moment(cluster: &PoweredCluster, moment: Moment, node: u64) -> Result<bool> {
     let data = cluster.data(node);
-    let deadline = Instant::now() + SIGHT_WITHIN;
+    let deadline = Instant::now() + MOMENT_WITHIN;
     let oldest = segments(&data)?.into_iter().min();
     while Instant::now() < deadline {
         let is_there = match moment {
@@ -206,48 +217,48 @@ async fn sight(cluster: &PoweredCluster, moment: Moment, node: u64) -> Result<bo
         if is_there {
             return Ok(true);
         }
-        sleep(LOOK).await;
+        sleep(POLL_PAUSE).await;
     }
     Ok(false)
 }
 
 /// Cuts the power and waits until three nodes are ready again. Returns the nodes that were without power at the same time.
-async fn fault(
+async fn cut_and_recover(
     cluster: &mut PoweredCluster,
     moment: Moment,
     nodes: &[u64],
-    chance: &mut Rng,
+    rng: &mut Rng,
 ) -> Result<Vec<u64>> {
     let mut down = nodes.to_vec();
     match moment {
-        Moment::Writes | Moment::Snapshot | Moment::Purge => cluster.cut(&down, chance).await?,
+        Moment::Writes | Moment::Snapshot | Moment::Purge => cluster.cut(&down, rng).await?,
         Moment::Election => {
             // First the leader, then its successor in its first moments; if all three are to be cut, the last node goes with
             // the successor.
             let leader = cluster.leader().await?;
-            cluster.cut(&[leader], chance).await?;
+            cluster.cut(&[leader], rng).await?;
             let others: Vec<u64> = NODES.into_iter().filter(|node| *node != leader).collect();
             let elected = cluster.elected(&others).await?;
             let [from, to] = ELECTED_TO_CUT_MS;
-            sleep(chance.millis(from, to)).await;
+            sleep(rng.millis(from, to)).await;
             let then = if nodes.len() == 3 { others } else { vec![elected] };
-            cluster.cut(&then, chance).await?;
+            cluster.cut(&then, rng).await?;
             down = [vec![leader], then].concat();
         }
         Moment::Recovery => {
-            cluster.cut(&down, chance).await?;
+            cluster.cut(&down, rng).await?;
             cluster.restore(&down).await?;
             for node in &down {
                 cluster.launch(*node)?;
             }
             let [from, to] = STARTED_TO_CUT_MS;
-            sleep(chance.millis(from, to)).await;
+            sleep(rng.millis(from, to)).await;
             for node in &down {
                 // The cut must not hide that a node refused its disk.
                 let refused = cluster.has_ended(*node)? && !cluster.has_panicked_in_state_store(*node)?;
                 ensure!(!refused, "node {node} ended while it recovered");
             }
-            cluster.cut(&down, chance).await?;
+            cluster.cut(&down, rng).await?;
         }
     }
     cluster.restore(&down).await?;
@@ -266,6 +277,7 @@ async fn read_back(cluster: &PoweredCluster, ledgers: &[Arc<ClientHistory>]) -> 
     for together in by_load.into_values() {
         ledger::verify_together(together, &mut connection).await?;
     }
+
     let mut readers = JoinSet::new();
     for (reader, part) in ledgers.chunks(ledgers.len().div_ceil(12).max(1)).enumerate() {
         let (part, port) = (part.to_vec(), cluster.redis_port(reader as u64 % 3 + 1));
@@ -283,6 +295,7 @@ async fn read_back(cluster: &PoweredCluster, ledgers: &[Arc<ClientHistory>]) -> 
     Ok(())
 }
 
+/// Returns the names of the files of a node's log.
 fn segments(data: &Path) -> Result<Vec<String>> {
     names(&data.join("wal"))
 }

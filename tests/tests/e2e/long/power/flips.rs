@@ -38,48 +38,58 @@ struct Flip {
 }
 
 /// Flips one bit in a file of each kind and returns the results.
-pub(super) async fn flip(cluster: &mut PoweredCluster, chance: &mut Rng) -> Result<Value> {
+pub(super) async fn flip(cluster: &mut PoweredCluster, rng: &mut Rng) -> Result<Value> {
     let mut figures = Map::new();
     for kind in KINDS {
-        let node = 1 + chance.below(NODES.len() as u64);
+        let node = 1 + rng.below(NODES.len() as u64);
         cluster.ready().await?;
         cluster.stop(node).await?;
-        let flip = Flip::of(kind, &cluster.data(node), chance).with_context(|| format!("{kind:?}"))?;
+        let flip = Flip::make(kind, &cluster.data(node), rng).with_context(|| format!("{kind:?}"))?;
         let name = flip.file.strip_prefix(cluster.data(node))?.display().to_string();
         let what =
             format!("{name} of node {node}, byte {}: {:#04x} for {:#04x}", flip.offset, flip.is, flip.was);
-        let became = start(cluster, node, kind, &flip).await.with_context(|| what.clone())?;
-        eprintln!("{what}: {became}");
+        let outcome = start_damaged(cluster, node, kind, &flip).await.with_context(|| what.clone())?;
+        eprintln!("{what}: {outcome}");
+
         flip.put_back()?;
-        if became == "refused" {
+        if outcome == "refused" {
             cluster.start(&[node]).await?;
         }
         cluster.ready().await?;
-        figures.insert(format!("{kind:?}").to_lowercase(), json!({ "file": name, "became": became }));
+        figures.insert(format!("{kind:?}").to_lowercase(), json!({ "file": name, "became": outcome }));
     }
     Ok(figures.into())
 }
 
-async fn start(cluster: &mut PoweredCluster, node: u64, kind: Kind, flip: &Flip) -> Result<&'static str> {
-    let said_before = cluster.log(node)?.len();
+/// Starts a node whose file has a flipped bit. Returns the outcome: the node has its whole state, at once or
+/// at the second start, or it has refused to start and named the file.
+async fn start_damaged(
+    cluster: &mut PoweredCluster,
+    node: u64,
+    kind: Kind,
+    flip: &Flip,
+) -> Result<&'static str> {
+    let log_bytes_before = cluster.log(node)?.len();
     cluster.launch(node)?;
     if runs(cluster, node).await? {
         // Each byte of these files is under a checksum that is verified at the start.
         ensure!(!matches!(kind, Kind::Log | Kind::Identity), "the node did not detect the damage");
-        whole(cluster).await?;
+        ensure_same_state(cluster).await?;
         return Ok("whole");
     }
+
     cluster.stop(node).await?;
     if kind == Kind::State {
         cluster.start(&[node]).await.context("the second start")?;
-        whole(cluster).await?;
+        ensure_same_state(cluster).await?;
         return Ok("whole at the second start");
     }
+
     let log = cluster.log(node)?;
-    let said = &log[said_before..];
+    let new_lines = &log[log_bytes_before..];
     ensure!(
-        said.contains(&flip.file.display().to_string()),
-        "the node refused without naming the file: {said}"
+        new_lines.contains(&flip.file.display().to_string()),
+        "the node refused without naming the file: {new_lines}"
     );
     Ok("refused")
 }
@@ -99,7 +109,7 @@ async fn runs(cluster: &mut PoweredCluster, node: u64) -> Result<bool> {
 }
 
 /// Checks that the node has the same state as the others, at a log position after its return.
-async fn whole(cluster: &PoweredCluster) -> Result<()> {
+async fn ensure_same_state(cluster: &PoweredCluster) -> Result<()> {
     let applied =
         cluster.ready().await?.nodes.iter().filter_map(|node| node.applied).max().context("a node")?;
     wait::until(Duration::from_secs(60), "a common digest after its return", || async {
@@ -113,7 +123,7 @@ async fn whole(cluster: &PoweredCluster) -> Result<()> {
 
 impl Flip {
     /// Flips a bit in a byte that is not zero, because most of a log is room for later entries.
-    fn of(kind: Kind, data: &Path, chance: &mut Rng) -> Result<Self> {
+    fn make(kind: Kind, data: &Path, rng: &mut Rng) -> Result<Self> {
         let file = match kind {
             // The last segment may be empty.
             Kind::Log => in_order(data, "wal")?.into_iter().rev().nth(1),
@@ -123,11 +133,12 @@ impl Flip {
             Kind::State => Some(data.join("sled/db")),
         };
         let file = file.context("no such file")?;
+
         let bytes = std::fs::read(&file).with_context(|| file.display().to_string())?;
         let written: Vec<usize> = (0..bytes.len()).filter(|at| bytes[*at] != 0).collect();
         ensure!(!written.is_empty(), "{} is empty", file.display());
-        let at = written[usize::try_from(chance.below(written.len() as u64))?];
-        let (was, is) = (bytes[at], bytes[at] ^ (1 << chance.below(8)));
+        let at = written[usize::try_from(rng.below(written.len() as u64))?];
+        let (was, is) = (bytes[at], bytes[at] ^ (1 << rng.below(8)));
         let flip = Self { file, offset: at as u64, was, is };
         flip.write(flip.is)?;
         Ok(flip)

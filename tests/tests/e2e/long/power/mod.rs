@@ -43,11 +43,11 @@ async fn power(cuts: u64) -> Result<()> {
         Err(_) => Rng::any_seed(),
     };
     eprintln!("seed {seed}; {SEED}={seed} repeats the random choices");
-    let mut chance = Rng::new(seed);
+    let mut rng = Rng::new(seed);
     let started = Instant::now();
-    let bare = bare::cut(BARE_CUTS_PER_CUT * cuts, &mut chance).await.context("the log alone")?;
+    let bare = bare::cut(BARE_CUTS_PER_CUT * cuts, &mut rng).await.context("the log alone")?;
     eprintln!("the log alone: {bare}, {:?}", started.elapsed());
-    let (cluster, flips) = cuts::cut(cuts, &mut chance).await?;
+    let (cluster, flips) = cuts::cut(cuts, &mut rng).await?;
     let figure = json!({
         "seed": seed, "seconds": started.elapsed().as_secs(), "bare_log": bare, "cluster": cluster, "flips": flips,
     });

@@ -1,4 +1,7 @@
 //! HTTP requests of a recording: every route, with good and bad requests.
+//!
+//! `$NAME` in a request stands for the value that an earlier request has kept under that name, with
+//! [`Keep::keep`].
 
 use std::collections::BTreeMap;
 
@@ -404,10 +407,12 @@ fn bad_requests() -> Vec<HttpExchange> {
     ]
 }
 
+/// Returns a request without a body. `request` is its method, which need not be `GET`, and its path.
 pub(super) fn get(request: &str) -> HttpExchange {
     HttpExchange { request: request.into(), ..HttpExchange::default() }
 }
 
+/// Returns a `POST` request to a path below `/api/v1`.
 pub(super) fn post(path: &str, body: Value) -> HttpExchange {
     HttpExchange { request: format!("POST /api/v1/{path}"), body, ..HttpExchange::default() }
 }

@@ -66,6 +66,7 @@ fn split(line: &str) -> Result<Vec<String>> {
     while !rest.is_empty() {
         let (word, after) = match rest.strip_prefix('"') {
             Some(quoted) => {
+                // The word ends at the first quote that no backslash escapes. Its escapes are those of JSON.
                 let mut escaped = false;
                 let end = quoted.find(|letter| {
                     let is_end = letter == '"' && !escaped;

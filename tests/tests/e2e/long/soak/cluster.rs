@@ -25,7 +25,7 @@ const LEADER_WITHIN: Duration = Duration::from_secs(30);
 /// Log messages of a node that ends by itself.
 const LAST_WORDS: [&str; 2] = ["panicked at", "this node must stop"];
 
-/// Counters of one process.
+/// Numbers of snapshots that one process has built, installed and sent.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Counts {
     pub(super) built: u64,
@@ -173,6 +173,7 @@ impl UnsupervisedCluster {
 
 // Faults.
 impl UnsupervisedCluster {
+    /// Limits the nodes to this share of the CPUs.
     pub(super) fn give(&mut self, share: Share) -> Result<()> {
         let pids = self.pids()?;
         self.processors.give(share, &pids)

@@ -51,16 +51,17 @@ pub(super) struct Disturbance {
     pub(super) share: Share,
 }
 
-/// Returns all of [`FAULTS`] in random order.
-pub(super) fn draw(chance: &mut Rng) -> Vec<Disturbance> {
+/// Returns all of [`FAULTS`] in random order. Each comes with scarce CPUs one time in two, and
+/// [`Fault::Scarcity`] always.
+pub(super) fn draw(rng: &mut Rng) -> Vec<Disturbance> {
     let mut faults = FAULTS;
-    chance.shuffle(&mut faults);
+    rng.shuffle(&mut faults);
     let disturbances = faults.map(|fault| {
-        let is_scarce = fault == Fault::Scarcity || chance.one_in(2);
-        let share = match chance.below(2) {
+        let is_scarce = fault == Fault::Scarcity || rng.one_in(2);
+        let share = match rng.below(2) {
             _ if !is_scarce => Share::All,
             0 => Share::OneCore,
-            _ => Share::Percent(between(QUOTA_PERCENT, chance)),
+            _ => Share::Percent(between(QUOTA_PERCENT, rng)),
         };
         Disturbance { fault, share }
     });
@@ -70,15 +71,15 @@ pub(super) fn draw(chance: &mut Rng) -> Vec<Disturbance> {
 impl Disturbance {
     /// Applies the fault, and returns once every node answers and has all processors again. Nodes may still have to recover.
     /// The result is the number of times that the fault happened.
-    pub(super) async fn apply(self, cluster: &mut UnsupervisedCluster, chance: &mut Rng) -> Result<u64> {
+    pub(super) async fn apply(self, cluster: &mut UnsupervisedCluster, rng: &mut Rng) -> Result<u64> {
         let is_scarce = self.share != Share::All;
         if is_scarce {
             cluster.give(self.share)?;
-            sleep(span(SCARCE_AROUND_MS, chance)).await;
+            sleep(random_duration(SCARCE_AROUND_MS, rng)).await;
         }
-        let times = self.fault.befall(cluster, chance).await?;
+        let times = self.fault.inject(cluster, rng).await?;
         if is_scarce {
-            sleep(span(SCARCE_AROUND_MS, chance)).await;
+            sleep(random_duration(SCARCE_AROUND_MS, rng)).await;
             cluster.give(Share::All)?;
         }
         for node in NODES {
@@ -90,46 +91,49 @@ impl Disturbance {
 
 impl Fault {
     /// Applies the fault and returns the number of times that it happened.
-    async fn befall(self, cluster: &mut UnsupervisedCluster, chance: &mut Rng) -> Result<u64> {
-        let any = 1 + chance.below(NODES.len() as u64);
+    async fn inject(self, cluster: &mut UnsupervisedCluster, rng: &mut Rng) -> Result<u64> {
+        let any_node = 1 + rng.below(NODES.len() as u64);
         match self {
             Self::Lag => {
                 let leader = cluster.leader().await?;
-                let follower = (leader + chance.below(2)) % 3 + 1;
-                let times = between(LAGS, chance);
+
+                // The ids are 1 to 3, so this is one of the two nodes after the leader.
+                let follower = (leader + rng.below(2)) % 3 + 1;
+                let times = between(LAGS, rng);
                 for _ in 0..times {
                     let frozen = cluster.freeze(follower)?;
-                    sleep(span(LAG_MS, chance)).await;
+                    sleep(random_duration(LAG_MS, rng)).await;
                     drop(frozen);
-                    sleep(span(BETWEEN_LAGS_MS, chance)).await;
+                    sleep(random_duration(BETWEEN_LAGS_MS, rng)).await;
                 }
                 return Ok(times);
             }
             Self::Freeze => {
-                let frozen = cluster.freeze(any)?;
-                sleep(span(FREEZE_MS, chance)).await;
+                let frozen = cluster.freeze(any_node)?;
+                sleep(random_duration(FREEZE_MS, rng)).await;
                 drop(frozen);
             }
             Self::Kill => {
-                cluster.kill(any).await?;
-                sleep(span(DOWN_MS, chance)).await;
-                cluster.launch(any)?;
+                cluster.kill(any_node).await?;
+                sleep(random_duration(DOWN_MS, rng)).await;
+                cluster.launch(any_node)?;
             }
             Self::Stop => {
-                cluster.stop(any).await?;
-                sleep(span(DOWN_MS, chance)).await;
-                cluster.launch(any)?;
+                cluster.stop(any_node).await?;
+                sleep(random_duration(DOWN_MS, rng)).await;
+                cluster.launch(any_node)?;
             }
-            Self::Scarcity => sleep(span(SCARCE_MS, chance)).await,
+            Self::Scarcity => sleep(random_duration(SCARCE_MS, rng)).await,
         }
         Ok(1)
     }
 }
 
-fn span([from, to]: [u64; 2], chance: &mut Rng) -> Duration {
-    chance.millis(from, to)
+fn random_duration([from, to]: [u64; 2], rng: &mut Rng) -> Duration {
+    rng.millis(from, to)
 }
 
-fn between([from, to]: [u64; 2], chance: &mut Rng) -> u64 {
-    from + chance.below(to - from + 1)
+/// Returns a random number from `from` to `to`, both included.
+fn between([from, to]: [u64; 2], rng: &mut Rng) -> u64 {
+    from + rng.below(to - from + 1)
 }

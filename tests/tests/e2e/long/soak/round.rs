@@ -22,7 +22,7 @@ const BEFORE: u64 = 5000;
 const SERVED: u64 = 1000;
 const SERVES_WITHIN: Duration = Duration::from_secs(30);
 
-const LOOK: Duration = Duration::from_millis(2);
+const POLL_PAUSE: Duration = Duration::from_millis(2);
 
 /// Result of a round.
 pub(super) struct Round {
@@ -36,7 +36,7 @@ pub(super) struct Round {
     pub(super) counts: Counts,
     pub(super) entries: u64,
     pub(super) purged_to: u64,
-    /// Number of terms, with the election that founded the group.
+    /// Number of terms, with the first election of the group.
     pub(super) terms: u64,
     pub(super) longest_gap: Duration,
     pub(super) serves_again: Vec<Duration>,
@@ -53,7 +53,7 @@ struct Traffic {
 
 /// Runs a new cluster with faults for `length`, then checks it.
 pub(super) async fn run(seed: u64, setting: Setting, length: Duration) -> Result<Round> {
-    let mut chance = Rng::new(seed);
+    let mut rng = Rng::new(seed);
     let mut cluster = UnsupervisedCluster::init(setting).await?;
     let end = Instant::now() + length;
     let load = Load::start(&Options {
@@ -63,20 +63,22 @@ pub(super) async fn run(seed: u64, setting: Setting, length: Duration) -> Result
     let mut traffic = Traffic { gap: Gap::new(&load), load };
     traffic.load.run_until(BEFORE, 0).await?;
     traffic.gap = Gap::new(&traffic.load);
+
     let mut round = Round::new(setting, cluster.quota());
     'disturbed: loop {
-        for disturbance in disturbance::draw(&mut chance) {
+        for disturbance in disturbance::draw(&mut rng) {
             if Instant::now() >= end {
                 break 'disturbed;
             }
-            let disturbed = disturb(&mut cluster, &mut traffic, disturbance, &mut chance, &mut round).await;
+            let disturbed = disturb(&mut cluster, &mut traffic, disturbance, &mut rng, &mut round).await;
             // A node that has ended is the cause of any other failure, so it is reported first.
             cluster.check_all_run().and(disturbed).with_context(|| format!("{disturbance:?}"))?;
         }
     }
+
     round.longest_gap = traffic.gap.longest;
-    let accounts = traffic.load.finish().await?;
-    let ledgers: Vec<ClientHistory> = accounts.into_iter().map(|account| account.ledger).collect();
+    let clients = traffic.load.finish().await?;
+    let ledgers: Vec<ClientHistory> = clients.into_iter().map(|client| client.ledger).collect();
     round.judge(&mut cluster, &ledgers).await?;
     cluster.end().await?;
     Ok(round)
@@ -87,22 +89,27 @@ async fn disturb(
     cluster: &mut UnsupervisedCluster,
     traffic: &mut Traffic,
     disturbance: Disturbance,
-    chance: &mut Rng,
+    rng: &mut Rng,
     round: &mut Round,
 ) -> Result<()> {
-    let times = traffic.meanwhile(disturbance.apply(cluster, chance)).await?;
-    let over = Instant::now();
+    let times = traffic.watch_during(disturbance.apply(cluster, rng)).await?;
+    let fault_ended = Instant::now();
+
     let goal = traffic.load.acknowledged() + SERVED;
     while traffic.load.acknowledged() < goal {
-        traffic.look().await?;
+        traffic.check().await?;
         let only = traffic.load.acknowledged();
-        ensure!(over.elapsed() < SERVES_WITHIN, "{only} of {goal} acknowledged within {SERVES_WITHIN:?}");
-        sleep(LOOK).await;
+        ensure!(
+            fault_ended.elapsed() < SERVES_WITHIN,
+            "{only} of {goal} acknowledged within {SERVES_WITHIN:?}"
+        );
+        sleep(POLL_PAUSE).await;
     }
-    let served = over.elapsed();
-    traffic.meanwhile(cluster.ready()).await?;
-    let ready = over.elapsed();
-    traffic.meanwhile(cluster.read_counts()).await?;
+    let served = fault_ended.elapsed();
+
+    traffic.watch_during(cluster.ready()).await?;
+    let ready = fault_ended.elapsed();
+    traffic.watch_during(cluster.read_counts()).await?;
     let resident = cluster.resident_bytes_max()?;
     eprintln!(
         "  {:?} {times}, {:?}: serves after {served:?}, ready after {ready:?}, {} acknowledged, {} snapshots installed, \
@@ -113,6 +120,7 @@ async fn disturb(
         cluster.counts().installed,
         resident >> 20,
     );
+
     round.faults.push((disturbance.fault, times));
     round.serves_again.push(served);
     round.ready_again.push(ready);
@@ -122,17 +130,18 @@ async fn disturb(
 
 impl Traffic {
     /// Runs `work` and watches the load meanwhile.
-    async fn meanwhile<T>(&mut self, work: impl Future<Output = Result<T>>) -> Result<T> {
+    async fn watch_during<T>(&mut self, work: impl Future<Output = Result<T>>) -> Result<T> {
         let mut work = pin!(work);
         loop {
             tokio::select! {
                 done = &mut work => return done,
-                () = sleep(LOOK) => self.look().await?,
+                () = sleep(POLL_PAUSE) => self.check().await?,
             }
         }
     }
 
-    async fn look(&mut self) -> Result<()> {
+    /// Updates the longest gap. Fails if a client has ended.
+    async fn check(&mut self) -> Result<()> {
         self.gap.update(&self.load);
         self.load.check_alive().await
     }
@@ -166,10 +175,12 @@ impl Round {
         self.unknown = sum(|ledger| ledger.unknown);
         self.refused = sum(|ledger| ledger.refused);
         self.tokens = sum(|ledger| ledger.tokens.len() as u64);
+
         let status = cluster.ready().await.context("at the end")?;
         self.terms = status.term;
         ledger::verify_everywhere(ledgers, cluster.redis_ports()).await?;
         digests_agree(&cluster.cli()).await?;
+
         cluster.read_counts().await?;
         self.counts = cluster.counts();
         for node in NODES {
@@ -179,6 +190,7 @@ impl Round {
         }
         cluster.check_all_run()?;
         ensure!(self.purged_to > 0, "inconclusive: nothing was purged");
+
         let (acknowledged, gap) = (self.acknowledged, figures::millis(self.longest_gap));
         let Counts { built, installed, .. } = self.counts;
         eprintln!(

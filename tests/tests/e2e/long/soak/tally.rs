@@ -39,9 +39,10 @@ impl Tally {
         self.0.first().map(|round| round.quota.as_str())
     }
 
+    /// Returns how often a fault has happened in all rounds.
     pub(super) fn times(&self, fault: Fault) -> u64 {
         let faults = self.0.iter().flat_map(|round| &round.faults);
-        faults.filter(|(its, _)| *its == fault).map(|(_, times)| times).sum()
+        faults.filter(|(kind, _)| *kind == fault).map(|(_, times)| times).sum()
     }
 
     /// Returns the figures of each setting.
@@ -49,14 +50,15 @@ impl Tally {
         let mut settings: Vec<u64> = self.0.iter().map(|round| round.setting.snapshot_entries).collect();
         settings.sort_unstable();
         settings.dedup();
-        let figures = settings.iter().map(|entries| (entries.to_string(), figure(&self.of(*entries))));
+        let figures =
+            settings.iter().map(|entries| (entries.to_string(), figure(&self.rounds_with(*entries))));
         Value::Object(figures.collect::<Map<_, _>>())
     }
 
     /// Fails if the last rounds of a setting use more memory than the first.
     pub(super) fn check_memory(&self) -> Result<()> {
         for round in &self.0 {
-            let rounds = self.of(round.setting.snapshot_entries);
+            let rounds = self.rounds_with(round.setting.snapshot_entries);
             let (first, last) = memory(&rounds);
             let limit = (first as f64 * MEMORY_FACTOR_MAX) as u64 + MEMORY_SLACK_BYTES;
             ensure!(
@@ -70,7 +72,8 @@ impl Tally {
         Ok(())
     }
 
-    fn of(&self, snapshot_entries: u64) -> Vec<&Round> {
+    /// Returns the rounds of the setting with this number of entries between two snapshots.
+    fn rounds_with(&self, snapshot_entries: u64) -> Vec<&Round> {
         self.0.iter().filter(|round| round.setting.snapshot_entries == snapshot_entries).collect()
     }
 }
@@ -95,11 +98,11 @@ fn figure(rounds: &[&Round]) -> Value {
     let gap = rounds.iter().map(|round| round.longest_gap).max().unwrap_or_default();
     let (rss_first, rss_last) = memory(rounds);
     json!({
-        "rounds": rounds.len(), "acknowledged": sum(|r| r.acknowledged), "lost": 0, "unknown": sum(|r| r.unknown),
-        "refused": sum(|r| r.refused), "tokens": sum(|r| r.tokens), "entries": sum(|r| r.entries),
-        "purged_entries": sum(|r| r.purged_to), "snapshots_built": sum(|r| r.counts.built),
-        "snapshots_sent": sum(|r| r.counts.sent), "snapshots_installed": sum(|r| r.counts.installed),
-        "terms": sum(|r| r.terms), "longest_gap_ms": figures::millis(gap),
+        "rounds": rounds.len(), "acknowledged": sum(|round| round.acknowledged), "lost": 0, "unknown": sum(|round| round.unknown),
+        "refused": sum(|round| round.refused), "tokens": sum(|round| round.tokens), "entries": sum(|round| round.entries),
+        "purged_entries": sum(|round| round.purged_to), "snapshots_built": sum(|round| round.counts.built),
+        "snapshots_sent": sum(|round| round.counts.sent), "snapshots_installed": sum(|round| round.counts.installed),
+        "terms": sum(|round| round.terms), "longest_gap_ms": figures::millis(gap),
         "serves_again_ms": figures::millis(serves), "serves_again_max_ms": figures::millis(serves_max),
         "ready_again_ms": figures::millis(ready), "ready_again_max_ms": figures::millis(ready_max),
         "rss_first_mib": rss_first >> 20, "rss_last_mib": rss_last >> 20,

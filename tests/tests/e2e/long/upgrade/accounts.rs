@@ -37,6 +37,8 @@ impl GatewayAccounts {
         trader.cli = Cli::new(&[node.api()]);
         let port = node.http_port();
         accepted(&propose(port, add_gateway_accounts).await?)?;
+
+        // The exchange forgets an open order, which the first round of changes resolves.
         trader.account = STUCK;
         let forgotten = trader
             .place("--symbol ETHUSDT --side buy --type limit --quantity 0.01 --price 2800", "OPEN")
@@ -76,6 +78,7 @@ impl GatewayAccounts {
             let status = self.trader.run("status").await?;
             let Some(problem) = status["problems"].get(0) else { return Ok(Some(())) };
 
+            // The exchange has 1 USDT more than the log for each deposit whose event was missed.
             let is_deposit = |finding: &Value| {
                 let amount = |field: &str| finding[field].as_str()?.parse::<f64>().ok();
                 let Some((actual, expected)) = amount("actual").zip(amount("expected")) else { return false };
@@ -119,6 +122,7 @@ fn add_gateway_accounts(desk: &mut Value) {
     desk["strategies"]["manual"] = json!({"accounts": [ACCOUNT, STUCK], "lease": "manual"});
 }
 
+/// Reads the desk, changes it, and sends it back. Returns the response, also if it is a refusal.
 async fn propose(port: u16, change: impl FnOnce(&mut Value)) -> Result<Response> {
     let mut desk = accepted(&http::get(port, "/api/v1/config").await?)?["configuration"].take();
     change(&mut desk);
@@ -129,6 +133,7 @@ async fn propose(port: u16, change: impl FnOnce(&mut Value)) -> Result<Response>
         .await
 }
 
+/// Returns the JSON of a response. Fails unless its status is 200.
 fn accepted(response: &Response) -> Result<Value> {
     ensure!(response.code == 200, "{}: {}", response.code, response.body);
     Ok(serde_json::from_str(&response.body)?)

@@ -59,6 +59,7 @@ impl Round<'_> {
         self.wait_account(STUCK, |account| account["closed_symbols"] == json!([])).await
     }
 
+    /// An operator resolves an order with an unknown outcome, and one whose reports contradict each other.
     async fn resolutions(&self) -> Result<()> {
         let trader = &self.accounts.trader;
         let unknown = self.accounts.authorize("east", &format!("unknown-{}", self.number)).await?;
@@ -75,6 +76,7 @@ impl Round<'_> {
         Ok(())
     }
 
+    /// Two orders use up the message rate of an account. A cancel must still pass.
     async fn cancel_beyond_rate(&self) -> Result<()> {
         let account = format!("rated-{}", self.number);
         let add_account = |desk: &mut Value| {
@@ -122,6 +124,7 @@ impl Round<'_> {
         self.accounts.change(remove).await
     }
 
+    /// The exchange's limit of orders, and then a key that may not trade, each close the account.
     async fn account_faults(&self) -> Result<()> {
         let trader = &self.accounts.trader;
         let closes_account = async || {
@@ -140,6 +143,7 @@ impl Round<'_> {
         self.resume().await
     }
 
+    /// The venue is renamed to a kind of futures. Its Spot account must then take no orders.
     async fn futures_kind(&self) -> Result<()> {
         let set_kind = |kind: &'static str| {
             self.accounts.change(move |desk| desk["venues"][VENUE]["kind"] = kind.into())
@@ -152,6 +156,7 @@ impl Round<'_> {
         self.resume().await
     }
 
+    /// The exchange throttles, bans, and then refuses connections. Each changes the state of the breaker.
     async fn exchange_faults(&self) -> Result<()> {
         let trader = &self.accounts.trader;
         let wait_turn = async |phase: &str| {
@@ -225,6 +230,7 @@ impl Round<'_> {
         Ok(Some(order))
     }
 
+    /// Waits until the row of this account in `reconcile status` meets the condition.
     async fn wait_account(&self, name: &str, condition: impl Fn(&Value) -> bool) -> Result<()> {
         let is_met = |accounts: &Value| {
             accounts

@@ -21,6 +21,8 @@ fn mixed_group_elects_after_crashes() {
     });
 }
 
+/// Lets each node of a group with this many old nodes lead twice. It is frozen the first time, and killed the
+/// second.
 async fn kill_each_leader(released: PathBuf, old_nodes: usize) -> Result<()> {
     let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
     let mut files = NodeFile::three(place.path(), ports.base);

@@ -58,10 +58,14 @@ impl Load {
         let (shared, transport) = (Arc::<Shared>::default(), watch::Sender::new(None));
         let mut clients = Vec::new();
         for (node, [api, redis]) in (1..).zip(ports.iter().copied()) {
-            let place = Place { node, api, redis, token, first };
-            clients.push(tokio::spawn(repeat::<Leases>(shared.clone(), place, transport.subscribe())));
-            clients.push(tokio::spawn(repeat::<Increments>(shared.clone(), place, transport.subscribe())));
-            clients.push(tokio::spawn(repeat::<Orders>(shared.clone(), place, transport.subscribe())));
+            let assignment = Assignment { node, api, redis, token, first };
+            clients.push(tokio::spawn(repeat::<Leases>(shared.clone(), assignment, transport.subscribe())));
+            clients.push(tokio::spawn(repeat::<Increments>(
+                shared.clone(),
+                assignment,
+                transport.subscribe(),
+            )));
+            clients.push(tokio::spawn(repeat::<Orders>(shared.clone(), assignment, transport.subscribe())));
         }
         Self { shared, clients, ports, transport, first }
     }
@@ -105,6 +109,8 @@ impl Load {
             counted +=
                 u64::try_from(redis.ask(&["GET", &counter(self.first, node as u64)]).await?.integer()?)?;
         }
+
+        // An increment that failed at a restarting node may have been executed all the same.
         let most = acknowledged + excused;
         ensure!((acknowledged..=most).contains(&counted), "{counted} increments of {acknowledged} to {most}");
         Ok(json!({
@@ -114,14 +120,15 @@ impl Load {
     }
 }
 
-/// Where a client works, and on what.
+/// The node of a client, and the names that it uses.
 #[derive(Clone, Copy)]
-struct Place {
+struct Assignment {
     node: u64,
     api: u16,
     redis: u16,
     /// Fencing token of the desk's lease.
     token: u64,
+    /// First number in the names of its leases, keys and orders.
     first: u64,
 }
 
@@ -129,20 +136,26 @@ struct Place {
 trait Client: Sized + Send + 'static {
     const WHAT: &str;
 
+    /// Returns the counter of the successful requests of this kind of client.
     fn done(shared: &Shared) -> &AtomicU64;
 
-    fn new(place: Place, transport: Transport) -> Result<Self>;
+    fn new(assignment: Assignment, transport: Transport) -> Result<Self>;
 
     /// Does one piece of work. `number` grows with each call.
     fn work(&mut self, number: u64) -> impl Future<Output = Result<()>> + Send;
 }
 
 /// Works until the load ends.
-async fn repeat<C: Client>(shared: Arc<Shared>, place: Place, mut transport: watch::Receiver<Transport>) {
-    let connect =
-        |transport: &Transport| C::new(place, transport.clone()).expect("the address of a node is valid");
+async fn repeat<C: Client>(
+    shared: Arc<Shared>,
+    assignment: Assignment,
+    mut transport: watch::Receiver<Transport>,
+) {
+    let connect = |transport: &Transport| {
+        C::new(assignment, transport.clone()).expect("the address of a node is valid")
+    };
     let mut client = connect(&transport.borrow());
-    for number in place.first.. {
+    for number in assignment.first.. {
         if shared.stop.load(Ordering::SeqCst) {
             return;
         }
@@ -152,12 +165,14 @@ async fn repeat<C: Client>(shared: Arc<Shared>, place: Place, mut transport: wat
             shared.reconnected.fetch_add(1, Ordering::SeqCst);
         }
         let worked = timeout(ANSWER_WITHIN, client.work(number)).await.context("no answer").flatten();
-        let restarts = [before, shared.restarting.load(Ordering::SeqCst)].contains(&place.node);
+
+        // A failure is excused if the node restarted at the start or at the end of the request.
+        let restarts = [before, shared.restarting.load(Ordering::SeqCst)].contains(&assignment.node);
         match worked {
             Ok(()) => drop(C::done(&shared).fetch_add(1, Ordering::SeqCst)),
             Err(_) if restarts => drop(shared.excused.fetch_add(1, Ordering::SeqCst)),
             Err(error) => {
-                let failed = format!("{} at node {}: {error:#}", C::WHAT, place.node);
+                let failed = format!("{} at node {}: {error:#}", C::WHAT, assignment.node);
                 shared.failed.lock().expect("no client panics with it").push(failed);
             }
         }
@@ -184,7 +199,7 @@ fn counter(first: u64, node: u64) -> String {
     format!("load:{first}:{node}")
 }
 
-struct Leases(Place, LeaseServiceClient<Channel>);
+struct Leases(Assignment, LeaseServiceClient<Channel>);
 
 impl Client for Leases {
     const WHAT: &str = "a lease";
@@ -193,13 +208,13 @@ impl Client for Leases {
         &shared.leases
     }
 
-    fn new(place: Place, transport: Transport) -> Result<Self> {
-        Ok(Self(place, LeaseServiceClient::new(channel(place.api, transport)?)))
+    fn new(assignment: Assignment, transport: Transport) -> Result<Self> {
+        Ok(Self(assignment, LeaseServiceClient::new(channel(assignment.api, transport)?)))
     }
 
     async fn work(&mut self, number: u64) -> Result<()> {
-        let Self(place, client) = self;
-        let name = format!("load-{}-{number}", place.node);
+        let Self(assignment, client) = self;
+        let name = format!("load-{}-{number}", assignment.node);
         let granted = client.acquire(grpc::acquire(&name, "load", 5_000)).await?;
         let token = grpc::token(&granted.into_inner())?;
         client.renew(grpc::renew(&name, "load", token)).await?;
@@ -212,7 +227,7 @@ impl Client for Leases {
 }
 
 struct Increments {
-    place: Place,
+    assignment: Assignment,
     transport: Transport,
     open: Option<Connection>,
 }
@@ -224,23 +239,23 @@ impl Client for Increments {
         &shared.increments
     }
 
-    fn new(place: Place, transport: Transport) -> Result<Self> {
-        Ok(Self { place, transport, open: None })
+    fn new(assignment: Assignment, transport: Transport) -> Result<Self> {
+        Ok(Self { assignment, transport, open: None })
     }
 
     async fn work(&mut self, _: u64) -> Result<()> {
         // A connection that failed is not used again.
         let mut redis = match self.open.take() {
             Some(redis) => redis,
-            None => open(self.place.redis, &self.transport).await?,
+            None => open(self.assignment.redis, &self.transport).await?,
         };
-        redis.ask(&["INCR", &counter(self.place.first, self.place.node)]).await?.integer()?;
+        redis.ask(&["INCR", &counter(self.assignment.first, self.assignment.node)]).await?.integer()?;
         self.open = Some(redis);
         Ok(())
     }
 }
 
-struct Orders(Place, OrderServiceClient<Channel>);
+struct Orders(Assignment, OrderServiceClient<Channel>);
 
 impl Client for Orders {
     const WHAT: &str = "an order";
@@ -249,14 +264,16 @@ impl Client for Orders {
         &shared.orders
     }
 
-    fn new(place: Place, transport: Transport) -> Result<Self> {
-        Ok(Self(place, OrderServiceClient::new(channel(place.api, transport)?)))
+    fn new(assignment: Assignment, transport: Transport) -> Result<Self> {
+        Ok(Self(assignment, OrderServiceClient::new(channel(assignment.api, transport)?)))
     }
 
     async fn work(&mut self, number: u64) -> Result<()> {
-        let Self(place, client) = self;
-        let number = usize::try_from((3 * number + place.node) * ORDER_STEP)?;
-        let order = Some(trading::order(number, place.token));
+        let Self(assignment, client) = self;
+
+        // The three nodes get different numbers.
+        let number = usize::try_from((3 * number + assignment.node) * ORDER_STEP)?;
+        let order = Some(trading::order(number, assignment.token));
         let request = v1::AuthorizeRequest { order, request_id: grpc::request_id() };
         let order = client.authorize(request).await?.into_inner().order.context("the reply has no order")?;
         let reports = vec![trading::report(number, order.order_id)];

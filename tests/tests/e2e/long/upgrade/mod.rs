@@ -1,5 +1,5 @@
 //! Rolling upgrade as an operator does it: `cargo xtask upgrade`. Nodes of the last release are replaced one by one, then
-//! rolled back, then upgraded again, and the feature level is raised. Then TLS is switched on and rights are enforced.
+//! rolled back, then upgraded again, and the feature level is raised. Then TLS is switched on and permissions are enforced.
 //!
 //! The cluster trades on a gateway account all the while, and writes many kinds of entries under leaders of both builds.
 
@@ -83,6 +83,7 @@ const SYMBOLS: usize = 6;
 /// Word in the error of an old build that opens data of a newer one.
 const REFUSES: &str = "newer";
 
+/// The three nodes of the upgrade, with their load.
 struct Group {
     desk: Desk,
     cli: Cli,
@@ -98,7 +99,7 @@ struct Group {
 #[test]
 fn nodes_upgrade_one_by_one_under_load() {
     suite::long("TENURE_RELEASED", |released| async move {
-        let mut group = Group::found(released.into()).await?;
+        let mut group = Group::start_released(released.into()).await?;
         let present = suite::binary();
 
         // One node of the new build works with two old ones, as follower and as leader.
@@ -107,10 +108,12 @@ fn nodes_upgrade_one_by_one_under_load() {
             group.lead(leader).await?;
             let port = group.desk.nodes[0].file.first_port;
             refusals::refuse_everything(&group.cli, port, group.accounts.token, round).await?;
-            group.agree().await.context("after refusals")?;
-            group.meet_changes(1).await?;
+            group.wait_equal_digests().await.context("after refusals")?;
+            group.apply_changes(1).await?;
         }
         order_options::authorize_all(&group.desk.nodes[0], group.accounts.token).await?;
+
+        // The feature level cannot rise while a member runs the old build.
         let refused = group.cli.run_json(&["upgrade", "finish", "--reason", "too early", "--yes"]).await?;
         let why = refused.expect(6, "REFUSED")?.stderr;
         ensure!(why.contains("node 2") && why.contains("runs 0.4.0"), "{why}");
@@ -119,27 +122,29 @@ fn nodes_upgrade_one_by_one_under_load() {
             diagnosis.contains("versions_differ") && !diagnosis.contains("node_unreachable"),
             "{diagnosis}"
         );
+
         // The old leader sends its snapshot and its history to a new node.
         group.replace_far_behind(3, 2, &present).await?;
-        group.agree().await?;
+        group.wait_equal_digests().await?;
         group.replace(2, &present).await?;
-        group.agree().await?;
+        group.wait_equal_digests().await?;
         group.run_released_commands().await?;
 
         // Rollback, as after a problem with the new version.
         let released = group.released.clone();
         group.replace(3, &released).await?;
         group.lead(3).await?;
-        group.meet_changes(3).await?;
+        group.apply_changes(3).await?;
         group.lead(1).await?;
         group.replace(2, &released).await?;
         group.replace(1, &released).await?;
-        group.agree().await?;
+        group.wait_equal_digests().await?;
 
+        // The second upgrade is finished.
         for node in 1..=3 {
             group.replace(node, &present).await?;
         }
-        let status = group.agree().await?;
+        let status = group.wait_equal_digests().await?;
         ensure!(
             status.problems.iter().any(|problem| problem["next"] == "tenure upgrade finish"),
             "{status:?}"
@@ -147,7 +152,7 @@ fn nodes_upgrade_one_by_one_under_load() {
         refusals::remove_gateway_account(group.desk.nodes[0].file.first_port).await?;
         let finished = group.cli.json(&["upgrade", "finish", "--reason", "all is well", "--yes"]).await?;
         ensure!(finished == json!({ "level": wire::FORMAT_VERSION }), "{finished}");
-        group.meet_changes(1).await?;
+        group.apply_changes(1).await?;
         group.accounts.settle_problems(group.rounds).await?;
         group.run_released_commands().await?;
         let gateway = group.accounts.judge().await?;
@@ -165,7 +170,7 @@ fn nodes_upgrade_one_by_one_under_load() {
 
 impl Group {
     /// Starts three nodes of the last release under load.
-    async fn found(released: PathBuf) -> Result<Self> {
+    async fn start_released(released: PathBuf) -> Result<Self> {
         let setup = Setup {
             venue: VENUE,
             accounts: vec![ACCOUNT.into(), STUCK.into()],
@@ -187,7 +192,7 @@ impl Group {
     }
 
     /// Causes many kinds of entries through a node, and compares the digests.
-    async fn meet_changes(&mut self, through: usize) -> Result<()> {
+    async fn apply_changes(&mut self, through: usize) -> Result<()> {
         self.rounds += 1;
         self.accounts.turn_to(&self.desk.nodes[through - 1].file);
         let before = self.cli.json(&["status"]).await?;
@@ -197,7 +202,7 @@ impl Group {
         eprintln!("{what}");
         let round = Round { accounts: &self.accounts, number: self.rounds };
         round.run().await.context(what)?;
-        let after = self.agree().await?;
+        let after = self.wait_equal_digests().await?;
         ensure!(after.leader == Some(leader.file.id), "another node has taken the lead: {after:?}");
         Ok(())
     }
@@ -242,6 +247,7 @@ impl Group {
         Ok(())
     }
 
+    /// Stops a node with SIGTERM, and lets the requests of the load to it fail.
     async fn stop(&mut self, id: u64) -> Result<NodeFile> {
         self.load.restarts(id);
         let node = self
@@ -270,13 +276,13 @@ impl Group {
     async fn lead(&self, id: u64) -> Result<()> {
         let to = id.to_string();
         self.cli.json(&["leader", "transfer", "--to", &to, "--yes", "--reason", "test"]).await?;
-        let status = self.agree().await?;
+        let status = self.wait_equal_digests().await?;
         ensure!(status.leader == Some(id), "node {id} does not lead: {status:?}");
         Ok(())
     }
 
     /// Waits until all nodes have the same digest at a new checkpoint, and checks the load.
-    async fn agree(&self) -> Result<Status> {
+    async fn wait_equal_digests(&self) -> Result<Status> {
         let status = equal_digests(&self.cli).await?;
         self.load.check()?;
         Ok(status)
@@ -293,8 +299,8 @@ impl Group {
                 if let Some(unused) = unused {
                     std::fs::remove_dir_all(file.data.join(unused))?;
                 }
-                let said = NodeFile { binary: self.released.clone(), ..file.clone() }.refused().await?;
-                ensure!(said.contains(REFUSES), "purged {purged}, without {unused:?}: {said}");
+                let log = NodeFile { binary: self.released.clone(), ..file.clone() }.refused().await?;
+                ensure!(log.contains(REFUSES), "purged {purged}, without {unused:?}: {log}");
                 self.start(file, &suite::binary())
                     .await
                     .context("the present build must still open the data")?;

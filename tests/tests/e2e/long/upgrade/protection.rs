@@ -60,6 +60,8 @@ struct Round {
 }
 
 impl Round {
+    /// Runs every case, and compares the digests of the nodes. `is_raised` is whether the cluster has the
+    /// newest feature level.
     async fn run(&self, is_raised: bool) -> Result<()> {
         let Self { spot, hedge, one_way } = self;
 
@@ -87,6 +89,7 @@ impl Round {
         Ok(())
     }
 
+    /// The exchange lets a stop expire.
     async fn lose_stop(&self) -> Result<()> {
         let spot = &self.spot;
         let stop = spot.place(STOP, "OPEN").await?;
@@ -108,7 +111,8 @@ impl Round {
     }
 }
 
-/// The bot cancels a stop that a mass cancel has kept.
+/// The bot cancels a stop that a mass cancel has kept. The newest feature level refuses that until the kill
+/// switch is released.
 async fn cancel_kept_stop(trader: &Trader, terms: &str, is_raised: bool) -> Result<()> {
     // The fee of this quantity is a whole lot, so a flatten on Spot leaves no dust.
     trader.place("--symbol BTCUSDT --side buy --type market --quantity 0.01", "FILLED").await?;

@@ -38,29 +38,29 @@ type Change = fn(&mut v1::NewOrder);
 
 /// Changes that make an accepted order a refused one.
 const CHANGES: [Change; 23] = [
-    |it| it.quantity = "0".into(),
-    |it| it.quantity = "0.1005".into(),
-    |it| it.quantity = "0.0001".into(),
-    |it| it.quantity = "1001".into(),
-    |it| it.quantity = "11".into(),
-    |it| it.price = None,
-    |it| it.price = Some("0.01".into()),
-    |it| it.stop_price = Some("100".into()),
-    |it| (it.r#type, it.price) = (OrderType::Market.into(), None),
-    |it| it.reduce_only = true,
-    |it| it.key = "9999999999999-1".into(),
-    |it| it.key = "1000000000000-1".into(),
-    |it| it.account = "nobody".into(),
-    |it| it.strategy = "nobody".into(),
-    |it| it.symbol = "DOGEUSDT".into(),
-    |it| it.lease = "other".into(),
-    |it| it.token += 1,
-    |it| (it.strategy, it.lease) = ("unled".into(), "unled".into()),
-    |it| it.account = "gateway".into(),
-    |it| it.account = "halted".into(),
-    |it| it.account = "hidden".into(),
-    |it| (it.account, it.quantity, it.price) = (TIGHT.into(), "5".into(), Some("120".into())),
-    |it| it.algorithm = "another".into(),
+    |order| order.quantity = "0".into(),
+    |order| order.quantity = "0.1005".into(),
+    |order| order.quantity = "0.0001".into(),
+    |order| order.quantity = "1001".into(),
+    |order| order.quantity = "11".into(),
+    |order| order.price = None,
+    |order| order.price = Some("0.01".into()),
+    |order| order.stop_price = Some("100".into()),
+    |order| (order.r#type, order.price) = (OrderType::Market.into(), None),
+    |order| order.reduce_only = true,
+    |order| order.key = "9999999999999-1".into(),
+    |order| order.key = "1000000000000-1".into(),
+    |order| order.account = "nobody".into(),
+    |order| order.strategy = "nobody".into(),
+    |order| order.symbol = "DOGEUSDT".into(),
+    |order| order.lease = "other".into(),
+    |order| order.token += 1,
+    |order| (order.strategy, order.lease) = ("unled".into(), "unled".into()),
+    |order| order.account = "gateway".into(),
+    |order| order.account = "halted".into(),
+    |order| order.account = "hidden".into(),
+    |order| (order.account, order.quantity, order.price) = (TIGHT.into(), "5".into(), Some("120".into())),
+    |order| order.algorithm = "another".into(),
 ];
 
 /// Lets orders and configurations be refused for every reason, at this node.
@@ -75,6 +75,7 @@ pub(super) async fn refuse_everything(cli: &Cli, port: u16, token: u64, round: u
         ..trading::order(trading::next_authorized(0), token)
     };
     ensure!(refusal(port, known.clone()).await?.is_none(), "an order without a fault was refused");
+
     for (number, change) in CHANGES.iter().enumerate() {
         let mut order = known.clone();
         // The last change is one of an order whose key is in use.
@@ -85,6 +86,7 @@ pub(super) async fn refuse_everything(cli: &Cli, port: u16, token: u64, round: u
         let refused = refusal(port, order).await?.with_context(|| format!("change {number} was accepted"))?;
         reasons.extend(reasons_of(&refused));
     }
+
     let person = |suffix: &str| v1::NewOrder {
         key: format!("{}-{suffix}", known.key),
         trader: STOPPED.into(),
@@ -97,6 +99,7 @@ pub(super) async fn refuse_everything(cli: &Cli, port: u16, token: u64, round: u
     reasons.extend(refusal(port, person("halted")).await?.iter().flat_map(reasons_of));
     cli.json(&["mode", "set", "normal", "--scope", &stopped, "--reason", "test", "--yes"]).await?;
     cli.json(&["breaker", "reset", "halted", "--reason", "test"]).await?;
+
     ensure!(reasons.iter().eq(REASONS.iter()), "orders were refused for {reasons:?}");
     refuse_configuration(port).await
 }
@@ -122,6 +125,7 @@ async fn configure(port: u16) -> Result<()> {
         limit_exits: None,
         long_only: false,
     };
+
     let direct = desk.accounts[0].clone();
     desk.accounts.push(v1::Account { id: TIGHT.into(), limits: Some(limits), ..direct.clone() });
     desk.accounts.push(v1::Account { id: "halted".into(), venue: "halted".into(), ..direct.clone() });
@@ -133,6 +137,7 @@ async fn configure(port: u16) -> Result<()> {
         reconciliation,
         ..direct
     });
+
     let accounts: Vec<String> = desk.accounts.iter().map(|account| account.id.clone()).collect();
     for strategy in &mut desk.strategies {
         strategy.accounts.clone_from(&accounts);
@@ -155,7 +160,7 @@ pub(super) async fn remove_gateway_account(port: u16) -> Result<()> {
     Ok(apply(port, desk).await?)
 }
 
-/// A wrong configuration is refused with all its errors, and the refusal is remembered.
+/// A wrong configuration is refused with all its errors, and the refusal becomes a deduplication entry.
 async fn refuse_configuration(port: u16) -> Result<()> {
     let mut desk = shown(port).await?;
     desk.venues[0].symbols[0].tick = "0".into();
@@ -166,6 +171,7 @@ async fn refuse_configuration(port: u16) -> Result<()> {
     Ok(())
 }
 
+/// Returns the present configuration of the desk.
 pub(super) async fn shown(port: u16) -> Result<v1::Configuration> {
     let shown = grpc::config(port)?.show(v1::ShowRequest {}).await?.into_inner();
     shown.configuration.context("the desk is configured")
@@ -189,6 +195,7 @@ async fn refusal(port: u16, order: v1::NewOrder) -> Result<Option<Status>> {
     Ok(grpc::orders(port)?.authorize(request).await.err())
 }
 
+/// Returns all reason codes of a refusal.
 fn reasons_of(refused: &Status) -> Vec<String> {
     let failure = refused.get_details_precondition_failure();
     let all = failure.map(|failure| failure.violations).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Protects an upgraded cluster under load as `docs/tls.md` and `docs/access.md` say: TLS, the first admin, enforced rights.
+//! Protects an upgraded cluster under load as `docs/tls.md` and `docs/access.md` say: TLS, the first admin, enforced permissions.
 
 use std::path::Path;
 
@@ -25,13 +25,16 @@ impl Group {
         self.cli = self.cli.clone().with_token(issued["token"].as_str().context("the token")?);
         self.cli.json(&["user", "add", BOT, "--role", "trader", "--all-leases", "--all-accounts"]).await?;
         self.load.connect_by(authority.client_of(BOT).await?).await?;
+
+        // The dry run lists the requests from before the login. That list must not grow now that the load has
+        // a user.
         let dry_run = ["user", "enforce", "--dry-run"];
         let refusable = self.cli.json(&dry_run).await?;
         ensure!(
             refusable.to_string().contains("LeaseService/Renew"),
             "no request without a login: {refusable}"
         );
-        self.agree().await?;
+        self.wait_equal_digests().await?;
         let since = self.cli.json(&dry_run).await?;
         ensure!(since == refusable, "requests of a user with rights would be refused: {since}");
 
@@ -40,7 +43,7 @@ impl Group {
             Connection::open_secured(self.desk.nodes[0].file.redis_port(), &authority.client()?).await?;
         let refused = anyone.call(&["GET", "load"]).await?;
         ensure!(refused.error().is_some_and(|error| error.starts_with("NOAUTH")), "{refused:?}");
-        self.agree().await?;
+        self.wait_equal_digests().await?;
         Ok(())
     }
 
@@ -52,7 +55,7 @@ impl Group {
             let binary = file.binary.clone();
             self.start(file, &binary).await.with_context(|| format!("TLS {mode}"))?;
         }
-        self.agree().await?;
+        self.wait_equal_digests().await?;
         Ok(())
     }
 }
