@@ -1,4 +1,7 @@
 //! Compares the cluster's log with the exchange's ledger, for all accounts and for foreign orders too.
+//!
+//! The *ledger* is the simulated exchange's own record of requests, orders and trades. An order is
+//! *external*, or foreign, if the cluster has found it at the exchange without having sent it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
@@ -39,11 +42,16 @@ struct Fill {
 }
 
 impl Audit {
-    /// Fails unless [`compare`] passes, every order has a known outcome, and the log has the exchange's ids and trades.
+    /// Fails unless [`compare`] passes, every order has a known outcome, and the log has the exchange's ids
+    /// and trades. `log` has the newest order first.
     pub fn pass(log: Vec<Logged>, ledger: &Ledger) -> Result<Self> {
-        let mut trades: BTreeMap<(&str, u64), BTreeSet<String>> = BTreeMap::new();
+        // The exchange's id of an order is unique only within its symbol.
+        let mut trade_ids_by_order: BTreeMap<(&str, u64), BTreeSet<String>> = BTreeMap::new();
         for trade in &ledger.trades {
-            trades.entry((&trade.symbol, trade.order_id)).or_default().insert(trade.id.to_string());
+            trade_ids_by_order
+                .entry((&trade.symbol, trade.order_id))
+                .or_default()
+                .insert(trade.id.to_string());
         }
 
         let mut agreed = Vec::new();
@@ -55,7 +63,8 @@ impl Audit {
                 continue;
             };
 
-            let trades = trades.remove(&(placed.symbol.as_str(), placed.order_id)).unwrap_or_default();
+            let trades =
+                trade_ids_by_order.remove(&(placed.symbol.as_str(), placed.order_id)).unwrap_or_default();
             check_details(&logged, placed, &trades)
                 .with_context(|| format!("{placed:?} with trades {trades:?} is logged as {logged:?}"))?;
             agreed.push((logged, placed.clone()));
@@ -68,6 +77,7 @@ impl Audit {
         self.agreed.len()
     }
 
+    /// Returns the number of fills of all orders.
     pub fn fills(&self) -> usize {
         self.agreed.iter().map(|(logged, _)| logged.fills.len()).sum()
     }
@@ -95,13 +105,16 @@ impl Audit {
         times.collect::<Result<Vec<_>>>()?.into_iter().max().context("no order was accepted")
     }
 
+    /// Does the same among the orders that `is_wanted` selects.
     fn next_accepted_of(&self, since: SystemTime, is_wanted: impl Fn(&Placed) -> bool) -> Result<Duration> {
         let since_ms = wall_ms(since);
-        let later = self
-            .agreed
-            .iter()
-            .filter(|(logged, _)| logged.key.as_deref().and_then(submitted_ms) > Some(since_ms));
-        let times_ms = later.filter(|(_, placed)| is_wanted(placed)).map(|(_, placed)| placed.time);
+
+        // A key begins with the time of the order's submission. An order with another key, or with none, is left out.
+        let is_submitted_later =
+            |logged: &Logged| logged.key.as_deref().and_then(submitted_ms) > Some(since_ms);
+        let wanted =
+            self.agreed.iter().filter(|(logged, placed)| is_submitted_later(logged) && is_wanted(placed));
+        let times_ms = wanted.map(|(_, placed)| placed.time);
 
         let first_ms = times_ms.min().context("no further order was accepted")?;
         Ok(Duration::from_millis(first_ms.saturating_sub(since_ms)))
@@ -118,20 +131,21 @@ pub fn compare(mut log: Vec<Logged>, ledger: &Ledger) -> Result<Vec<(Logged, Opt
     check_sent_once(&log, ledger)?;
 
     // The cluster names its own orders. It knows the others by the exchange's id, which is unique within a symbol.
-    let mut by_name = BTreeMap::new();
-    let mut by_id = BTreeMap::new();
+    let mut by_client_order_id = BTreeMap::new();
+    let mut by_exchange_id = BTreeMap::new();
     for (index, placed) in ledger.orders.iter().enumerate() {
-        by_name.insert(Some(placed.client_order_id.as_str()), index);
-        by_id.insert((Some(placed.symbol.clone()), Some(placed.order_id.to_string())), index);
+        by_client_order_id.insert(Some(placed.client_order_id.as_str()), index);
+        by_exchange_id.insert((Some(placed.symbol.clone()), Some(placed.order_id.to_string())), index);
     }
 
+    // A match takes the order out of this list, so two orders of the log cannot share one of the exchange.
     let mut unmatched: Vec<Option<&Placed>> = ledger.orders.iter().map(Some).collect();
     let mut pairs = Vec::new();
     for logged in log {
         let index = if logged.has_flag("external") {
-            by_id.get(&(logged.symbol.clone(), logged.venue_order_id.clone())).copied()
+            by_exchange_id.get(&(logged.symbol.clone(), logged.venue_order_id.clone())).copied()
         } else {
-            by_name.get(&logged.client_order_id.as_deref()).copied()
+            by_client_order_id.get(&logged.client_order_id.as_deref()).copied()
         };
         let placed = index.and_then(|index| unmatched[index].take());
         check_outcome(&logged, placed).with_context(|| format!("{logged:?}, at the exchange {placed:?}"))?;
@@ -143,6 +157,8 @@ pub fn compare(mut log: Vec<Logged>, ledger: &Ledger) -> Result<Vec<(Logged, Opt
     Ok(pairs)
 }
 
+/// Fails if the exchange has received two requests with one client order id, or one with an id that the log
+/// lacks.
 fn check_sent_once(log: &[Logged], ledger: &Ledger) -> Result<()> {
     let authorized: BTreeSet<&str> =
         log.iter().filter_map(|logged| logged.client_order_id.as_deref()).collect();
@@ -155,6 +171,8 @@ fn check_sent_once(log: &[Logged], ledger: &Ledger) -> Result<()> {
     Ok(())
 }
 
+/// Fails if the log has a status or a filled quantity that the exchange contradicts. `placed` is `None` if
+/// the exchange does not have the order.
 fn check_outcome(logged: &Logged, placed: Option<&Placed>) -> Result<()> {
     if logged.has_flag("quarantined") || logged.has_flag("overfilled") {
         bail!("the order is quarantined or overfilled");
@@ -162,18 +180,25 @@ fn check_outcome(logged: &Logged, placed: Option<&Placed>) -> Result<()> {
     if logged.is_unknown() {
         return Ok(());
     }
+
     let Some(placed) = placed else {
         let is_unplaced = matches!(logged.status.as_str(), "REJECTED" | "NEVER_PLACED");
         ensure!(is_unplaced, "the exchange does not have the order");
         return Ok(());
     };
 
+    // The two name all other statuses alike.
     let status = if placed.status == "NEW" { "OPEN" } else { &placed.status };
     ensure!(logged.status == status, "the statuses differ");
-    ensure!(digits(&logged.filled_quantity) == digits(&placed.executed_qty), "the filled quantities differ");
+    ensure!(
+        without_trailing_zeros(&logged.filled_quantity) == without_trailing_zeros(&placed.executed_qty),
+        "the filled quantities differ"
+    );
     Ok(())
 }
 
+/// Fails unless the log has the order's account, symbol, id and `trades` (their ids) as the exchange has
+/// them.
 fn check_details(logged: &Logged, placed: &Placed, trades: &BTreeSet<String>) -> Result<()> {
     ensure!(logged.account.as_ref() == Some(&placed.account), "the accounts differ");
     ensure!(logged.symbol.as_ref() == Some(&placed.symbol), "the symbols differ");
@@ -186,7 +211,7 @@ fn check_details(logged: &Logged, placed: &Placed, trades: &BTreeSet<String>) ->
 }
 
 /// Removes trailing zeros, so that equal decimals have equal texts.
-fn digits(decimal: &str) -> &str {
+fn without_trailing_zeros(decimal: &str) -> &str {
     if decimal.contains('.') { decimal.trim_end_matches('0').trim_end_matches('.') } else { decimal }
 }
 
@@ -228,8 +253,9 @@ mod tests {
 
     use super::*;
 
-    /// Audits a filled and a rejected order after a change.
-    fn passes(change: fn(&mut Vec<v1::Order>, &mut Value)) -> bool {
+    /// Builds a log and a ledger that agree on a filled order `a` and a rejected order `b`, applies `change`
+    /// to them, and returns whether the audit passes.
+    fn audit_passes_after(change: fn(&mut Vec<v1::Order>, &mut Value)) -> bool {
         let filled = v1::Order {
             client_order_id: "a".into(),
             venue_order_id: Some("1".into()),
@@ -264,22 +290,33 @@ mod tests {
     }
 
     #[test]
+    fn equal_log_and_ledger_pass() {
+        assert!(audit_passes_after(|_, _| ()));
+    }
+
+    #[test]
     fn any_difference_fails_the_audit() {
-        assert!(passes(|_, _| ()));
-        assert!(!passes(|log, _| log.clear()));
-        assert!(!passes(|log, _| log.push(log[0].clone())));
-        assert!(!passes(|log, _| log[0].fills.clear()));
-        assert!(!passes(|log, _| log[0].filled_quantity = "4".into()));
-        assert!(!passes(|log, _| log[0].venue_order_id = None));
-        assert!(!passes(|log, _| log[0].set_status(OrderStatus::Open)));
-        assert!(!passes(|log, _| log[1].set_status(OrderStatus::SubmitUnknown)));
-        assert!(!passes(|log, _| log[1].set_status(OrderStatus::Denied)));
-        assert!(!passes(|_, ledger| ledger["requests"][1]["client_order_id"] = json!("a")));
+        // The log lacks an order of the exchange, or has it twice.
+        assert!(!audit_passes_after(|log, _| log.clear()));
+        assert!(!audit_passes_after(|log, _| log.push(log[0].clone())));
+
+        // The log differs in a detail of the filled order.
+        assert!(!audit_passes_after(|log, _| log[0].fills.clear()));
+        assert!(!audit_passes_after(|log, _| log[0].filled_quantity = "4".into()));
+        assert!(!audit_passes_after(|log, _| log[0].venue_order_id = None));
+        assert!(!audit_passes_after(|log, _| log[0].set_status(OrderStatus::Open)));
+
+        // The rejected order has no outcome, or was sent although it was denied.
+        assert!(!audit_passes_after(|log, _| log[1].set_status(OrderStatus::SubmitUnknown)));
+        assert!(!audit_passes_after(|log, _| log[1].set_status(OrderStatus::Denied)));
+
+        // The filled order was sent twice.
+        assert!(!audit_passes_after(|_, ledger| ledger["requests"][1]["client_order_id"] = json!("a")));
     }
 
     #[test]
     fn external_order_matches_by_exchange_id() {
-        assert!(passes(|log, ledger| {
+        assert!(audit_passes_after(|log, ledger| {
             log[0].flags.push("external".into());
             ledger["orders"][0]["clientOrderId"] = json!("by hand");
         }));

@@ -1,4 +1,4 @@
-//! Authority of a test, made by `tenure cert`: the certificates and TLS settings of its nodes, and clients that trust it.
+//! CA of a test, made by `tenure cert`: the certificates and TLS settings of its nodes, and clients that trust it.
 
 use std::path::PathBuf;
 
@@ -7,11 +7,11 @@ use anyhow::{Context, Result};
 use crate::cli::Cli;
 use crate::node::NodeFile;
 
-/// Authority in this directory.
+/// CA whose files are in this directory.
 pub struct Authority(pub PathBuf);
 
 impl Authority {
-    /// Creates an authority that has issued a certificate for each node. The nodes' files must exist.
+    /// Creates a CA that has issued a certificate for each node. The nodes' config files must exist.
     pub async fn create(directory: PathBuf, nodes: impl IntoIterator<Item = &NodeFile>) -> Result<Self> {
         let authority = Self(directory);
         authority.run("init", &[]).await?;
@@ -22,6 +22,7 @@ impl Authority {
         Ok(authority)
     }
 
+    /// Runs `tenure cert COMMAND DIRECTORY ARGUMENTS…`, which needs no cluster.
     async fn run(&self, command: &str, arguments: &[&str]) -> Result<()> {
         let directory = self.0.to_str().context("a path in UTF-8")?;
         Cli::new(&[]).json(&[&["cert", command, directory], arguments].concat()).await?;
@@ -45,10 +46,11 @@ impl Authority {
         Ok(tls::Client::load(&self.certificate(), Some((&certificate, &key)))?)
     }
 
-    /// Returns the TLS settings of a node for its file.
+    /// Returns the section `[tls]` for the config file of a node.
     pub fn settings(&self, node: u64, mode: &str) -> String {
-        let below = self.0.join(format!("node{node}"));
-        let [certificate, key, trusted] = ["node.crt", "node.key", "authority.crt"].map(|it| below.join(it));
+        let directory = self.0.join(format!("node{node}"));
+        let [certificate, key, trusted] =
+            ["node.crt", "node.key", "authority.crt"].map(|name| directory.join(name));
         format!(
             "[tls]\nmode = {mode:?}\ncertificate = {certificate:?}\nkey = {key:?}\nauthority = {trusted:?}\n"
         )

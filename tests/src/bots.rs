@@ -24,12 +24,12 @@ type LastWords = Arc<Mutex<BTreeMap<u32, String>>>;
 
 /// Running bots. They are killed when this is stopped or dropped.
 pub struct Bots {
-    keepers: JoinSet<Result<()>>,
+    supervisors: JoinSet<Result<()>>,
     last_words: LastWords,
 }
 
-/// Settings with which one bot is started, again and again.
-struct Place {
+/// Starts one bot, and restarts it whenever it ends.
+struct Supervisor {
     python: OsString,
     base_port: u16,
     /// Path of the output files. Each start writes its own, with its number in the name.
@@ -40,19 +40,19 @@ impl Bots {
     /// Starts `count` bots at the nodes and the exchange of a `tenure dev`. Their output goes to files in `directory`.
     pub fn start(python: &OsStr, base_port: u16, count: usize, directory: &Path) -> Result<Self> {
         let last_words = LastWords::default();
-        let mut keepers = JoinSet::new();
+        let mut supervisors = JoinSet::new();
         for number in 1..=count {
             let log = directory.join(format!("bot{number}"));
-            let place = Place { python: python.to_owned(), base_port, log };
-            let first = place.launch(0)?;
-            keepers.spawn(place.keep(first, last_words.clone()));
+            let supervisor = Supervisor { python: python.to_owned(), base_port, log };
+            let first = supervisor.launch(0)?;
+            supervisors.spawn(supervisor.supervise(first, last_words.clone()));
         }
-        Ok(Self { keepers, last_words })
+        Ok(Self { supervisors, last_words })
     }
 
     /// Kills all bots and restarts none.
     pub async fn stop(&mut self) {
-        self.keepers.shutdown().await;
+        self.supervisors.shutdown().await;
     }
 
     /// Returns the last line of output of a process that has ended.
@@ -63,24 +63,28 @@ impl Bots {
     /// Returns how many processes ended with `words` in their last line.
     pub fn ended_with(&self, words: &str) -> usize {
         let ended = self.last_words.lock().unwrap_or_else(PoisonError::into_inner);
-        ended.values().filter(|said| said.contains(words)).count()
+        ended.values().filter(|line| line.contains(words)).count()
     }
 }
 
-impl Place {
-    async fn keep(self, mut bot: Child, last_words: LastWords) -> Result<()> {
+impl Supervisor {
+    /// Records the last line of each process that ends, and starts the next one. Returns only with an error.
+    async fn supervise(self, mut bot: Child, last_words: LastWords) -> Result<()> {
         for number in 1.. {
             let pid = bot.id().context("a process that was just started has no id")?;
             bot.wait().await?;
-            let said = std::fs::read_to_string(self.log_of(number - 1))?;
-            let last = said.lines().last().unwrap_or_default().to_owned();
+
+            let output = std::fs::read_to_string(self.log_of(number - 1))?;
+            let last = output.lines().last().unwrap_or_default().to_owned();
             last_words.lock().unwrap_or_else(PoisonError::into_inner).insert(pid, last);
+
             sleep(RESTART_AFTER).await;
             bot = self.launch(number)?;
         }
         Ok(())
     }
 
+    /// Starts the bot. `number` counts its earlier starts.
     fn launch(&self, number: usize) -> Result<Child> {
         let log = std::fs::File::create(self.log_of(number))?;
         let mut command = Command::new(&self.python);

@@ -22,7 +22,7 @@ const LIMIT: Duration = Duration::from_secs(40);
 pub struct Cli {
     endpoints: String,
     binary: PathBuf,
-    /// Certificate of the authority, if the nodes use TLS.
+    /// Certificate of the CA, if the nodes use TLS.
     authority: Option<PathBuf>,
     /// Access token of the user, if it logs in.
     token: Option<String>,
@@ -91,10 +91,11 @@ impl Cli {
         Self { token: Some(token.to_owned()), ..self }
     }
 
-    /// Runs a command and waits for its end.
+    /// Runs a command and waits for its end. Any exit code is a result; a timeout or a signal is an error.
     pub async fn run(&self, arguments: &[&str]) -> Result<CommandResult> {
         let mut command = Command::new(&self.binary);
         command.args(arguments).env("TENURE_ENDPOINTS", &self.endpoints).env("TENURE_CONTEXT", "none");
+
         // The settings of the caller's shell must not change the result.
         for name in ["TENURE_OUTPUT", "TENURE_TRADER", "USER", "TENURE_TLS_AUTHORITY", "TENURE_TOKEN"] {
             command.env_remove(name);
@@ -102,6 +103,7 @@ impl Cli {
         command.envs(self.authority.iter().map(|authority| ("TENURE_TLS_AUTHORITY", authority)));
         command.envs(self.token.iter().map(|token| ("TENURE_TOKEN", token)));
         command.stdin(Stdio::null()).kill_on_drop(true);
+
         let started = Instant::now();
         let output = tokio::time::timeout(LIMIT, command.output()).await;
         let output = output.with_context(|| format!("{arguments:?} did not end within {LIMIT:?}"))??;
@@ -115,9 +117,9 @@ impl Cli {
 
     /// Runs a command with `-o json` and returns its output. Fails if the command does.
     pub async fn json(&self, arguments: &[&str]) -> Result<Value> {
-        let ran = self.run_json(arguments).await?;
-        ensure!(ran.code == 0, "{arguments:?}: {ran:?}");
-        ran.json()
+        let result = self.run_json(arguments).await?;
+        ensure!(result.code == 0, "{arguments:?}: {result:?}");
+        result.json()
     }
 
     /// Runs a command with `-o json`.
@@ -127,8 +129,8 @@ impl Cli {
 
     /// Returns the status of the cluster, whatever the exit code.
     pub async fn status(&self) -> Result<Status> {
-        let ran = self.run_json(&["status"]).await?;
-        serde_json::from_str(&ran.stdout).with_context(|| format!("{ran:?}"))
+        let result = self.run_json(&["status"]).await?;
+        serde_json::from_str(&result.stdout).with_context(|| format!("{result:?}"))
     }
 }
 
@@ -141,11 +143,16 @@ impl CommandResult {
     /// Parses the error on standard error and checks its fields: `code`, `reason`, `message` and `next`, also `reasons` if
     /// there are several, and `retry_after_ms` if known.
     pub fn error(&self) -> Result<Value> {
-        let last = self.stderr.lines().last().unwrap_or_default();
-        let error: Value = serde_json::from_str(last).with_context(|| format!("no JSON error: {self:?}"))?;
+        let last_line = self.stderr.lines().last().unwrap_or_default();
+        let error: Value =
+            serde_json::from_str(last_line).with_context(|| format!("no JSON error: {self:?}"))?;
+
+        // The count shows a field that no error may have.
         let keys = error.as_object().into_iter().flat_map(|error| error.keys());
-        let count = keys.filter(|key| !["reasons", "retry_after_ms"].contains(&key.as_str())).count();
-        ensure!(count == 4, "an error has code, reason, message and next: {error}");
+        let is_optional = |key: &str| ["reasons", "retry_after_ms"].contains(&key);
+        let other_keys = keys.filter(|key| !is_optional(key.as_str())).count();
+        ensure!(other_keys == 4, "an error has code, reason, message and next: {error}");
+
         ensure!(error["code"] == self.code, "the error has another exit code: {self:?}");
         for key in ["reason", "message", "next"] {
             ensure!(error[key].as_str().is_some_and(|text| !text.is_empty()), "{key} is empty in {error}");

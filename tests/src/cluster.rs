@@ -41,7 +41,7 @@ pub struct Options {
     pub futures: bool,
     /// Encrypt all connections.
     pub tls: bool,
-    /// TOML settings for every node's file.
+    /// TOML settings for the config file of every node.
     pub set: Vec<&'static str>,
     /// URL of the exchange for the nodes; `None`: that of `tenure dev`.
     pub exchange_url: Option<String>,
@@ -110,6 +110,7 @@ impl Cluster {
         self.start_again().await
     }
 
+    /// Collects the output of `tenure dev` up to its line `ready`, and records how long that took.
     async fn read_until_ready(&mut self) -> Result<()> {
         let started = Instant::now();
         loop {
@@ -152,6 +153,7 @@ impl Cluster {
         (1..=3).map(log).collect()
     }
 
+    /// Returns the error output of `tenure dev`, for the message of a failure.
     fn stderr(&self) -> String {
         std::fs::read_to_string(self.data().join("dev.log")).unwrap_or_default()
     }
@@ -187,8 +189,10 @@ impl Cluster {
         self.port(node, 80)
     }
 
-    fn port(&self, node: u64, door: u16) -> u16 {
-        self.ports.base + 100 * u16::try_from(node).expect("nodes of a test are few") + door
+    /// Returns the port of a node's listener. `tenure dev` gives each node a hundred ports, and each listener
+    /// an offset among them.
+    fn port(&self, node: u64, offset: u16) -> u16 {
+        self.ports.base + 100 * u16::try_from(node).expect("nodes of a test are few") + offset
     }
 
     pub fn redis_ports(&self) -> [u16; 3] {
@@ -209,7 +213,7 @@ impl Cluster {
         Control::at(self.ports.base)
     }
 
-    /// Returns the directory with the authority of `tenure dev --tls`.
+    /// Returns the directory with the CA of `tenure dev --tls`.
     pub fn authority(&self) -> PathBuf {
         self.data().join("authority")
     }
@@ -245,6 +249,7 @@ impl Cluster {
         Ok(pids)
     }
 
+    /// Waits until the node answers, and returns its process id.
     pub async fn pid(&self, node: u64) -> Result<u32> {
         let what = format!("an answer of node {node}");
         wait::until(HEALED_WITHIN, &what, || async { Ok(self.pids().await?.get(&node).copied()) }).await
@@ -276,6 +281,7 @@ impl Cluster {
 
     /// Sends a signal to a node whose process id is known, so that no request delays it.
     pub fn signal_pid(&mut self, node: u64, pid: u32, signal: Signal) -> Result<()> {
+        // A frozen node does not answer, so `thaw` could not ask for its process id.
         match signal {
             Signal::STOP => drop(self.frozen.insert(node, pid)),
             Signal::CONT => drop(self.frozen.remove(&node)),
@@ -303,10 +309,12 @@ pub async fn all_ready(cli: &Cli, http_ports: [u16; 3]) -> Result<Status> {
     wait::until(HEALED_WITHIN, "three ready nodes", || async {
         let status = cli.status().await?;
         let caught_up = |lag: Option<u64>| lag.is_some_and(|lag| lag <= LAG_MAX);
-        let all = status.nodes.len() == 3 && status.nodes.iter().all(|n| n.reachable && caught_up(n.lag));
-        if !all || status.active.is_none() {
+        let have_all_caught_up =
+            status.nodes.len() == 3 && status.nodes.iter().all(|node| node.reachable && caught_up(node.lag));
+        if !have_all_caught_up || status.active.is_none() {
             bail!("not ready: {status:?}");
         }
+
         for port in http_ports {
             let answer = http::get(port, "/readyz").await?;
             ensure!(answer.code == 200, "/readyz at {port}: {} {}", answer.code, answer.body);
@@ -326,11 +334,13 @@ impl Drop for Cluster {
     }
 }
 
+/// Starts `tenure dev`. Returns the process and the lines of its standard output.
 fn spawn(options: &Options, base_port: u16, data: &Path) -> Result<(Child, Lines<BufReader<ChildStdout>>)> {
     let log = std::fs::OpenOptions::new().create(true).append(true).open(log_file(data))?;
     let mut command = Command::new(suite::binary());
     command.env("TENURE_CONTEXT", "none");
     command.arg("dev").arg("--base-port").arg(base_port.to_string()).arg("--data").arg(data);
+
     if options.no_restart {
         command.arg("--no-restart");
     }
@@ -349,6 +359,7 @@ fn spawn(options: &Options, base_port: u16, data: &Path) -> Result<(Child, Lines
     if let Some(url) = &options.exchange_url {
         command.arg("--set").arg(format!("venues.sim.url = {url:?}"));
     }
+
     command.envs(options.environment.iter().map(|(name, value)| (name, value)));
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).kill_on_drop(true);
     let mut dev = command.spawn().context("`tenure dev` cannot be started")?;

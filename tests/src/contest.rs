@@ -54,6 +54,7 @@ pub enum Interpreter {
     None(&'static str),
 }
 
+/// Every contender program, with its path below `tests/clients`.
 pub const PROGRAMS: [Program; 6] = [
     Program {
         file: "python/locks.py",
@@ -117,14 +118,18 @@ impl Interpreter {
     }
 
     /// Whether one process can run the contenders of several libraries.
-    fn does_several_things(self) -> bool {
+    fn is_concurrent(self) -> bool {
         !matches!(self, Self::Php | Self::Ruby)
     }
 
+    /// Returns the command that runs a program of `tests/clients`, without its arguments.
     fn command(self, file: &str) -> Result<Command> {
         let value =
             std::env::var_os(self.variable()).with_context(|| format!("{} is not set", self.variable()))?;
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join(file);
+
+        // For Node.js the variable names the directory of the libraries. For all others it names the
+        // executable.
         let mut command = match self {
             Self::Node => {
                 let mut node = Command::new("node");
@@ -144,17 +149,25 @@ impl Interpreter {
 #[derive(Deserialize)]
 struct Line {
     library: String,
+    /// Version of the library. It comes once, with `did`.
     version: Option<String>,
+    /// Functions of the lock that the contender has used once.
     #[serde(default)]
     did: Vec<String>,
+    /// Time just after an acquisition.
     took: Option<f64>,
+    /// Time just before a renewal that succeeded.
     kept: Option<f64>,
+    /// Start and end of a time in which the contender believed to hold the lock.
     held: Option<(f64, f64)>,
+    /// Error that the library reported to its user, who retries. It does not fail the test.
     error: Option<String>,
+    /// Violation of the lock's rules, which fails the test.
     wrong: Option<String>,
 }
 
-/// Summary of one contender's output.
+/// Summary of one contender's output. It has the latest `took` and `kept` of its [`Line`]s, and every `held`
+/// and `wrong`.
 #[derive(Default)]
 struct ContenderRecord {
     version: Option<String>,
@@ -164,15 +177,18 @@ struct ContenderRecord {
     is_holding: bool,
     held: Vec<(f64, f64)>,
     errors: usize,
-    some_errors: Vec<String>,
+    last_errors: Vec<String>,
     wrong: Vec<String>,
 }
 
-type Accounts = BTreeMap<(&'static str, u64), ContenderRecord>;
+/// Record of each contender, by its library and its node.
+type Records = BTreeMap<(&'static str, u64), ContenderRecord>;
 
+/// Running contenders. For each kill a test calls [`Self::keep`], kills the leader, and calls
+/// [`Self::kept_since`] and [`Self::pass`].
 pub struct Contest {
-    entrants: Vec<ContenderProcess>,
-    accounts: Arc<Mutex<Accounts>>,
+    processes: Vec<ContenderProcess>,
+    records: Arc<Mutex<Records>>,
     kills: usize,
     /// Number of kills during which a lock was kept, by library.
     kept_through: BTreeMap<&'static str, usize>,
@@ -182,7 +198,7 @@ struct ContenderProcess {
     name: String,
     node: u64,
     child: Child,
-    told: ChildStdin,
+    stdin: ChildStdin,
     reader: JoinHandle<()>,
 }
 
@@ -218,23 +234,25 @@ impl Contest {
     /// second for an answer.
     pub async fn start(cluster: &Cluster, programs: &[&Program]) -> Result<Self> {
         let mut contest =
-            Self { entrants: Vec::new(), accounts: Arc::default(), kills: 0, kept_through: BTreeMap::new() };
+            Self { processes: Vec::new(), records: Arc::default(), kills: 0, kept_through: BTreeMap::new() };
         for program in programs {
             for node in 1..=3 {
                 let contenders =
                     program.libraries.iter().map(|name| ((*name, node), ContenderRecord::default()));
-                contest.accounts.lock().await.extend(contenders);
-                let together = program.interpreter.does_several_things();
-                let size = if together { program.libraries.len() } else { 1 };
-                for libraries in program.libraries.chunks(size) {
-                    let entrant =
-                        ContenderProcess::start(cluster, program, node, libraries, &contest.accounts)?;
-                    contest.entrants.push(entrant);
+                contest.records.lock().await.extend(contenders);
+
+                let libraries_per_process =
+                    if program.interpreter.is_concurrent() { program.libraries.len() } else { 1 };
+                for libraries in program.libraries.chunks(libraries_per_process) {
+                    let process =
+                        ContenderProcess::start(cluster, program, node, libraries, &contest.records)?;
+                    contest.processes.push(process);
                 }
             }
+
             contest
-                .until(READY_WITHIN, "the first hold of each lock", |_, _, account| {
-                    account.version.is_some() && !account.held.is_empty()
+                .until(READY_WITHIN, "the first hold of each lock", |_, _, record| {
+                    record.version.is_some() && !record.held.is_empty()
                 })
                 .await?;
         }
@@ -243,24 +261,33 @@ impl Contest {
 
     /// Lets the contenders at a node keep their locks from now on, and waits until each holds one.
     pub async fn keep(&mut self, node: u64) -> Result<()> {
-        self.tell(node, "keep").await?;
-        self.until(TAKEN_WITHIN, "a held lock", |_, at, account| at != node || account.is_holding).await
+        self.send_line(node, "keep").await?;
+        self.until(TAKEN_WITHIN, "a held lock", |_, contender_node, record| {
+            contender_node != node || record.is_holding
+        })
+        .await
     }
 
     /// Waits until each holder at the node has renewed its lock after `killed`, the time at which the leader was killed.
     /// Libraries that may give up are excepted.
     pub async fn kept_since(&mut self, node: u64, killed: f64) -> Result<()> {
         self.kills += 1;
-        let since = |at: Option<f64>| at.is_some_and(|at| at > killed);
-        self.until(KEPT_WITHIN, "a renewal after the kill", |library, at, account| {
-            at != node || GIVE_UP.contains(&library) || (since(account.kept) && account.is_holding)
+
+        let is_after_kill = |time: Option<f64>| time.is_some_and(|time| time > killed);
+        self.until(KEPT_WITHIN, "a renewal after the kill", |library, contender_node, record| {
+            contender_node != node
+                || GIVE_UP.contains(&library)
+                || (is_after_kill(record.kept) && record.is_holding)
         })
         .await?;
-        for ((library, at), account) in &*self.accounts.lock().await {
-            if *at != node {
+
+        for ((library, contender_node), record) in &*self.records.lock().await {
+            if *contender_node != node {
                 continue;
             }
-            let kept = since(account.kept) && !since(account.took);
+
+            // An acquisition after the kill means that the holder had lost the lock in between.
+            let kept = is_after_kill(record.kept) && !is_after_kill(record.took);
             ensure!(kept || GIVE_UP.contains(library), "{library} at node {node} lost its lock");
             *self.kept_through.entry(library).or_default() += usize::from(kept);
         }
@@ -270,41 +297,45 @@ impl Contest {
     /// Lets the contenders at a node release their locks again, and waits until each contender at every node has taken the
     /// lock since.
     pub async fn pass(&mut self, node: u64) -> Result<()> {
-        self.tell(node, "pass").await?;
-        let told = now();
-        self.until(TAKEN_WITHIN, "the next acquisition of each lock", |_, _, account| {
-            account.took.is_some_and(|took| took > told)
+        self.send_line(node, "pass").await?;
+        let passed_at = now();
+        self.until(TAKEN_WITHIN, "the next acquisition of each lock", |_, _, record| {
+            record.took.is_some_and(|took| took > passed_at)
         })
         .await
     }
 
     /// Ends the programs and returns the result of each library.
     pub async fn finish(self) -> Result<Vec<Verdict>> {
-        for entrant in self.entrants {
-            entrant.finish().await?;
+        for process in self.processes {
+            process.finish().await?;
         }
-        let accounts = self.accounts.lock().await;
-        let mut of: BTreeMap<&str, Vec<(u64, &ContenderRecord)>> = BTreeMap::new();
-        for ((library, node), account) in &*accounts {
-            of.entry(library).or_default().push((*node, account));
+
+        let records = self.records.lock().await;
+        let mut by_library: BTreeMap<&str, Vec<(u64, &ContenderRecord)>> = BTreeMap::new();
+        for ((library, node), record) in &*records {
+            by_library.entry(library).or_default().push((*node, record));
         }
-        of.into_iter()
-            .map(|(library, accounts)| {
-                let kept_through = self.kept_through.get(library).copied().unwrap_or_default();
-                judge(library, &accounts, self.kills, kept_through)
-            })
-            .collect()
+
+        let mut verdicts = Vec::new();
+        for (library, contenders) in by_library {
+            let kept_through = self.kept_through.get(library).copied().unwrap_or_default();
+            verdicts.push(judge(library, &contenders, self.kills, kept_through)?);
+        }
+        Ok(verdicts)
     }
 
-    async fn tell(&mut self, node: u64, what: &str) -> Result<()> {
-        for entrant in self.entrants.iter_mut().filter(|entrant| entrant.node == node) {
-            let told = entrant.told.write_all(format!("{what}\n").as_bytes()).await;
-            told.with_context(|| format!("{} has ended", entrant.name))?;
+    /// Writes a line to the standard input of each program at a node.
+    async fn send_line(&mut self, node: u64, line: &str) -> Result<()> {
+        for process in self.processes.iter_mut().filter(|process| process.node == node) {
+            let written = process.stdin.write_all(format!("{line}\n").as_bytes()).await;
+            written.with_context(|| format!("{} has ended", process.name))?;
         }
         Ok(())
     }
 
-    /// Waits until a condition holds for every contender. Fails at once if one has reported wrong behavior.
+    /// Waits until `holds` is true for every contender. It receives the library, the node and the record.
+    /// Fails at once if a contender has reported wrong behavior.
     async fn until(
         &self,
         limit: Duration,
@@ -313,13 +344,13 @@ impl Contest {
     ) -> Result<()> {
         wait::until(limit, what, || async {
             let mut missing = Vec::new();
-            for ((library, node), account) in &*self.accounts.lock().await {
-                if !account.wrong.is_empty() {
+            for ((library, node), record) in &*self.records.lock().await {
+                if !record.wrong.is_empty() {
                     // This failure is final, and an error would be retried.
-                    return Ok(Some(Err(format!("{library} at node {node}: {:?}", account.wrong))));
+                    return Ok(Some(Err(format!("{library} at node {node}: {:?}", record.wrong))));
                 }
-                if !holds(library, *node, account) {
-                    missing.push(format!("{library} at node {node} ({:?})", account.some_errors.last()));
+                if !holds(library, *node, record) {
+                    missing.push(format!("{library} at node {node} ({:?})", record.last_errors.last()));
                 }
             }
             ensure!(missing.is_empty(), "missing: {}", missing.join(", "));
@@ -331,28 +362,32 @@ impl Contest {
 }
 
 impl ContenderProcess {
+    /// Starts a program with the contenders of `libraries` at one node, and a task that records their output.
     fn start(
         cluster: &Cluster,
         program: &Program,
         node: u64,
         libraries: &'static [&'static str],
-        accounts: &Arc<Mutex<Accounts>>,
+        records: &Arc<Mutex<Records>>,
     ) -> Result<Self> {
         let name = format!("{} at node {node}", libraries.join(", "));
         let log = format!("{}-{node}.log", libraries[0].replace(['/', ' '], "-"));
         let log = std::fs::File::create(cluster.data().join(log))?;
+
         let mut command = program.interpreter.command(program.file)?;
         command.arg(cluster.redis(node).to_string()).args(libraries);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log).kill_on_drop(true);
         let mut child = command.spawn().with_context(|| format!("{command:?} cannot be run"))?;
-        let told = child.stdin.take().context("standard input is not piped")?;
-        let said = child.stdout.take().context("standard output is not piped")?;
-        let reader = tokio::spawn(read(said, node, libraries, accounts.clone()));
-        Ok(Self { name, node, child, told, reader })
+
+        let stdin = child.stdin.take().context("standard input is not piped")?;
+        let stdout = child.stdout.take().context("standard output is not piped")?;
+        let reader = tokio::spawn(record_output(stdout, node, libraries, records.clone()));
+        Ok(Self { name, node, child, stdin, reader })
     }
 
+    /// Closes the program's standard input, which ends it, and waits until all its output is recorded.
     async fn finish(mut self) -> Result<()> {
-        drop(self.told);
+        drop(self.stdin);
         let ended = timeout(ENDS_WITHIN, self.child.wait()).await;
         let status = ended.with_context(|| format!("{} does not end", self.name))??;
         self.reader.await?;
@@ -361,28 +396,30 @@ impl ContenderProcess {
     }
 }
 
-async fn read(
-    said: ChildStdout,
+/// Adds each line of a program's output to the record of its contender, until the output ends.
+async fn record_output(
+    stdout: ChildStdout,
     node: u64,
     libraries: &'static [&'static str],
-    accounts: Arc<Mutex<Accounts>>,
+    records: Arc<Mutex<Records>>,
 ) {
-    let mut lines = BufReader::new(said).lines();
+    let mut lines = BufReader::new(stdout).lines();
     while let Ok(Some(text)) = lines.next_line().await {
-        let mut accounts = accounts.lock().await;
+        let mut records = records.lock().await;
         let line = serde_json::from_str::<Line>(&text).ok();
         let library = line.as_ref().and_then(|line| libraries.iter().find(|name| **name == line.library));
+
         // A line that cannot be parsed is the fault of the program. It counts against the program's first library.
-        let account = accounts.entry((library.unwrap_or(&libraries[0]), node)).or_default();
+        let record = records.entry((library.unwrap_or(&libraries[0]), node)).or_default();
         match (library, line) {
-            (Some(_), Some(line)) => account.record(line),
-            _ => account.wrong.push(format!("invalid line of a contender: {text}")),
+            (Some(_), Some(line)) => record.add_line(line),
+            _ => record.wrong.push(format!("invalid line of a contender: {text}")),
         }
     }
 }
 
 impl ContenderRecord {
-    fn record(&mut self, line: Line) {
+    fn add_line(&mut self, line: Line) {
         if let Some(version) = line.version {
             (self.version, self.did) = (Some(version), line.did);
         }
@@ -398,10 +435,10 @@ impl ContenderRecord {
         }
         if let Some(error) = line.error {
             self.errors += 1;
-            if self.some_errors.len() == ERRORS_KEPT {
-                self.some_errors.remove(0);
+            if self.last_errors.len() == ERRORS_KEPT {
+                self.last_errors.remove(0);
             }
-            self.some_errors.push(error);
+            self.last_errors.push(error);
         }
         self.wrong.extend(line.wrong);
     }
@@ -410,40 +447,49 @@ impl ContenderRecord {
 /// Fails if two contenders held the lock at the same time, or if it was never handed over.
 fn judge(
     library: &'static str,
-    accounts: &[(u64, &ContenderRecord)],
+    records: &[(u64, &ContenderRecord)],
     kills: usize,
     kept_through: usize,
 ) -> Result<Verdict> {
-    let mut reigns = Vec::new();
-    for (node, account) in accounts {
-        ensure!(account.wrong.is_empty(), "{library} at node {node}: {:?}", account.wrong);
-        reigns.extend(account.held.iter().map(|(begun, until)| (*begun, *until, *node)));
+    // Start, end and node of each time in which a contender believed to hold the lock.
+    let mut holds = Vec::new();
+    for (node, record) in records {
+        ensure!(record.wrong.is_empty(), "{library} at node {node}: {:?}", record.wrong);
+        holds.extend(record.held.iter().map(|(begun, until)| (*begun, *until, *node)));
     }
-    reigns.sort_by(|one, other| one.0.total_cmp(&other.0));
+    holds.sort_by(|one, other| one.0.total_cmp(&other.0));
+
+    // If any two holds overlap, two neighbours in this order do.
     let mut hand_overs = 0;
-    for pair in reigns.windows(2) {
-        let ((_, until, one), (begun, _, other)) = (pair[0], pair[1]);
-        if begun < until {
-            let overlap = (until - begun) * 1000.0;
-            bail!("{library}: nodes {one} and {other} had two holders for {overlap:.3} ms: {pair:?}");
+    for pair in holds.windows(2) {
+        let (_, earlier_end, earlier_node) = pair[0];
+        let (later_start, _, later_node) = pair[1];
+        if later_start < earlier_end {
+            let overlap = (earlier_end - later_start) * 1000.0;
+            bail!(
+                "{library}: nodes {earlier_node} and {later_node} had two holders for {overlap:.3} ms: {pair:?}"
+            );
         }
-        hand_overs += usize::from(one != other);
+        hand_overs += usize::from(earlier_node != later_node);
     }
     ensure!(hand_overs > 0, "{library}: inconclusive, the lock was never handed over");
-    let first = accounts.first().context("the library has no contenders")?.1;
+
+    // All contenders of a library have the same version and use the same functions.
+    let first = records.first().context("the library has no contenders")?.1;
     Ok(Verdict {
         library,
         version: first.version.clone().context("no version was reported")?,
         did: first.did.clone(),
-        held: reigns.len(),
+        held: holds.len(),
         hand_overs,
         kills,
         kept_through,
-        errors: accounts.iter().map(|(_, account)| account.errors).sum(),
+        errors: records.iter().map(|(_, record)| record.errors).sum(),
     })
 }
 
-/// Returns the programs whose interpreters are installed. In CI all of `wanted` must be.
+/// Returns the wanted programs whose interpreters are installed. If one is missing, the test counts as
+/// skipped.
 pub fn programs(wanted: impl Fn(&Program) -> bool) -> Vec<&'static Program> {
     let wanted = PROGRAMS.iter().filter(|program| wanted(program));
     wanted.filter(|program| suite::tool(program.interpreter.variable()).is_some()).collect()

@@ -24,7 +24,8 @@ const TAKE_THE_LOCK: &str = r#"
 exec 9>>"$1/running"
 flock -n 9 || echo "overlap $$ 0 0" >>"$1/diary""#;
 
-/// Writes a line every 20 ms. The clock is the time since boot, to 10 ms, and is read without another process.
+/// Writes a line every 20 ms. The clock is the time since boot, to 10 ms, and is read without another
+/// process. Once a trap has set `asked`, the bot exits after 300 more lines.
 const WRITE: &str = r#"
 while :; do
   read -r now rest </proc/uptime
@@ -55,6 +56,8 @@ pub struct Run {
     pub last: f64,
 }
 
+/// Directory that competing bots share: the lock `running`, their common log `diary`, and the logs of their
+/// wrappers.
 pub struct BotDirectory {
     directory: Option<TempDir>,
 }
@@ -74,9 +77,9 @@ impl BotDirectory {
         self.directory.as_ref().expect("the directory is taken only on drop").path().join(name)
     }
 
-    /// Returns the command line of a bot.
+    /// Returns the command line of a bot: a shell script that gets this directory as `$1`.
     pub fn bot(&self, kind: Kind) -> Vec<String> {
-        let begin = match kind {
+        let prelude = match kind {
             Kind::Plain => "",
             Kind::Stubborn => "trap '' TERM HUP INT",
             Kind::Parent => {
@@ -85,13 +88,14 @@ impl BotDirectory {
             }
             Kind::Slow => "trap 'asked=1' TERM",
         };
-        let script = format!("{TAKE_THE_LOCK}\n{begin}\n{WRITE}");
+        let script = format!("{TAKE_THE_LOCK}\n{prelude}\n{WRITE}");
         vec!["sh".into(), "-c".into(), script, "bot".into(), self.path("").display().to_string()]
     }
 
     /// Starts `tenure lease exec desk` with these endpoints, options and command.
     pub fn wrap(&self, endpoints: &[String], options: &[&str], command: &[String]) -> Result<Wrapper> {
         let log = self.path(&format!("wrapper-{}.log", uuid::Uuid::now_v7()));
+
         let mut wrapper = Command::new(suite::binary());
         wrapper.args(["-o", "json", "lease", "exec", "desk"]).args(options).arg("--").args(command);
         wrapper.env("TENURE_ENDPOINTS", endpoints.join(",")).stdin(Stdio::null()).stdout(Stdio::null());
@@ -108,7 +112,7 @@ impl BotDirectory {
     pub async fn nth_run(&self, count: usize) -> Result<Run> {
         wait::until(STARTS_WITHIN, "the start of a bot", || async {
             let runs = self.runs()?;
-            Ok((runs.len() >= count).then(|| runs.last().cloned()).flatten())
+            Ok(if runs.len() >= count { runs.last().cloned() } else { None })
         })
         .await
     }
@@ -151,9 +155,9 @@ impl Wrapper {
     pub fn guard(&self) -> Result<u32> {
         let pid = self.pid()?;
         let children = std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"))?;
-        let only: Vec<&str> = children.split_ascii_whitespace().collect();
-        ensure!(only.len() == 1, "the wrapper has one child: {children:?}");
-        Ok(only[0].parse()?)
+        let pids: Vec<&str> = children.split_ascii_whitespace().collect();
+        ensure!(pids.len() == 1, "the wrapper has one child: {children:?}");
+        Ok(pids[0].parse()?)
     }
 
     pub fn signal(&self, signal: Signal) -> Result<()> {
@@ -167,8 +171,10 @@ impl Wrapper {
             let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
             let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
             let caught = u64::from_str_radix(caught.context("no SigCgt")?.trim(), 16)?;
-            let all = [Signal::TERM, Signal::INT, Signal::HUP];
-            Ok(all.iter().all(|signal| caught & (1 << (signal.as_raw() - 1)) != 0).then_some(()))
+
+            // `SigCgt` is a mask with the bit N - 1 for each signal N that has a handler.
+            let has_handler = |signal: &Signal| caught & (1 << (signal.as_raw() - 1)) != 0;
+            Ok([Signal::TERM, Signal::INT, Signal::HUP].iter().all(has_handler).then_some(()))
         })
         .await
     }
@@ -192,7 +198,7 @@ impl Wrapper {
         Ok((code, started.elapsed()))
     }
 
-    /// Fails unless the wrapper ends within `limit` with this exit code.
+    /// Fails unless the wrapper ends within `limit` with this exit code. Returns how long that took.
     pub async fn ends_with(&mut self, code: i32, limit: Duration) -> Result<Duration> {
         let (ended, took) = self.wait_exit(limit).await?;
         ensure!(ended == code, "exit code {ended} instead of {code}: {}", self.log()?);
@@ -200,27 +206,32 @@ impl Wrapper {
     }
 }
 
-/// Parses the log of the bots. Its last line may be incomplete.
+/// Parses the log of the bots, whose lines are `beat PID TOKEN TIME` or `overlap PID 0 0`. Its last line may
+/// be incomplete. Fails if two bots ran at once, or if the fencing tokens do not grow.
 fn parse_runs(diary: &str) -> Result<Vec<Run>> {
     let mut runs: Vec<Run> = Vec::new();
-    let whole = diary.rfind('\n').map_or("", |end| &diary[..end]);
-    for line in whole.lines() {
+    let complete_lines = diary.rfind('\n').map_or("", |end| &diary[..end]);
+    for line in complete_lines.lines() {
         let words: Vec<&str> = line.split(' ').collect();
-        let [what, pid, token, now] = words[..] else { bail!("invalid line of a bot: {line:?}") };
+        let [kind, pid, token, now] = words[..] else { bail!("invalid line of a bot: {line:?}") };
         let (pid, token, now) = (pid.parse()?, token.parse()?, now.parse()?);
-        ensure!(what == "beat", "two bots ran at once: {pid} found the lock taken, after {runs:?}");
+        ensure!(kind == "beat", "two bots ran at once: {pid} found the lock taken, after {runs:?}");
+
+        // Only the bot that began last may still write.
         match runs.iter().position(|run| run.pid == pid) {
             None => runs.push(Run { pid, token, first: now, last: now }),
-            Some(of) => {
+            Some(index) => {
                 ensure!(
-                    of + 1 == runs.len(),
+                    index + 1 == runs.len(),
                     "two bots ran at once: {pid} wrote after another had begun: {runs:?}"
                 );
-                runs[of].last = now;
+                runs[index].last = now;
             }
         }
     }
-    let grow = runs.windows(2).all(|pair| pair[0].token == 0 || pair[0].token < pair[1].token);
-    ensure!(grow, "the token of a later bot is not greater: {runs:?}");
+
+    // A bot without a fencing token writes 0.
+    let tokens_grow = runs.windows(2).all(|pair| pair[0].token == 0 || pair[0].token < pair[1].token);
+    ensure!(tokens_grow, "the token of a later bot is not greater: {runs:?}");
     Ok(runs)
 }

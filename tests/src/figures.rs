@@ -18,6 +18,7 @@ macro_rules! goal {
     };
 }
 
+/// Whether this run fails if a figure misses its goal.
 pub fn checks_goals() -> bool {
     std::env::var_os("TENURE_GOALS").is_some()
 }
@@ -35,6 +36,8 @@ pub fn record(name: &str, figure: &Value) -> Result<()> {
 /// Returns the build directory of this program.
 pub fn target() -> Result<PathBuf> {
     let program = std::env::current_exe()?;
+
+    // Cargo marks its build directory with this file.
     let target = program.ancestors().find(|directory| directory.join("CACHEDIR.TAG").exists());
     Ok(target.context("the test program is not in a build directory")?.to_owned())
 }

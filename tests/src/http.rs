@@ -46,16 +46,20 @@ pub async fn request(port: u16, method: &str, path: &str) -> Result<Response> {
     timeout(LIMIT, sent).await.context("no connection")??.response().await
 }
 
-/// Sends a request with these header lines, each with its line end, and this body.
+/// Sends a request without reading its response. `what` is method and path, such as `GET /metrics`. Each
+/// header line in `head` has its line end.
 pub async fn send_as(port: u16, what: &str, head: &str, body: &str) -> Result<Sent> {
     let head = format!("{head}Content-Length: {}\r\n", body.len());
     timeout(LIMIT, send_request(port, what, &head, body)).await.context("no connection")?
 }
 
+/// Sends a GET request without reading its response.
 pub async fn send(port: u16, path: &str) -> Result<Sent> {
     send_request(port, &format!("GET {path}"), "", "").await
 }
 
+/// Opens a connection and writes one request. A `head` that begins with `Host:` replaces the default of that
+/// header.
 async fn send_request(port: u16, what: &str, head: &str, body: &str) -> Result<Sent> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).await?;
     let host = if head.starts_with("Host:") { "" } else { "Host: 127.0.0.1\r\n" };
@@ -71,6 +75,7 @@ pub fn metric(metrics: &str, name: &str) -> Result<u64> {
 }
 
 impl Sent {
+    /// Reads the response until the server closes the connection.
     pub async fn response(mut self) -> Result<Response> {
         let mut bytes = Vec::new();
         timeout(LIMIT, self.0.read_to_end(&mut bytes)).await.context("no answer")??;
@@ -95,11 +100,15 @@ impl Sent {
 
     /// Returns the first part of a response without an end, once it has this many events with data.
     pub async fn events(mut self, count: usize) -> Result<Response> {
+        // The response is chunked. An event ends with an empty line, and its chunk with CRLF.
+        let has_all_events = |bytes: &[u8]| {
+            let events = bytes.windows(6).filter(|six| six == b"\ndata:").count();
+            events >= count && bytes.ends_with(b"\n\r\n")
+        };
+
         let mut bytes = Vec::new();
         let complete = async {
-            while bytes.windows(6).filter(|six| six == b"\ndata:").count() < count
-                || !bytes.ends_with(b"\n\r\n")
-            {
+            while !has_all_events(&bytes) {
                 ensure!(self.0.read_buf(&mut bytes).await? > 0, "the stream has ended");
             }
             Ok(())
@@ -110,6 +119,7 @@ impl Sent {
 }
 
 impl Response {
+    /// Splits a response into status, headers and body. A chunked body keeps its framing.
     fn parse(bytes: &[u8]) -> Result<Self> {
         let text = str::from_utf8(bytes)?;
         let (head, body) = text.split_once("\r\n\r\n").unwrap_or((text, ""));

@@ -5,6 +5,9 @@
 //! - a register holds the last acknowledged value, or one sent after it whose outcome is unknown;
 //! - the tokens of grants only grow, and no two grants of any clients have the same token;
 //! - a renewed lease keeps its token.
+//!
+//! A client has a counter, some registers (keys that it overwrites with growing numbers) and two leases: one
+//! that it keeps and renews, and one that it deletes and acquires again under changing holders.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -40,12 +43,14 @@ pub enum Operation {
     Keep,
 }
 
+/// Values that one register may hold.
 #[derive(Clone, Copy, Debug, Default)]
 struct Register {
     acknowledged: Option<u64>,
     /// Values with an unknown outcome that were sent after the acknowledged one.
     unknown: [Option<u64>; 4],
-    unknown_more: bool,
+    /// Whether `unknown` has overflowed. The register may then hold any value.
+    has_more_unknown: bool,
 }
 
 /// Record of one client.
@@ -57,14 +62,18 @@ pub struct ClientHistory {
     pub together: String,
     /// Smallest size of the values that the client sets.
     value_bytes: usize,
+    /// Number of requests that were queued.
     sequence: u64,
     pub acknowledged: u64,
     pub unknown: u64,
     /// Requests that were refused and certainly not executed.
     pub refused: u64,
+    /// Increments of the client's own counter that were acknowledged, and those with an unknown outcome.
     counted: u64,
     count_unknown: u64,
+    /// Value of that counter in the latest reply.
     count_last: i64,
+    /// Replies to the increments of the shared counter.
     pub together_acknowledged: Vec<i64>,
     pub together_unknown: u64,
     registers: BTreeMap<u64, Register>,
@@ -107,6 +116,7 @@ impl ClientHistory {
         format!("{kind}:{}", self.client)
     }
 
+    /// Returns the key of one of the client's registers.
     fn register(&self, number: u64) -> String {
         format!("set:{}:{number}", self.client)
     }
@@ -121,18 +131,20 @@ impl ClientHistory {
         Ok(())
     }
 
-    /// Queues the next request on the connection.
+    /// Queues the next request on the connection, and returns its kind, which the caller must pass back with
+    /// the reply. The kinds repeat every ten requests.
     pub fn push(&mut self, connection: &mut Connection) -> Operation {
         self.sequence += 1;
-        let n = self.sequence;
-        let operation = match n % 10 {
+        let sequence = self.sequence;
+        let operation = match sequence % 10 {
             0 => Operation::Keep,
             1 => Operation::Delete,
-            2 => Operation::Take { holder: n },
+            2 => Operation::Take { holder: sequence },
             3 => Operation::CountTogether,
-            4 | 6 | 8 => Operation::Set { register: n / 2 % REGISTERS, value: n },
+            4 | 6 | 8 => Operation::Set { register: sequence / 2 % REGISTERS, value: sequence },
             _ => Operation::Count,
         };
+
         match operation {
             Operation::Count => connection.push(&[b"INCR", self.key("count").as_bytes()]),
             Operation::CountTogether => connection.push(&[b"INCR", self.together.as_bytes()]),
@@ -160,20 +172,25 @@ impl ClientHistory {
     pub fn record_reply(&mut self, operation: Operation, reply: &Value) -> Result<()> {
         self.last_reply = Some(Instant::now());
         if let Some(error) = reply.error() {
+            // `TIMEOUT` means that the outcome is unknown, and `LOADING` that the request was not executed.
             if error.starts_with("TIMEOUT ") {
                 self.record_unknown(operation);
                 return Ok(());
             }
+
             ensure!(error.starts_with("LOADING "), "{operation:?} of {}: {error}", self.client);
             self.refused += 1;
             self.may_be_held |= operation == Operation::Delete;
             return Ok(());
         }
+
         self.acknowledged += 1;
-        self.keep(operation, reply).with_context(|| format!("{operation:?} of {}: {reply:?}", self.client))
+        self.record_success(operation, reply)
+            .with_context(|| format!("{operation:?} of {}: {reply:?}", self.client))
     }
 
-    fn keep(&mut self, operation: Operation, reply: &Value) -> Result<()> {
+    /// Checks a reply that is no error against the invariants, and records it.
+    fn record_success(&mut self, operation: Operation, reply: &Value) -> Result<()> {
         match operation {
             Operation::Count => {
                 let count = reply.integer()?;
@@ -193,19 +210,12 @@ impl ClientHistory {
                 self.may_be_held = false;
             }
             Operation::Take { holder } => {
+                // The reply is `[1, token, pttl]`, or `[0, token, pttl, owner]` of the present lease.
                 let grant = reply.array()?;
                 if grant[0].integer()? == 0 {
-                    // The request was sent again to a new leader, after the whole window had run. The answer shows the
-                    // present state: the client holds the lease by a later acquisition, or nobody does because the client
-                    // has deleted the lease since. That deletion comes nine requests after the acquisition, and must have
-                    // been sent.
-                    let free = matches!(grant[1], Value::Null) && self.sequence >= holder + 9;
-                    let by_itself =
-                        free || grant[3].integer().is_ok_and(|later| later.unsigned_abs() > holder);
-                    self.overtaken += u64::from(by_itself);
-                    ensure!(by_itself || self.may_be_held, "a lease that was just dropped is held");
-                    return Ok(());
+                    return self.check_refused_take(holder, grant);
                 }
+
                 let token = grant[1].integer()?;
                 let last = self.tokens.last().copied().unwrap_or(0);
                 ensure!(token > last, "a token did not grow: {last} before");
@@ -220,6 +230,20 @@ impl ClientHistory {
         Ok(())
     }
 
+    /// Fails unless the client's own requests explain why an acquisition was refused. `holder` is the sequence number of that request.
+    fn check_refused_take(&mut self, holder: u64, refusal: &[Value]) -> Result<()> {
+        // A request can be sent again to a new leader after the client's later requests have run. The answer then shows the present state:
+        // the client holds the lease by a later acquisition, or the lease is free because the client has deleted it since. That deletion
+        // comes nine requests after the acquisition, and must have been sent.
+        let is_deleted_since = matches!(refusal[1], Value::Null) && self.sequence >= holder + 9;
+        let is_overtaken =
+            is_deleted_since || refusal[3].integer().is_ok_and(|owner| owner.unsigned_abs() > holder);
+        self.overtaken += u64::from(is_overtaken);
+
+        ensure!(is_overtaken || self.may_be_held, "a lease that was just dropped is held");
+        Ok(())
+    }
+
     /// Records a request with an unknown outcome.
     pub fn record_unknown(&mut self, operation: Operation) {
         self.unknown += 1;
@@ -230,7 +254,7 @@ impl ClientHistory {
                 let register = self.registers.entry(register).or_default();
                 match register.unknown.iter_mut().find(|slot| slot.is_none()) {
                     Some(slot) => *slot = Some(value),
-                    None => register.unknown_more = true,
+                    None => register.has_more_unknown = true,
                 }
             }
             Operation::Delete => self.may_be_held = true,
@@ -238,9 +262,10 @@ impl ClientHistory {
         }
     }
 
+    /// Fails unless the client's counter has counted every acknowledged increment, and at most all unknown ones besides.
     fn check_count(&self, count: i64) -> Result<()> {
-        let Self { counted, count_unknown, .. } = self;
-        let (least, most) = (i64::try_from(*counted)?, i64::try_from(counted + count_unknown)?);
+        let least = i64::try_from(self.counted)?;
+        let most = i64::try_from(self.counted + self.count_unknown)?;
         ensure!(
             (least..=most).contains(&count),
             "{count} is not between {least} acknowledged and {most} sent"
@@ -255,16 +280,24 @@ impl ClientHistory {
             count => count.integer()?,
         };
         self.check_count(count).with_context(|| format!("the counter of {}", self.client))?;
+
         for (number, register) in &self.registers {
             let value = connection.ask(&["GET", &self.register(*number)]).await?;
             let value = match value {
                 Value::Null => None,
                 value => Some(u64::try_from(value.integer()?)?),
             };
-            let last = value == register.acknowledged;
-            let later = value.is_some() && (register.unknown_more || register.unknown.contains(&value));
-            ensure!(last || later, "register {number} of {} holds {value:?}, not {register:?}", self.client);
+
+            let is_acknowledged = value == register.acknowledged;
+            let is_unknown_write =
+                value.is_some() && (register.has_more_unknown || register.unknown.contains(&value));
+            ensure!(
+                is_acknowledged || is_unknown_write,
+                "register {number} of {} holds {value:?}, not {register:?}",
+                self.client
+            );
         }
+
         let token = connection.ask(&["LEASE.TOKEN", &self.key("kept"), &self.client]).await?;
         ensure!(token == Value::Integer(self.kept_token), "the lease of {}: {token:?}", self.client);
         Ok(())
@@ -273,13 +306,13 @@ impl ClientHistory {
 
 /// Deletes all keys of the clients of one load. A cluster holds a limited number of keys, and a long test writes more.
 pub async fn clear<'a>(
-    ledgers: impl IntoIterator<Item = &'a ClientHistory>,
+    histories: impl IntoIterator<Item = &'a ClientHistory>,
     connection: &mut Connection,
 ) -> Result<()> {
-    for ledger in ledgers {
-        let mut keys = ["count", "taken", "kept"].map(|kind| ledger.key(kind)).to_vec();
-        keys.extend((0..REGISTERS).map(|register| ledger.register(register)));
-        keys.push(ledger.together.clone());
+    for history in histories {
+        let mut keys = ["count", "taken", "kept"].map(|kind| history.key(kind)).to_vec();
+        keys.extend((0..REGISTERS).map(|register| history.register(register)));
+        keys.push(history.together.clone());
         let request: Vec<&str> = std::iter::once("DEL").chain(keys.iter().map(String::as_str)).collect();
         connection.ask(&request).await?.integer()?;
     }
@@ -287,47 +320,53 @@ pub async fn clear<'a>(
 }
 
 /// Checks the clients of one load at every node.
-pub async fn verify_everywhere(ledgers: &[ClientHistory], redis_ports: [u16; 3]) -> Result<()> {
+pub async fn verify_everywhere(histories: &[ClientHistory], redis_ports: [u16; 3]) -> Result<()> {
     for (node, port) in (1..).zip(redis_ports) {
         let mut connection = Connection::open(port).await?;
-        verify_together(ledgers, &mut connection).await?;
-        for ledger in ledgers {
-            ledger.verify(&mut connection).await.with_context(|| format!("read at node {node}"))?;
+        verify_together(histories, &mut connection).await?;
+        for history in histories {
+            history.verify(&mut connection).await.with_context(|| format!("read at node {node}"))?;
         }
     }
-    verify_tokens(ledgers).map(drop)
+    verify_tokens(histories).map(drop)
 }
 
 /// Checks the counter that the clients of one load share.
 pub async fn verify_together<'a>(
-    ledgers: impl IntoIterator<Item = &'a ClientHistory>,
+    histories: impl IntoIterator<Item = &'a ClientHistory>,
     connection: &mut Connection,
 ) -> Result<()> {
-    let ledgers: Vec<&ClientHistory> = ledgers.into_iter().collect();
-    let Some(first) = ledgers.first() else { return Ok(()) };
+    let histories: Vec<&ClientHistory> = histories.into_iter().collect();
+    let Some(first) = histories.first() else { return Ok(()) };
+
+    // Each increment returns the new value, so two equal replies mean that one was lost.
     let mut replies: Vec<i64> =
-        ledgers.iter().flat_map(|ledger| ledger.together_acknowledged.clone()).collect();
+        histories.iter().flat_map(|history| history.together_acknowledged.clone()).collect();
     let acknowledged = replies.len();
     replies.sort_unstable();
     ensure!(replies.windows(2).all(|two| two[0] < two[1]), "two clients received the same count");
-    let unknown: u64 = ledgers.iter().map(|ledger| ledger.together_unknown).sum();
+
+    let unknown: u64 = histories.iter().map(|history| history.together_unknown).sum();
     let count = match connection.ask(&["GET", &first.together]).await? {
         Value::Null => 0,
         count => count.integer()?,
     };
-    let (least, most) = (i64::try_from(acknowledged)?, i64::try_from(acknowledged as u64 + unknown)?);
+
+    let least = i64::try_from(acknowledged)?;
+    let most = i64::try_from(acknowledged as u64 + unknown)?;
     ensure!((least..=most).contains(&count), "the shared counter is {count}, not between {least} and {most}");
     ensure!(replies.last().is_none_or(|last| *last <= count), "the shared counter went back to {count}");
     Ok(())
 }
 
 /// Checks that no token was granted twice in the life of a cluster. Returns the number of tokens.
-pub fn verify_tokens<'a>(ledgers: impl IntoIterator<Item = &'a ClientHistory>) -> Result<usize> {
+pub fn verify_tokens<'a>(histories: impl IntoIterator<Item = &'a ClientHistory>) -> Result<usize> {
     let mut tokens: Vec<i64> = Vec::new();
-    for ledger in ledgers {
-        tokens.extend(&ledger.tokens);
-        tokens.push(ledger.kept_token);
+    for history in histories {
+        tokens.extend(&history.tokens);
+        tokens.push(history.kept_token);
     }
+
     let all = tokens.len();
     tokens.sort_unstable();
     tokens.dedup();

@@ -3,7 +3,7 @@
 //! Read [`suite`] first: it decides when a test runs and what it may assume. The other modules by purpose:
 //! - processes: [`desk`] (nodes and an exchange that trade), [`cluster`] (`tenure dev`), [`node`], [`exchange`], [`redis_server`],
 //!   [`setup_folder`], [`monitoring`], [`webhook`], [`process`] (signals), [`ports`];
-//! - clients: [`cli`], [`resp`], [`grpc`], [`http`], and [`authority`] for their certificates; [`drivers`] (Tenure's own clients);
+//! - clients: [`cli`], [`resp`], [`grpc`], [`http`], and [`authority`] (a CA) for their certificates; [`drivers`] (Tenure's own clients);
 //! - load: [`load`] with the checks of [`ledger`], [`idle_clients`] (idle clients), [`differential`] (comparison with
 //!   redis-server);
 //! - mutual exclusion: [`exclusive_bots`] (programs under a lease), [`contest`] (locks of Redis libraries), [`bots`] and [`trades`]

@@ -83,7 +83,7 @@ pub struct ClientResult {
     pub closed: Option<Instant>,
 }
 
-/// Longest time without an acknowledged request of any client, accurate to the pause between two calls of `look`.
+/// Longest time without an acknowledged request of any client, accurate to the pause between two calls of [`Gap::update`].
 pub struct Gap {
     acknowledged: u64,
     since: Instant,
@@ -93,9 +93,10 @@ pub struct Gap {
 struct Client {
     options: Options,
     shared: Arc<Shared>,
-    /// Index of the node that it is connected to.
-    at: usize,
-    account: ClientResult,
+    /// Index of the node that it is connected to, modulo the number of nodes.
+    node_index: usize,
+    result: ClientResult,
+    /// Requests in flight, oldest first. Redis replies in this order.
     window: VecDeque<Operation>,
 }
 
@@ -124,20 +125,21 @@ impl Load {
         let deadline = Instant::now() + FLOWS_WITHIN;
         loop {
             self.check_alive().await?;
-            let flying = self.in_flight();
-            if self.acknowledged() >= goal && flying >= in_flight {
-                return Ok(flying);
+
+            let now_in_flight = self.in_flight();
+            if self.acknowledged() >= goal && now_in_flight >= in_flight {
+                return Ok(now_in_flight);
             }
             ensure!(
                 Instant::now() < deadline,
-                "{} of {goal} acknowledged, {flying} in flight",
+                "{} of {goal} acknowledged, {now_in_flight} in flight",
                 self.acknowledged()
             );
             sleep(PAUSE).await;
         }
     }
 
-    /// Waits until `more` requests have been acknowledged. Clients may end meanwhile, as those of a node that stops.
+    /// Waits until `more` requests have been acknowledged. Clients may end during the wait, as do those of a node that stops.
     pub async fn run_on(&mut self, more: u64) -> Result<()> {
         let goal = self.acknowledged() + more;
         wait::until(FLOWS_WITHIN, "the load to continue", || async {
@@ -149,18 +151,18 @@ impl Load {
     /// Fails if a client has ended early, because it has received a reply that no test allows.
     pub async fn check_alive(&mut self) -> Result<()> {
         let Some(ended) = self.tasks.iter().position(JoinHandle::is_finished) else { return Ok(()) };
-        let account = self.tasks.swap_remove(ended).await??;
-        bail!("a client ended early: {:?}", account.ledger)
+        let result = self.tasks.swap_remove(ended).await??;
+        bail!("a client ended early: {:?}", result.ledger)
     }
 
     /// Stops sending, waits for the replies to the requests in flight, and returns the results.
     pub async fn finish(mut self) -> Result<Vec<ClientResult>> {
         self.shared.stop.store(true, Ordering::Relaxed);
-        let mut accounts = Vec::new();
+        let mut results = Vec::new();
         for task in std::mem::take(&mut self.tasks) {
-            accounts.push(task.await??);
+            results.push(task.await??);
         }
-        Ok(accounts)
+        Ok(results)
     }
 }
 
@@ -178,6 +180,7 @@ impl Gap {
         Self { acknowledged: load.acknowledged(), since: Instant::now(), longest: Duration::ZERO }
     }
 
+    /// Ends the present gap if a request was acknowledged since the last call.
     pub fn update(&mut self, load: &Load) {
         if load.acknowledged() > self.acknowledged {
             self.acknowledged = load.acknowledged();
@@ -189,45 +192,52 @@ impl Gap {
 
 impl Client {
     fn new(options: Options, shared: Arc<Shared>, index: usize) -> Self {
-        let at = index % options.ports.len();
-        let account = ClientResult {
-            home: at as u64 + 1,
+        let node_index = index % options.ports.len();
+        let result = ClientResult {
+            home: node_index as u64 + 1,
             ledger: ClientHistory::new(&options.name, index, options.value_bytes),
             gaps: Vec::new(),
             unanswered: Vec::new(),
             closed: None,
         };
-        Self { options, shared, at, account, window: VecDeque::new() }
+        Self { options, shared, node_index, result, window: VecDeque::new() }
     }
 
+    /// Sends requests until the load is stopped. After a lost connection it continues at the next node, or
+    /// ends, as the options demand.
     async fn run(mut self) -> Result<ClientResult> {
         let mut connection = self.connect().await?;
-        self.account.ledger.open(&mut connection).await?;
+        self.result.ledger.open(&mut connection).await?;
         loop {
-            let Err(error) = self.talk(&mut connection).await else { return Ok(self.account) };
+            let Err(error) = self.keep_window_full(&mut connection).await else { return Ok(self.result) };
+
+            // Only the loss of the connection is expected. Any other error fails the test.
             let error = error.downcast::<io::Error>()?;
-            trace(&self.account.ledger.client, self.at, &error);
+            trace(&self.result.ledger.client, self.node_index, &error);
             self.shared.in_flight.fetch_sub(self.window.len(), Ordering::Relaxed);
+
             if !self.options.goes_on {
-                self.account.unanswered = self.window.drain(..).collect();
-                self.account.closed = Some(Instant::now());
-                return Ok(self.account);
+                self.result.unanswered = self.window.drain(..).collect();
+                self.result.closed = Some(Instant::now());
+                return Ok(self.result);
             }
+
+            // The node may have executed the requests that it did not answer.
             while let Some(operation) = self.window.pop_front() {
-                self.account.ledger.record_unknown(operation);
+                self.result.ledger.record_unknown(operation);
             }
-            self.at += 1;
+            self.node_index += 1;
             connection = self.connect().await?;
         }
     }
 
-    /// Keeps the window full until the connection or the load ends.
-    async fn talk(&mut self, connection: &mut Connection) -> Result<()> {
+    /// Keeps the window full. Returns `Ok` once the load is stopped and every request has its reply.
+    async fn keep_window_full(&mut self, connection: &mut Connection) -> Result<()> {
         loop {
             if !self.shared.stop.load(Ordering::Relaxed) {
                 let room = self.options.window - self.window.len();
                 for _ in 0..room {
-                    let operation = self.account.ledger.push(connection);
+                    let operation = self.result.ledger.push(connection);
                     self.window.push_back(operation);
                 }
                 self.shared.in_flight.fetch_add(room, Ordering::Relaxed);
@@ -235,27 +245,37 @@ impl Client {
             } else if self.window.is_empty() {
                 return Ok(());
             }
+
+            // All replies that have arrived are taken before the window is filled again, so requests leave in
+            // batches.
             let reply = timeout(REPLY_WITHIN, connection.next()).await.context("no reply in time")??;
-            self.book(&reply)?;
+            self.handle_reply(&reply)?;
             while let Some(reply) = connection.buffered()? {
-                self.book(&reply)?;
+                self.handle_reply(&reply)?;
             }
         }
     }
 
-    fn book(&mut self, reply: &Value) -> Result<()> {
+    /// Matches a reply with the oldest request in flight, checks it, and updates the figures of the load.
+    fn handle_reply(&mut self, reply: &Value) -> Result<()> {
         let operation =
             self.window.pop_front().with_context(|| format!("a reply without a request: {reply:?}"))?;
-        let (before, acknowledged) = (self.account.ledger.last_reply, self.account.ledger.acknowledged);
-        self.account.ledger.record_reply(operation, reply)?;
+        let previous_reply = self.result.ledger.last_reply;
+        let acknowledged_before = self.result.ledger.acknowledged;
+        self.result.ledger.record_reply(operation, reply)?;
+
         let now = Instant::now();
-        if let Some(gap) = before.map(|before| now - before).filter(|gap| *gap >= GAP_MIN) {
-            self.account.gaps.push((now, gap));
+        if let Some(previous_reply) = previous_reply {
+            let gap = now - previous_reply;
+            if gap >= GAP_MIN {
+                self.result.gaps.push((now, gap));
+            }
         }
+
+        // This is 0 for a refusal and for an unknown outcome.
+        let newly_acknowledged = self.result.ledger.acknowledged - acknowledged_before;
         self.shared.in_flight.fetch_sub(1, Ordering::Relaxed);
-        self.shared
-            .acknowledged
-            .fetch_add(self.account.ledger.acknowledged - acknowledged, Ordering::Relaxed);
+        self.shared.acknowledged.fetch_add(newly_acknowledged, Ordering::Relaxed);
         Ok(())
     }
 
@@ -263,13 +283,13 @@ impl Client {
     async fn connect(&mut self) -> Result<Connection> {
         let deadline = Instant::now() + CONNECT_WITHIN;
         loop {
-            match Connection::open(self.options.ports[self.at % self.options.ports.len()]).await {
+            match Connection::open(self.options.ports[self.node_index % self.options.ports.len()]).await {
                 Ok(connection) => return Ok(connection),
                 Err(error) if Instant::now() > deadline => {
                     return Err(error).context("no node accepts the client");
                 }
                 Err(_) => {
-                    self.at += 1;
+                    self.node_index += 1;
                     // A node that is starting refuses connections at once; retries without a pause would slow its start.
                     sleep(Duration::from_millis(5)).await;
                 }
@@ -278,14 +298,15 @@ impl Client {
     }
 }
 
-fn trace(client: &str, at: usize, error: &io::Error) {
+/// Prints the loss of a connection if `TENURE_TRACE` is set.
+fn trace(client: &str, node_index: usize, error: &io::Error) {
     if std::env::var_os("TENURE_TRACE").is_some() {
-        eprintln!("client {client} at {at}: {error}");
+        eprintln!("client {client} at {node_index}: {error}");
     }
 }
 
 /// Returns the longest gap between replies that ended in `from..=to`.
-pub fn longest_gap(account: &ClientResult, from: Instant, to: Instant) -> Duration {
-    let within = account.gaps.iter().filter(|(end, _)| (from..=to).contains(end)).map(|(_, gap)| *gap);
+pub fn longest_gap(result: &ClientResult, from: Instant, to: Instant) -> Duration {
+    let within = result.gaps.iter().filter(|(end, _)| (from..=to).contains(end)).map(|(_, gap)| *gap);
     within.max().unwrap_or_default()
 }

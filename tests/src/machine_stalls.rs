@@ -2,6 +2,8 @@
 //!
 //! The three nodes and their clients share the processors and the disk of one machine. A delay of a client counts against a
 //! node only as far as it exceeds the delay of this thread, which waits for no node.
+//!
+//! One round of the thread is a *beat*. A *stall* is the time by which a beat ends later than it was due.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -53,10 +55,13 @@ impl StallMonitor {
     /// Returns the longest stall that overlaps with `from..=to`.
     pub fn longest_stall(&self, from: Instant, to: Instant) -> Duration {
         let beats = self.shared.beats.lock().unwrap_or_else(PoisonError::into_inner);
+
+        // A beat that has not ended counts with its delay so far.
         let present = beats.due.map(|due| (Instant::now(), due.elapsed()));
         let stalls = beats.slow.iter().copied().chain(present);
-        let within = stalls.filter(|(end, length)| *end >= from && *end - *length <= to);
-        within.map(|(_, length)| length).max().unwrap_or_default()
+
+        let overlapping = stalls.filter(|(end, length)| *end >= from && *end - *length <= to);
+        overlapping.map(|(_, length)| length).max().unwrap_or_default()
     }
 }
 
@@ -70,13 +75,17 @@ impl Drop for StallMonitor {
     }
 }
 
+/// Sleeps and writes a sector until the monitor is dropped, and records each round that ends late.
 fn beat(shared: &Shared, file: &File) {
     let beats = || shared.beats.lock().unwrap_or_else(PoisonError::into_inner);
     while !shared.stop.load(Ordering::Relaxed) {
         let due = Instant::now() + PAUSE;
         beats().due = Some(due);
+
+        // The sleep ends late if the processors are busy, and the write if the disk is.
         thread::sleep(PAUSE);
         file.write_all_at(&SECTOR, 0).and_then(|()| file.sync_data()).expect("the disk takes a sector");
+
         let stalled = due.elapsed();
         let mut beats = beats();
         beats.due = None;

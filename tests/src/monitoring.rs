@@ -73,12 +73,13 @@ pub fn amtool() -> Result<Command> {
 
 /// Runs a command that must succeed, and returns its standard output.
 pub async fn output(command: &mut Command) -> Result<String> {
-    let ran = command.stdin(Stdio::null()).kill_on_drop(true).output().await?;
-    let (stdout, stderr) = (String::from_utf8(ran.stdout)?, String::from_utf8_lossy(&ran.stderr));
-    ensure!(ran.status.success(), "{:?}: {stdout}{stderr}", command.as_std());
+    let finished = command.stdin(Stdio::null()).kill_on_drop(true).output().await?;
+    let (stdout, stderr) = (String::from_utf8(finished.stdout)?, String::from_utf8_lossy(&finished.stderr));
+    ensure!(finished.status.success(), "{:?}: {stdout}{stderr}", command.as_std());
     Ok(stdout)
 }
 
+/// Returns the path of a server from the variable that names it.
 fn program(variable: &str) -> Result<PathBuf> {
     std::env::var_os(variable).map(PathBuf::from).with_context(|| format!("{variable} is not set"))
 }
@@ -94,6 +95,7 @@ impl Prometheus {
     /// texts of `rules/thresholds.yml` with their replacements.
     pub async fn start(cluster: &Cluster, thresholds: &[(&str, String)]) -> Result<Self> {
         let alertmanager = Alertmanager::start(cluster.base_port() + 951).await?;
+
         let directory = tempfile::Builder::new().prefix("tenure-prometheus-").tempdir()?;
         let rules = directory.path().join("rules");
         std::fs::create_dir(&rules)?;
@@ -101,6 +103,8 @@ impl Prometheus {
             std::fs::copy(&file, rules.join(file.file_name().context("a file has a name")?))?;
         }
         install("rules/thresholds.yml", directory.path(), thresholds)?;
+
+        // The shipped file scrapes the example addresses of the manual.
         let addresses = [
             ("10.0.0.1:7180", cluster.http(1)),
             ("10.0.0.2:7180", cluster.http(2)),
@@ -109,13 +113,16 @@ impl Prometheus {
         ];
         let addresses = addresses.map(|(shipped, port)| (shipped, format!("127.0.0.1:{port}")));
         install("prometheus.yml", directory.path(), &addresses)?;
+
         let flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=data"];
         let server = Server::start(PROMETHEUS, &flags, directory, cluster.base_port() + 950).await?;
         let prometheus = Self { server, alertmanager };
+
         wait::until(STARTS_WITHIN, "the first scrapes", || async {
             tokio::time::sleep(QUERY_PAUSE).await;
-            let seen = prometheus.query("sum by (cluster) (up) == 3 and cluster:tenure_quorum == 1").await?;
-            Ok((!seen.is_empty()).then_some(()))
+            let samples =
+                prometheus.query("sum by (cluster) (up) == 3 and cluster:tenure_quorum == 1").await?;
+            Ok((!samples.is_empty()).then_some(()))
         })
         .await?;
         Ok(prometheus)
@@ -153,6 +160,7 @@ pub struct Delivery {
 }
 
 impl Alertmanager {
+    /// Starts Alertmanager at `port`, and the webhook that replaces the receivers of the shipped file.
     pub async fn start(port: u16) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let directory = tempfile::Builder::new().prefix("tenure-alertmanager-").tempdir()?;
@@ -164,7 +172,8 @@ impl Alertmanager {
         symlink(templates, directory.path().join("templates"))?;
 
         let deliveries = Arc::<Mutex<Vec<Delivery>>>::default();
-        let (mut webhook, recorded) = (JoinSet::new(), deliveries.clone());
+        let recorded = deliveries.clone();
+        let mut webhook = JoinSet::new();
         webhook.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 // Alertmanager repeats a notification that fails.
@@ -172,6 +181,7 @@ impl Alertmanager {
                 recorded.lock().unwrap_or_else(PoisonError::into_inner).extend(received);
             }
         });
+
         // Without the last flag it listens for other Alertmanagers on all addresses.
         let flags = ["--config.file=alertmanager.yml", "--storage.path=data", "--cluster.listen-address="];
         let server = Server::start(ALERTMANAGER, &flags, directory, port).await?;
@@ -207,7 +217,11 @@ impl Alertmanager {
 
 /// Answers one notification, and returns its firing alerts.
 async fn receive(stream: TcpStream) -> Result<Vec<Delivery>> {
-    let (mut stream, mut line, mut length) = (BufReader::new(stream), String::new(), 0);
+    let mut stream = BufReader::new(stream);
+
+    // The head of an HTTP request ends with an empty line.
+    let mut line = String::new();
+    let mut length = 0;
     while line != "\r\n" {
         line.clear();
         ensure!(stream.read_line(&mut line).await? > 0, "the request has no body");
@@ -215,10 +229,12 @@ async fn receive(stream: TcpStream) -> Result<Vec<Delivery>> {
             length = value.trim().parse()?;
         }
     }
+
     let mut body = vec![0; length];
     stream.read_exact(&mut body).await?;
     let notification: Value = serde_json::from_slice(&body)?;
     stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n").await?;
+
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let alerts = notification["alerts"].as_array().into_iter().flatten();
     let delivery = |alert: &Value| Delivery {
@@ -247,12 +263,14 @@ struct Server {
 }
 
 impl Server {
+    /// Starts the server that `variable` names in `directory`, and waits until it reports that it is ready.
     async fn start(variable: &str, flags: &[&str], directory: TempDir, port: u16) -> Result<Self> {
         let log = std::fs::File::create(directory.path().join("server.log"))?;
         let mut command = Command::new(program(variable)?);
         command.args(flags).arg(format!("--web.listen-address=127.0.0.1:{port}")).current_dir(&directory);
         let process = command.stdin(Stdio::null()).stderr(log).kill_on_drop(true).spawn()?;
         let server = Self { port, _process: process, directory: Some(directory) };
+
         wait::until(STARTS_WITHIN, variable, || async {
             Ok((http::code(port, "/-/ready").await? == 200).then_some(()))
         })

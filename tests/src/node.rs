@@ -50,8 +50,15 @@ pub struct Node {
 
 impl NodeFile {
     pub fn new(id: u64, data: PathBuf, first_port: u16) -> Self {
-        let (settings, environment, binary) = (LOG.into(), Vec::new(), suite::binary());
-        Self { id, data, first_port, settings, environment, binary, keeps_file: false }
+        Self {
+            id,
+            data,
+            first_port,
+            settings: LOG.into(),
+            environment: Vec::new(),
+            binary: suite::binary(),
+            keeps_file: false,
+        }
     }
 
     /// Returns the file of a node with its data in `directory`, and the ports that `tenure dev` would give it.
@@ -100,6 +107,7 @@ impl NodeFile {
         if self.keeps_file {
             return Ok(self.path());
         }
+
         let Self { id, data, settings, .. } = self;
         let (redis, sentinel, http) = (self.redis_port(), self.sentinel_port(), self.http_port());
         let text = format!(
@@ -108,11 +116,13 @@ impl NodeFile {
             self.api(),
             self.peer(),
         );
+
         let path = self.path();
         std::fs::write(&path, text)?;
         Ok(path)
     }
 
+    /// Returns the path of the file with the node's error output. Every start appends to it.
     pub fn log(&self) -> PathBuf {
         self.data.with_extension("log")
     }
@@ -121,6 +131,8 @@ impl NodeFile {
         let log = std::fs::OpenOptions::new().create(true).append(true).open(self.log())?;
         let mut command = Command::new(&self.binary);
         command.arg("node").arg("--config").arg(self.write()?).stdin(Stdio::null()).stdout(Stdio::null());
+
+        // The node must also end if this process is killed, when no destructor runs.
         command.arg("--end-with").arg(std::process::id().to_string());
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         command.stderr(log).kill_on_drop(true).spawn().context("the node cannot be started")
@@ -138,16 +150,18 @@ impl NodeFile {
         Ok(Node { child: self.spawn()?, file: self })
     }
 
-    /// Starts a node that must refuse to run, and returns its log.
+    /// Starts a node that must refuse to run, and returns the log lines of this attempt.
     pub async fn refused(self) -> Result<String> {
-        let before = std::fs::metadata(self.log()).map(|log| log.len()).unwrap_or(0);
+        let earlier_bytes = std::fs::metadata(self.log()).map(|log| log.len()).unwrap_or(0);
         let mut child = self.spawn()?;
         let ended = timeout(REFUSES_WITHIN, child.wait()).await;
-        let said = std::fs::read_to_string(self.log())?;
-        let said = said.get(usize::try_from(before)?..).unwrap_or_default().to_owned();
-        let status = ended.with_context(|| format!("the node runs, but must refuse to: {said}"))??;
-        ensure!(!status.success(), "the node ended without an error: {said}");
-        Ok(said)
+
+        let log_lines = std::fs::read_to_string(self.log())?;
+        let log_lines = log_lines.get(usize::try_from(earlier_bytes)?..).unwrap_or_default().to_owned();
+
+        let status = ended.with_context(|| format!("the node runs, but must refuse to: {log_lines}"))??;
+        ensure!(!status.success(), "the node ended without an error: {log_lines}");
+        Ok(log_lines)
     }
 }
 
@@ -163,6 +177,7 @@ impl Node {
             let mut client = client.clone();
             let ended = self.child.try_wait();
             async move {
+                // `wait::until` retries an error, so the end of the process is returned as a value.
                 if ended?.is_some() {
                     return Ok(Some(false));
                 }

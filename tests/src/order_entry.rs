@@ -37,6 +37,7 @@ pub struct OrderEntry {
 }
 
 impl OrderEntry {
+    /// Starts the desk, and makes its exchange hang on every POST without executing it.
     pub async fn open() -> Result<Self> {
         let desk =
             Desk::start(Setup { desk_file: Some(DESK_FILE.into()), lease: "mm", ..Setup::example() }).await?;
@@ -74,12 +75,14 @@ impl OrderEntry {
             ("--trader", "ann"),
             ("--key", key),
         ];
+
         for (option, value) in other {
             match options.iter_mut().find(|(name, _)| name == option) {
-                Some(of) => of.1 = value,
+                Some((_, present)) => *present = *value,
                 None => options.push((option, value)),
             }
         }
+
         let options = options.iter().filter(|(_, value)| !value.is_empty());
         let words: Vec<&str> = options.flat_map(|(name, value)| [*name, *value]).collect();
         self.cli().run_json(&[&["order", verb][..], &words].concat()).await
@@ -107,6 +110,7 @@ impl OrderEntry {
             "account": "bots", "strategy": "mm", "algorithm": "maker", "trader": "ann", "symbol": "BTCUSDT", "side": "BUY",
             "type": "LIMIT", "quantity": "1", "price": "100", "lease": "mm", "token": self.desk.token, "key": key,
         });
+
         let fields = body.as_object_mut().context("it is an object")?;
         for (name, value) in other.as_object().context("what differs is an object")? {
             if value.is_null() {
@@ -115,6 +119,7 @@ impl OrderEntry {
                 fields.insert(name.clone(), value.clone());
             }
         }
+
         let answer = http::post(self.desk.http_ports()[1], path, &body).await?;
         let answered = serde_json::from_str(&answer.body).with_context(|| answer.body.clone())?;
         Ok((answer.code, answered))

@@ -7,6 +7,7 @@ use anyhow::{Result, bail};
 
 /// First port, below the range that the kernel uses for outgoing connections.
 const FIRST: u16 = 10_000;
+/// Number of ports in a range, and number of ranges.
 const STEP: u16 = 1000;
 const COUNT: u16 = 22;
 
@@ -18,8 +19,10 @@ pub struct Ports {
 }
 
 impl Ports {
+    /// Reserves a free range. Fails if all are taken.
     pub fn claim() -> Result<Self> {
         static NEXT: AtomicU16 = AtomicU16::new(0);
+
         // Each program starts its search at another place.
         let offset = u16::try_from(std::process::id() % u32::from(COUNT))?;
         for _ in 0..COUNT {
@@ -35,7 +38,9 @@ impl Ports {
     }
 }
 
+/// Whether nothing listens in a range at the ports of the nodes 1 to 7 (gRPC, peers, Sentinel, Redis, HTTP)
+/// and of the exchange. A process can outlive the claim of the test that started it.
 fn are_free(base: u16) -> bool {
-    let of_nodes = (1..=7).flat_map(|id| [1, 2, 69, 79, 80].map(|door| id * 100 + door));
-    of_nodes.chain([900, 901]).all(|offset| TcpListener::bind(("127.0.0.1", base + offset)).is_ok())
+    let node_offsets = (1..=7).flat_map(|id| [1, 2, 69, 79, 80].map(|listener| id * 100 + listener));
+    node_offsets.chain([900, 901]).all(|offset| TcpListener::bind(("127.0.0.1", base + offset)).is_ok())
 }

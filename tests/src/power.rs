@@ -128,6 +128,7 @@ impl Disk {
 impl Drop for Disk {
     fn drop(&mut self) {
         let deadline = Instant::now() + FREE_WITHIN;
+        // A killed process releases the disk a moment after its end.
         while is_mounted(&self.mount) && !umount(&[], &self.mount) {
             if Instant::now() > deadline {
                 eprintln!("{} is still in use; it is unmounted when that ends", self.mount.display());
@@ -153,6 +154,8 @@ impl PowerSwitch {
     pub async fn cut(&mut self, disks: &[&Disk]) -> Result<()> {
         let paths: Vec<_> = disks.iter().map(|disk| disk.path().display().to_string()).collect();
         self.stdin.write_all(format!("{}\n", paths.join("\t")).as_bytes()).await?;
+
+        // The script prints a line once all disks are off.
         let answer = timeout(COMMAND_WITHIN, self.answers.next_line()).await;
         let answer = answer.context("the power cut takes too long")??;
         ensure!(answer.is_some(), "the power cannot be cut: {:?}", self.process.wait().await);
@@ -163,30 +166,33 @@ impl PowerSwitch {
 /// Unmounts and removes the directories of killed runs, which their names identify by process id.
 fn clear_leftovers() -> Result<()> {
     for entry in std::fs::read_dir(std::env::temp_dir())? {
-        let place = entry?.path();
-        let Some(owner) = owner(&place).filter(|_| place.join(IN_USE).exists()) else { continue };
+        let directory = entry?.path();
+        let Some(owner) = owner(&directory).filter(|_| directory.join(IN_USE).exists()) else { continue };
         if owner == std::process::id() {
             continue;
         }
+
         if Path::new("/proc").join(owner.to_string()).exists() {
-            bail!("process {owner} uses {}; another run is going on", place.display());
+            bail!("process {owner} uses {}; another run is going on", directory.display());
         }
-        eprintln!("removing {}, which a killed run has left", place.display());
-        for mount in mounts().iter().filter(|mount| mount.starts_with(&place)) {
+
+        eprintln!("removing {}, which a killed run has left", directory.display());
+        for mount in mounts().iter().filter(|mount| mount.starts_with(&directory)) {
             ensure!(umount(&["-l"], mount), "{} cannot be unmounted", mount.display());
         }
-        std::fs::remove_dir_all(&place)?;
+        std::fs::remove_dir_all(&directory)?;
     }
     Ok(())
 }
 
 /// Returns the process id in the name of a directory.
-fn owner(place: &Path) -> Option<u32> {
-    let name = place.file_name()?.to_str()?;
+fn owner(directory: &Path) -> Option<u32> {
+    let name = directory.file_name()?.to_str()?;
     let (owner, _) = name.strip_prefix(PREFIX)?.split_once('-')?;
     owner.parse().ok()
 }
 
+/// Returns all mount points.
 fn mounts() -> Vec<PathBuf> {
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     mounts.lines().filter_map(|line| line.split(' ').nth(1)).map(PathBuf::from).collect()
@@ -196,19 +202,20 @@ fn is_mounted(mount: &Path) -> bool {
     mounts().iter().any(|other| other == mount)
 }
 
-/// Runs `umount` without async, for `drop`.
+/// Runs `umount` without async, for `drop`. Returns whether it succeeded.
 fn umount(options: &[&str], mount: &Path) -> bool {
     let mut command = std::process::Command::new("umount");
     let output = command.args(options).arg(mount).output();
     output.is_ok_and(|output| output.status.success())
 }
 
+/// Runs a command that must succeed within [`COMMAND_WITHIN`].
 async fn run(command: &mut Command) -> Result<()> {
     let program = command.as_std().get_program().to_string_lossy().into_owned();
     let output = timeout(COMMAND_WITHIN, command.stdin(Stdio::null()).kill_on_drop(true).output()).await;
     let output = output.with_context(|| format!("{program} hangs"))?;
     let output = output.with_context(|| format!("{program} cannot be run"))?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{program} ended with {}: {}", output.status, said.trim());
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{program} ended with {}: {}", output.status, stderr.trim());
     Ok(())
 }

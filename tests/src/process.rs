@@ -17,7 +17,7 @@ pub fn freeze(pid: u32) -> Result<Frozen> {
 
 impl Drop for Frozen {
     fn drop(&mut self) {
-        // It may have been killed meanwhile.
+        // It may have been killed since.
         let _ = signal(self.pid, Signal::CONT);
     }
 }
@@ -30,8 +30,11 @@ pub fn is_stopped(pid: u32) -> Result<bool> {
 /// Sends a signal to `pid`, which must be a child or grandchild of this process.
 pub fn signal(pid: u32, signal: Signal) -> Result<()> {
     let parent = parent(pid)?;
-    let me = std::process::id();
-    ensure!(parent == me || self::parent(parent)? == me, "process {pid} was not started by this test");
+    let own_pid = std::process::id();
+    ensure!(
+        parent == own_pid || self::parent(parent)? == own_pid,
+        "process {pid} was not started by this test"
+    );
     let pid = Pid::from_raw(i32::try_from(pid)?).context("no process has the id 0")?;
     Ok(kill_process(pid, signal)?)
 }
@@ -40,6 +43,8 @@ pub fn signal(pid: u32, signal: Signal) -> Result<()> {
 /// end after the first.
 pub fn is_alive(pid: u32) -> bool {
     let threads = std::fs::read_dir(format!("/proc/{pid}/task")).map_or(0, Iterator::count);
+
+    // The state is that of the first thread: `Z` (zombie) and `X` (dead) mean that it has ended.
     state_and_parent(pid).is_ok_and(|(state, _)| threads > 1 || !matches!(state, 'Z' | 'X'))
 }
 
@@ -53,6 +58,7 @@ pub fn peak_bytes(pid: u32) -> Result<u64> {
     memory_bytes(pid, "VmHWM:")
 }
 
+/// Returns a field of `/proc/PID/status`, which has it in KiB.
 fn memory_bytes(pid: u32, field: &str) -> Result<u64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
     let line =
@@ -81,6 +87,8 @@ fn parent(pid: u32) -> Result<u32> {
     Ok(state_and_parent(pid)?.1)
 }
 
+/// Returns the letter of a process's state, such as `T` for stopped, and the id of its parent.
+/// `/proc/PID/stat` begins `PID (NAME) STATE PARENT`.
 fn state_and_parent(pid: u32) -> Result<(char, u32)> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
     // The name may contain any character, also a parenthesis.

@@ -58,10 +58,11 @@ enum Version {
 }
 
 impl Processors {
+    /// Creates a cgroup of v2, or else of v1. It succeeds without one too: see [`Self::quota`].
     pub fn claim() -> Result<Self> {
-        let two = Group::make(Version::Two);
-        let group = two.or_else(|two| {
-            Group::make(Version::One).map_err(|one| anyhow::anyhow!("cgroup v2: {two:#}; v1: {one:#}"))
+        let group = Group::make(Version::Two).or_else(|v2_error| {
+            Group::make(Version::One)
+                .map_err(|v1_error| anyhow::anyhow!("cgroup v2: {v2_error:#}; v1: {v1_error:#}"))
         });
         Ok(Self { all: sched_getaffinity(None)?, group, share: Share::All })
     }
@@ -94,14 +95,17 @@ impl Processors {
         pids.iter().try_for_each(|pid| pin(*pid, &cores))
     }
 
+    /// Returns the processors that the present share allows: only the first one, or all.
     fn cores(&self) -> CpuSet {
-        let is_one = match self.share {
+        let is_one_core = match self.share {
             Share::All => false,
             Share::OneCore => true,
+            // Without a quota, one core is the nearest limit.
             Share::Percent(_) => self.group.is_err(),
         };
+
         let first = (0..CpuSet::MAX_CPU).find(|core| self.all.is_set(*core));
-        match first.filter(|_| is_one) {
+        match first.filter(|_| is_one_core) {
             Some(first) => {
                 let mut one = CpuSet::new();
                 one.set(first);
@@ -113,35 +117,43 @@ impl Processors {
 }
 
 impl Group {
+    /// Creates a cgroup without a quota below that of this process.
     fn make(version: Version) -> Result<Self> {
-        let present = present(version)?;
-        clear_leftovers(&present)?;
-        let path = present.join(format!("{PREFIX}{}", std::process::id()));
+        let own_cgroup = own_cgroup(version)?;
+        clear_leftovers(&own_cgroup)?;
+        let path = own_cgroup.join(format!("{PREFIX}{}", std::process::id()));
         std::fs::create_dir(&path).with_context(|| path.display().to_string())?;
+
         // From here on `drop` removes the cgroup if anything fails.
         let mut group = Self { path, version, switched_on: None };
         if matches!(version, Version::Two) {
-            let controllers = std::fs::read_to_string(present.join("cgroup.controllers"))?;
-            ensure!(has(&controllers, "cpu"), "the controller `cpu` is missing");
-            let is_on = has(&std::fs::read_to_string(present.join("cgroup.subtree_control"))?, "cpu");
+            let controllers = std::fs::read_to_string(own_cgroup.join("cgroup.controllers"))?;
+            ensure!(has_controller(&controllers, "cpu"), "the controller `cpu` is missing");
+
+            // A cgroup that has processes can enable `cpu` only for threaded children.
+            let is_cpu_enabled =
+                has_controller(&std::fs::read_to_string(own_cgroup.join("cgroup.subtree_control"))?, "cpu");
             let is_domain = std::fs::read_to_string(group.path.join("cgroup.type"))?.trim() == "domain";
-            if !is_on || !is_domain {
+            if !is_cpu_enabled || !is_domain {
                 group.write("cgroup.type", "threaded").context("a threaded cgroup")?;
             }
-            if !is_on {
-                std::fs::write(present.join("cgroup.subtree_control"), "+cpu").context("+cpu")?;
-                group.switched_on = Some(present);
+            if !is_cpu_enabled {
+                std::fs::write(own_cgroup.join("cgroup.subtree_control"), "+cpu").context("+cpu")?;
+                group.switched_on = Some(own_cgroup);
             }
         }
+
         group.limit(Share::All)?;
         Ok(group)
     }
 
+    /// Writes the quota of a share. `max` in v2 and `-1` in v1 mean that there is none.
     fn limit(&self, share: Share) -> Result<()> {
         let quota_us = match share {
             Share::All | Share::OneCore => None,
             Share::Percent(percent) => Some(PERIOD_US * percent / 100),
         };
+
         let written = match self.version {
             Version::Two => {
                 let quota = quota_us.map_or_else(|| "max".to_owned(), |us| us.to_string());
@@ -155,6 +167,7 @@ impl Group {
         written.with_context(|| format!("{share:?} for {}", self.path.display()))
     }
 
+    /// Writes one of the cgroup's control files.
     fn write(&self, file: &str, text: &str) -> io::Result<()> {
         std::fs::write(self.path.join(file), text)
     }
@@ -170,51 +183,58 @@ impl Drop for Group {
             }
             std::thread::sleep(Duration::from_millis(20));
         }
-        if let Some(present) = &self.switched_on {
+
+        if let Some(own_cgroup) = &self.switched_on {
             // This fails if another run still uses the controller.
-            let _ = std::fs::write(present.join("cgroup.subtree_control"), "-cpu");
+            let _ = std::fs::write(own_cgroup.join("cgroup.subtree_control"), "-cpu");
         }
     }
 }
 
 /// Returns the directory of the cgroup of this process.
-fn present(version: Version) -> Result<PathBuf> {
+fn own_cgroup(version: Version) -> Result<PathBuf> {
     let cgroups = std::fs::read_to_string("/proc/self/cgroup")?;
     let mounts = std::fs::read_to_string("/proc/self/mounts")?;
+
     // For example `0::/a/b`, or `4:cpu,cpuacct:/a/b` under v1.
     let cgroup = cgroups.lines().find_map(|line| {
         let mut parts = line.splitn(3, ':').skip(1);
         let (controllers, path) = (parts.next()?, parts.next()?);
-        is_of(version, controllers).then_some(path)
+        is_cpu_hierarchy(version, controllers).then_some(path)
     });
+
     // For example `cgroup2 /sys/fs/cgroup cgroup2 rw 0 0`, or `cgroup /sys/fs/cgroup/cpu cgroup rw,cpu,cpuacct 0 0`.
     let mount = mounts.lines().find_map(|line| {
         let fields: Vec<&str> = line.split(' ').collect();
-        let [_, at, kind, options, ..] = fields[..] else { return None };
-        let is_it = match version {
+        let [_, mount_point, kind, options, ..] = fields[..] else { return None };
+        let is_wanted = match version {
             Version::Two => kind == "cgroup2",
-            Version::One => kind == "cgroup" && is_of(version, options),
+            Version::One => kind == "cgroup" && is_cpu_hierarchy(version, options),
         };
-        is_it.then_some(at)
+        is_wanted.then_some(mount_point)
     });
+
     let (Some(cgroup), Some(mount)) = (cgroup, mount) else { bail!("no such cgroup is mounted") };
     Ok(Path::new(mount).join(cgroup.trim_start_matches('/')))
 }
 
-fn is_of(version: Version, controllers: &str) -> bool {
+/// Whether a list of controllers, separated by commas, marks the hierarchy that limits CPU time: v2 lists
+/// none, and v1 must list `cpu`.
+fn is_cpu_hierarchy(version: Version, controllers: &str) -> bool {
     match version {
         Version::Two => controllers.is_empty(),
         Version::One => controllers.split(',').any(|one| one == "cpu"),
     }
 }
 
-fn has(controllers: &str, name: &str) -> bool {
+/// Whether a list of controllers of v2, separated by spaces, has this one.
+fn has_controller(controllers: &str, name: &str) -> bool {
     controllers.split_whitespace().any(|one| one == name)
 }
 
 /// Removes the cgroups of killed runs. Their processes have ended with them.
-fn clear_leftovers(present: &Path) -> Result<()> {
-    for entry in std::fs::read_dir(present)? {
+fn clear_leftovers(own_cgroup: &Path) -> Result<()> {
+    for entry in std::fs::read_dir(own_cgroup)? {
         let entry = entry?;
         let name = entry.file_name();
         let owner = name.to_str().and_then(|name| name.strip_prefix(PREFIX)?.parse::<u32>().ok());
@@ -225,7 +245,7 @@ fn clear_leftovers(present: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Pins every thread of a process, and repeats that until no thread has started elsewhere meanwhile.
+/// Pins every thread of a process, and repeats that until no thread has started on another processor during the pass.
 fn pin(pid: u32, cores: &CpuSet) -> Result<()> {
     for _ in 0..PASSES_MAX {
         let mut changed = false;

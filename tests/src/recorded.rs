@@ -30,29 +30,49 @@ impl Rule {
     }
 }
 
-/// Returns where a present answer breaks the promise of a recorded one, or `None`. `rule` gets an object and the key of its field.
+/// Returns the first place at which a present answer differs from a recorded one, such as
+/// `.orders[0].status is missing`, or `None`. `rule` gets a recorded object and the key of one of its fields,
+/// and returns how that field is compared.
 pub fn difference(present: &Value, recorded: &Value, rule: &dyn Fn(&Value, &str) -> Rule) -> Option<String> {
     match (present, recorded) {
-        (Value::Array(present), Value::Array(then)) if present.len() == then.len() => {
-            let mut items = present.iter().zip(then).enumerate();
-            items
-                .find_map(|(at, (present, then))| Some(format!("[{at}]{}", difference(present, then, rule)?)))
+        (Value::Array(present_items), Value::Array(recorded_items))
+            if present_items.len() == recorded_items.len() =>
+        {
+            for (index, (present_item, recorded_item)) in present_items.iter().zip(recorded_items).enumerate()
+            {
+                if let Some(found) = difference(present_item, recorded_item, rule) {
+                    return Some(format!("[{index}]{found}"));
+                }
+            }
+            None
         }
-        (Value::Object(present), Value::Object(then)) => then.iter().find_map(|(key, then)| {
-            let Some(present) = present.get(key) else { return Some(format!(".{key} is missing")) };
-            let is_same = match rule(recorded, key) {
-                Rule::Equal => return Some(format!(".{key}{}", difference(present, then, rule)?)),
-                Rule::Type => std::mem::discriminant(present) == std::mem::discriminant(then),
-                Rule::Present => true,
-                Rule::Code => code(present) == code(then),
-            };
-            (!is_same).then(|| format!(".{key} is {present} instead of {then}"))
-        }),
+        // Only the recorded fields are compared, because a later build may add others.
+        (Value::Object(present_fields), Value::Object(recorded_fields)) => {
+            recorded_fields.iter().find_map(|(key, recorded_field)| {
+                let Some(present_field) = present_fields.get(key) else {
+                    return Some(format!(".{key} is missing"));
+                };
+
+                let is_same = match rule(recorded, key) {
+                    Rule::Equal => {
+                        let found = difference(present_field, recorded_field, rule)?;
+                        return Some(format!(".{key}{found}"));
+                    }
+                    Rule::Type => {
+                        std::mem::discriminant(present_field) == std::mem::discriminant(recorded_field)
+                    }
+                    Rule::Present => true,
+                    Rule::Code => code(present_field) == code(recorded_field),
+                };
+                (!is_same).then(|| format!(".{key} is {present_field} instead of {recorded_field}"))
+            })
+        }
         _ => (present != recorded).then(|| format!(" is {present} instead of {recorded}")),
     }
 }
 
-/// Returns the code word in front of a text, or an empty one for a text without it.
+/// Returns the code word in front of a text, or an empty one for a text without it. Returns `None` for a
+/// value that is no text.
 fn code(text: &Value) -> Option<&str> {
     let first = text.as_str()?.split(": ").next()?;
     let is_code = first.chars().all(|character| character.is_ascii_uppercase() || character == '_');

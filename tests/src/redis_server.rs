@@ -31,14 +31,16 @@ impl RedisServer {
     /// Starts a server that also listens on a port, with further options.
     pub async fn start_at(cli: &Path, port: u16, options: &[&str]) -> Result<Self> {
         let directory = tempfile::Builder::new().prefix("tenure-redis-").tempdir()?;
+
         let mut command = Command::new(cli.with_file_name("redis-check-rdb"));
         command.arg0("redis-server").args(["--bind", "127.0.0.1", "--save", "", "--appendonly", "no"]);
         command.arg("--port").arg(port.to_string()).args(options);
         command.arg("--unixsocket").arg(directory.path().join("socket"));
         command.current_dir(directory.path()).stdin(Stdio::null()).stdout(Stdio::null());
+
         let child = command.spawn().context("redis-server cannot be started")?;
         let server = Self { command, child, directory };
-        server.listens().await?;
+        server.wait_until_listening().await?;
         Ok(server)
     }
 
@@ -47,10 +49,10 @@ impl RedisServer {
         self.child.kill()?;
         self.child.wait()?;
         self.child = self.command.spawn().context("redis-server cannot be started again")?;
-        self.listens().await
+        self.wait_until_listening().await
     }
 
-    async fn listens(&self) -> Result<()> {
+    async fn wait_until_listening(&self) -> Result<()> {
         wait::until(STARTS_WITHIN, "the redis-server", || async { Ok(self.connect().await.ok().map(drop)) })
             .await
     }

@@ -2,6 +2,8 @@
 //!
 //! The times come from the clock of the test and are exact to the microsecond; the ledger of the exchange has milliseconds.
 //! Each connection of a node carries one request at a time.
+//!
+//! The *name* of an order is its client order id.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -66,6 +68,7 @@ impl Relay {
     }
 }
 
+/// Relays each connection of a node to the exchange at `address`. The connections end with this task.
 async fn accept(listener: TcpListener, address: String, passages: Passages) {
     let mut connections = JoinSet::new();
     while let Ok((node, _)) = listener.accept().await {
@@ -77,41 +80,47 @@ async fn accept(listener: TcpListener, address: String, passages: Passages) {
     }
 }
 
+/// Copies the bytes of one connection both ways until a side closes it, and records the times of each new
+/// order.
 async fn relay(mut node: TcpStream, address: &str, passages: &Passages) -> std::io::Result<()> {
     let mut exchange = TcpStream::connect(address).await?;
     node.set_nodelay(true)?;
     exchange.set_nodelay(true)?;
-    let (mut asked, mut answered) = (vec![0; MESSAGE_BYTES], vec![0; MESSAGE_BYTES]);
-    let mut order = None;
+
+    let mut request = vec![0; MESSAGE_BYTES];
+    let mut answer = vec![0; MESSAGE_BYTES];
+
+    // Name and arrival of the order whose answer comes next.
+    let mut pending_order = None;
     loop {
         tokio::select! {
-            length = node.read(&mut asked) => {
+            length = node.read(&mut request) => {
                 let (now, length) = (Instant::now(), length?);
                 if length == 0 {
                     return Ok(());
                 }
-                order = name(&asked[..length]).map(|name| (name, now));
-                if let Some((name, arrived)) = order.clone() {
+                pending_order = new_order_name(&request[..length]).map(|name| (name, now));
+                if let Some((name, arrived)) = pending_order.clone() {
                     passages.send_modify(|all| _ = all.insert(name, (arrived, None)));
                 }
-                exchange.write_all(&asked[..length]).await?;
+                exchange.write_all(&request[..length]).await?;
             }
-            length = exchange.read(&mut answered) => {
+            length = exchange.read(&mut answer) => {
                 let (now, length) = (Instant::now(), length?);
                 if length == 0 {
                     return Ok(());
                 }
-                if let Some((name, arrived)) = order.take() {
+                if let Some((name, arrived)) = pending_order.take() {
                     passages.send_modify(|all| _ = all.insert(name, (arrived, Some(now))));
                 }
-                node.write_all(&answered[..length]).await?;
+                node.write_all(&answer[..length]).await?;
             }
         }
     }
 }
 
 /// Returns the name of the new order in a request, or `None` if the request is no new order.
-fn name(request: &[u8]) -> Option<String> {
+fn new_order_name(request: &[u8]) -> Option<String> {
     let line = std::str::from_utf8(request).ok()?.lines().next()?;
     let (_, rest) = line.strip_prefix("POST /api/v3/order?")?.split_once(NAME)?;
     rest.split(['&', ' ']).next().map(str::to_owned)

@@ -64,25 +64,28 @@ impl Conversation {
     }
 }
 
+/// Sends the HTTP requests in order, each with the values that earlier responses gave, and returns them with
+/// their responses.
 async fn http(port: u16, exchanges: &[HttpExchange]) -> Result<Vec<HttpExchange>> {
     let mut kept: BTreeMap<&str, Value> = BTreeMap::new();
     let mut replayed = Vec::new();
     for exchange in exchanges {
         let sent = fill_in(&exchange.request, &kept);
-        let response = ask(port, exchange, &sent, &kept).await.with_context(|| sent.clone())?;
+        let response = send_http(port, exchange, &sent, &kept).await.with_context(|| sent.clone())?;
+
         for (name, pointer) in &exchange.keep {
             let value = response.response.pointer(pointer);
-            kept.insert(
-                name,
-                value.with_context(|| format!("{sent}: no {pointer} in {response:?}"))?.clone(),
-            );
+            let value = value.with_context(|| format!("{sent}: no {pointer} in {response:?}"))?;
+            kept.insert(name, value.clone());
         }
         replayed.push(response);
     }
     Ok(replayed)
 }
 
-async fn ask(
+/// Sends one request, and returns `exchange` with the response in the form of a recording. `request` is its
+/// method and path, with the kept values filled in.
+async fn send_http(
     port: u16,
     exchange: &HttpExchange,
     request: &str,
@@ -95,15 +98,18 @@ async fn ask(
     };
     let header = exchange.header.as_deref().unwrap_or(header);
     let line_end = if header.is_empty() { "" } else { "\r\n" };
+
     let sent = http::send_as(port, request, &format!("{header}{line_end}"), &body).await?;
     let response = match exchange.events {
         Some(count) => sent.events(count).await?,
         None => sent.response().await?,
     };
+
     let mut headers = response.headers;
     headers.retain(|name, _| !TRANSPORT.contains(&name.as_str()));
-    let content = headers.get("content-type").map_or("", String::as_str);
-    let body = match content {
+
+    let content_type = headers.get("content-type").map_or("", String::as_str);
+    let body = match content_type {
         "application/json" => serde_json::from_str(&response.body)?,
         "text/event-stream" => events(&response.body)?,
         _ if request.ends_with("/metrics") => metric_types(&response.body),
@@ -138,17 +144,20 @@ fn events(body: &str) -> Result<Value> {
     Ok(events.into())
 }
 
+/// Returns the type of each metric by its name. The values are left out, because they differ in each run.
 fn metric_types(text: &str) -> Value {
     let types = text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
     types.map(|(name, kind)| (name.to_owned(), Value::from(kind))).collect::<Map<_, _>>().into()
 }
 
+/// Sends the Redis requests in order, and returns them with their replies. [`RedisExchange`] explains the
+/// words with `@`.
 async fn redis(port: u16, exchanges: &[RedisExchange]) -> Result<Vec<RedisExchange>> {
     let mut connections = HashMap::new();
     let mut replayed = Vec::new();
     for RedisExchange(request, _) in exchanges {
         let words: Vec<&str> = request.iter().map(String::as_str).collect();
-        let (name, words) = match words.as_slice() {
+        let (connection_name, words) = match words.as_slice() {
             ["@new"] => {
                 connections.clear();
                 ("", &["FLUSHALL"][..])
@@ -157,20 +166,21 @@ async fn redis(port: u16, exchanges: &[RedisExchange]) -> Result<Vec<RedisExchan
             ["@other", words @ ..] => ("other", words),
             words => ("", words),
         };
-        if !connections.contains_key(name) {
-            connections.insert(name, Connection::open(port).await?);
+
+        if !connections.contains_key(connection_name) {
+            connections.insert(connection_name, Connection::open(port).await?);
         }
-        let connection = connections.get_mut(name).expect("it was just opened");
+        let connection = connections.get_mut(connection_name).expect("it was just opened");
+
         if !words.is_empty() {
             connection.push_words(words);
             connection.flush().await?;
         }
+
         let reply = timeout(REPLY_WITHIN, async { connection.next_as(to_json).await? }).await;
         let reply = reply.with_context(|| format!("{request:?} has no reply"))?;
-        replayed.push(RedisExchange(
-            request.clone(),
-            reply.with_context(|| format!("the reply to {request:?}"))?,
-        ));
+        let reply = reply.with_context(|| format!("the reply to {request:?}"))?;
+        replayed.push(RedisExchange(request.clone(), reply));
     }
     Ok(replayed)
 }

@@ -30,14 +30,17 @@ impl Rng {
         self.draw() % limit
     }
 
+    /// Returns true with the probability `1 / times`.
     pub fn one_in(&mut self, times: u64) -> bool {
         self.below(times) == 0
     }
 
+    /// Returns a duration of `from` to `to` milliseconds, both included, in whole microseconds.
     pub fn millis(&mut self, from: u64, to: u64) -> Duration {
         Duration::from_micros(1000 * from + self.below(1000 * (to - from) + 1))
     }
 
+    /// Puts the items into a random order (Fisher-Yates).
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for left in (2..=items.len()).rev() {
             let other = usize::try_from(self.below(left as u64)).expect("it is below a length");

@@ -48,6 +48,8 @@ impl Program {
     pub async fn run(&self, python: OsString) -> Result<Value> {
         let mut cluster = Cluster::start().await?;
         let ports = cluster.redis_ports().map(|port| port.to_string()).join(",");
+
+        // The last bytes of such a UUID are random.
         let seed =
             u32::from_le_bytes(*uuid::Uuid::now_v7().as_bytes().last_chunk().context("sixteen bytes")?);
 
@@ -61,17 +63,17 @@ impl Program {
         let killed = self.kill_leaders(&mut cluster, kills).await;
 
         // A worker that sees something wrong stops working, so its report comes before the failed wait for it.
-        let (mut seen, ended_well) = said(process).await.with_context(|| format!("seed {seed}"))?;
-        seen["kills"] = kills.into();
-        figures::record(self.name, &seen)?;
-        ensure!(seen["wrong"] == serde_json::json!([]), "{seen:#}");
-        ensure!(ended_well, "the program failed: {seen:#}");
-        killed.with_context(|| format!("{seen:#}"))?;
+        let (mut report, has_succeeded) = finish(process).await.with_context(|| format!("seed {seed}"))?;
+        report["kills"] = kills.into();
+        figures::record(self.name, &report)?;
+        ensure!(report["wrong"] == serde_json::json!([]), "{report:#}");
+        ensure!(has_succeeded, "the program failed: {report:#}");
+        killed.with_context(|| format!("{report:#}"))?;
 
         for event in self.events {
-            ensure!(seen[event].as_u64() > Some(ENOUGH), "inconclusive, too few {event}: {seen:#}");
+            ensure!(report[event].as_u64() > Some(ENOUGH), "inconclusive, too few {event}: {report:#}");
         }
-        Ok(seen)
+        Ok(report)
     }
 
     /// Kills `count` leaders, each while the program works. Returns when it works again after the last kill.
@@ -121,10 +123,12 @@ impl Program {
 }
 
 /// Ends the program. Returns its report, and whether it exited with success.
-async fn said(mut program: Child) -> Result<(Value, bool)> {
+async fn finish(mut program: Child) -> Result<(Value, bool)> {
     drop(program.stdin.take());
     let output = timeout(ENDS_WITHIN, program.wait_with_output()).await;
     let output = output.with_context(|| format!("no end within {ENDS_WITHIN:?}"))??;
-    let said = String::from_utf8(output.stdout)?;
-    Ok((serde_json::from_str(said.trim()).with_context(|| said.clone())?, output.status.success()))
+
+    let stdout = String::from_utf8(output.stdout)?;
+    let report = serde_json::from_str(stdout.trim()).with_context(|| stdout.clone())?;
+    Ok((report, output.status.success()))
 }

@@ -59,6 +59,7 @@ impl SetupFolder {
         let admin = self.login("operator/admin.token")?;
         // An `init` with an unknown outcome may have succeeded.
         wait::until(TIMEOUT, "init", || async {
+            // Its repetition then exits with 6, a conflict.
             Ok(matches!(admin.run(&["init"]).await?.code, 0 | 6).then_some(()))
         })
         .await?;
@@ -72,18 +73,18 @@ impl SetupFolder {
         self.add_account(name, "--exchange binance-usdm-testnet --position-mode one-way --leverage 20").await
     }
 
+    /// Writes the key of an account of the exchange into a file, and adds the account with
+    /// `tenure setup account` and these further flags.
     async fn add_account(&self, name: &str, flags: &str) -> Result<Value> {
         let control = Control::at(self.ports.base);
         let identity: Value =
             wait::until(TIMEOUT, "the exchange", || async { control.get("/identity").await.map(Some) })
                 .await?;
-        for account in
-            identity["accounts"].as_array().into_iter().flatten().filter(|account| account["account"] == name)
-        {
-            fs::write(
-                self.home.join("key"),
-                format!("KEY={}\nSECRET={}\n", account["api_key"], account["secret"]),
-            )?;
+
+        let accounts = identity["accounts"].as_array().into_iter().flatten();
+        for account in accounts.filter(|account| account["account"] == name) {
+            let key_file = format!("KEY={}\nSECRET={}\n", account["api_key"], account["secret"]);
+            fs::write(self.home.join("key"), key_file)?;
         }
 
         let url = format!("http://127.0.0.1:{}", self.ports.base + EXCHANGE);
@@ -101,6 +102,7 @@ impl SetupFolder {
         )
     }
 
+    /// Starts each node from a copy of its config file, with a small log and a data directory below `home`.
     pub fn start_nodes(&mut self) -> Result<()> {
         for name in NODES {
             let folder = self.home.join("desk").join(name);
@@ -160,6 +162,7 @@ impl SetupFolder {
         Cli::new(&[1, 2, 3].map(|last| format!("127.0.0.{last}:{api}"))).with_binary(&self.program)
     }
 
+    /// Starts the program with a command line in the background. Its output goes to `NAME.log`.
     fn spawn(&mut self, name: &str, line: &str) -> Result<()> {
         let log = File::create(self.home.join(format!("{name}.log")))?;
         let mut command = Command::new(&self.program);
@@ -168,6 +171,7 @@ impl SetupFolder {
         Ok(())
     }
 
+    /// Splits a command line into arguments, with the directory in the place of `HOME`.
     fn words(&self, line: &str) -> Vec<String> {
         line.split_whitespace().map(|word| word.replace("HOME", &self.home.to_string_lossy())).collect()
     }

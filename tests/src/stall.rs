@@ -35,15 +35,19 @@ const LETS_GO_WITHIN: Duration = Duration::from_secs(5);
 /// Delays the next durable write of the process's log by `stall`, and returns how long the write took.
 pub async fn next_durable_write(pid: u32, stall: Duration) -> Result<Duration> {
     let thread = log_writer(pid)?;
+    // `when=1` delays only the first call, and `-T` makes strace print how long it took.
     let inject = format!("inject={CALL}:delay_enter={}:when=1", stall.as_micros());
     let mut command = Command::new("strace");
     command.args(["-p", &thread, "-T", "-s", "0", "-e", &format!("trace={CALL}"), "-e", "signal=none"]);
     command.args(["-e", &inject]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
     let mut strace = command.kill_on_drop(true).spawn().context("strace cannot be started")?;
+
     let took = timeout(WRITES_WITHIN, first_delayed(&mut strace)).await;
     let took = took.with_context(|| format!("process {pid} wrote nothing within {WRITES_WITHIN:?}"))??;
+
     process::signal(strace.id().context("strace has ended by itself")?, Signal::TERM)?;
     timeout(LETS_GO_WITHIN, strace.wait()).await.context("strace does not detach")??;
+
     ensure!(took >= stall.mul_f64(STALLED_MIN), "the write should take {stall:?}, but took {took:?}");
     Ok(took)
 }
@@ -56,9 +60,10 @@ pub async fn all_durable_writes(pid: u32, stall: Duration) -> Result<Child> {
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
     let mut strace = command.kill_on_drop(true).spawn().context("strace cannot be started")?;
 
+    // The stall holds only once strace has reported that it is attached.
     let stderr = strace.stderr.as_mut().context("standard error is not piped")?;
-    let said = BufReader::new(stderr).lines().next_line().await?.unwrap_or_default();
-    ensure!(said.ends_with("attached"), "strace says {said:?}");
+    let first_line = BufReader::new(stderr).lines().next_line().await?.unwrap_or_default();
+    ensure!(first_line.ends_with("attached"), "strace says {first_line:?}");
     Ok(strace)
 }
 
@@ -85,19 +90,20 @@ fn read_name(thread: &Path) -> Result<String> {
 async fn first_delayed(strace: &mut Child) -> Result<Duration> {
     let stderr = strace.stderr.take().context("standard error is not piped")?;
     let mut lines = BufReader::new(stderr).lines();
-    let mut said = Vec::new();
+    let mut other_lines = Vec::new();
     while let Some(line) = lines.next_line().await? {
         if line.contains("(DELAYED)") {
             ensure!(line.contains("RWF_DSYNC"), "the log was written without a sync: {line}");
-            return seconds(&line).with_context(|| format!("strace says {line:?}"));
+            return call_duration(&line).with_context(|| format!("strace says {line:?}"));
         }
-        said.push(line);
+        other_lines.push(line);
     }
-    bail!("strace ended before a write: {}", said.join("; "))
+    bail!("strace ended before a write: {}", other_lines.join("; "))
 }
 
-/// Parses a line like `pwritev2(20, [...], 1, 3072, RWF_DSYNC) = 512 (DELAYED) <0.250123>`.
-fn seconds(line: &str) -> Result<Duration> {
+/// Returns the duration at the end of a line like
+/// `pwritev2(20, [...], 1, 3072, RWF_DSYNC) = 512 (DELAYED) <0.250123>`.
+fn call_duration(line: &str) -> Result<Duration> {
     let (_, took) = line.rsplit_once('<').context("no time")?;
     Ok(Duration::try_from_secs_f64(took.trim_end_matches('>').parse()?)?)
 }

@@ -27,7 +27,7 @@ pub const BINARY: &str = "TENURE_BIN";
 const SKIPPED: &str = "TENURE_SKIPPED";
 
 /// Pause between two checks that the processes which started this one still run.
-const STARTERS_LOOK: Duration = Duration::from_secs(1);
+const STARTERS_POLL_PAUSE: Duration = Duration::from_secs(1);
 
 /// A test that measures time holds this lock alone, because the load of another test would change its figures.
 static MACHINE: RwLock<()> = RwLock::new(());
@@ -67,7 +67,7 @@ pub async fn unless_stopped(work: impl Future<Output = Result<()>>) -> Result<()
         _ = terminate.recv() => "SIGTERM",
         () = parent_ended() => "the process that started it has ended",
     };
-    drop(USED.take());
+    drop(TEST_DIRECTORIES.take());
     bail!("stopped: {why}")
 }
 
@@ -75,10 +75,11 @@ pub async fn unless_stopped(work: impl Future<Output = Result<()>>) -> Result<()
 async fn parent_ended() {
     let starters = process::starters().ok();
     while process::starters().ok() == starters {
-        sleep(STARTERS_LOOK).await;
+        sleep(STARTERS_POLL_PAUSE).await;
     }
 }
 
+/// Runs a test on a runtime of its own, and panics if it fails.
 fn run<F: Future<Output = Result<()>>>(test: F) {
     assert!(
         env::var_os(BINARY).is_some(),
@@ -87,28 +88,31 @@ fn run<F: Future<Output = Result<()>>>(test: F) {
 
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.worker_threads(2).enable_all().build().expect("a runtime can be built");
-    let _directories = Directories;
+    // Its destructor sees the panic of a failed test, and then keeps the directories.
+    let _cleanup = DirectoryCleanup;
     if let Err(error) = runtime.block_on(test) {
         panic!("{error:#}");
     }
 }
 
 thread_local! {
-    static USED: RefCell<Vec<TempDir>> = const { RefCell::new(Vec::new()) };
+    /// Directories of the test on this thread whose owners have been dropped or have handed them over.
+    static TEST_DIRECTORIES: RefCell<Vec<TempDir>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Takes a directory of the present test. It is removed after a successful test, and kept after a failure, whose cause it may
 /// show.
 pub fn keep_on_failure(directory: TempDir) {
-    USED.with_borrow_mut(|used| used.push(directory));
+    TEST_DIRECTORIES.with_borrow_mut(|used| used.push(directory));
 }
 
-/// Directories that the clusters of the present test have left.
-struct Directories;
+/// Guard that ends the directories of the present test: it removes them, or keeps them if the test has
+/// failed.
+struct DirectoryCleanup;
 
-impl Drop for Directories {
+impl Drop for DirectoryCleanup {
     fn drop(&mut self) {
-        for directory in USED.take() {
+        for directory in TEST_DIRECTORIES.take() {
             if std::thread::panicking() {
                 eprintln!("data and logs kept in {}", directory.keep().display());
             }

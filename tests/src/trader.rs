@@ -70,6 +70,7 @@ impl Trader {
     pub async fn place(&self, terms: &str, status: &str) -> Result<u64> {
         let submitted = wait::until(KNOWN_WITHIN, "an account that takes orders", || async {
             let submitted = self.submit(terms).await?;
+            // An account refuses orders until the leader has reconciled it.
             ensure!(!submitted.stderr.contains("UNRECONCILED"), "{submitted:?}");
             Ok(Some(submitted))
         });
@@ -90,6 +91,7 @@ impl Trader {
         self.run(&format!("order get {order}")).await
     }
 
+    /// Waits until the order has this status, and returns the order.
     pub async fn wait_status(&self, order: u64, status: &str) -> Result<Value> {
         self.wait_for(&format!("order get {order}"), |order| order["status"] == status).await
     }
@@ -124,7 +126,7 @@ impl Trader {
         Ok(())
     }
 
-    /// Applies a fault to the next new order.
+    /// Applies a fault to the next new order. `act` is the fault's action in the exchange's control API.
     pub async fn fail_next_order(&self, act: Value) -> Result<()> {
         let fault = json!({"on": "request", "match": {"method": "POST", "path": "/api/v3/order"}, "do": act});
         self.exchange.arm(&[fault]).await
@@ -146,6 +148,7 @@ impl Trader {
         format!("--lease {} --token {}", self.strategy, self.token)
     }
 
+    /// Returns the option `--key` with an idempotency key that no order has used.
     fn next_key(&self) -> String {
         format!("--key gateway-{}", ORDERS.fetch_add(1, Ordering::Relaxed))
     }

@@ -3,6 +3,8 @@
 //!
 //! [`judge`] fails at the first order that was authorised without the lease, sent twice or changed, executed after its window, or
 //! recorded with a wrong outcome.
+//!
+//! A *serial* is the sequence number of a command in the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,11 +44,13 @@ pub struct Verdict {
 }
 
 impl Reigns {
-    /// Records a change of the lease that happened at `serial` or earlier. `before` is the last token from the same watch.
+    /// Records a change of the lease that happened at `serial` or earlier. `token` is the new token, or
+    /// `None` for a free lease. `before` is the last token from the same watch.
     pub fn heard(&mut self, before: Option<u64>, serial: u64, token: Option<u64>) {
         match (before, token) {
             (_, Some(token)) => drop(self.granted.insert(serial_of(token), token)),
             (Some(before), None) => {
+                // Several watches report the same end. The lowest serial is the tightest bound.
                 let free = self.free.entry(before).or_insert(serial);
                 *free = serial.min(*free);
             }
@@ -59,12 +63,15 @@ impl Reigns {
         let (_, current) =
             self.granted.range(..serial).next_back().context("the lease had not been granted yet")?;
         ensure!(*current == token, "the lease was held under token {current}, not {token}");
+
+        // The latest grant is not enough: the lease may have ended since.
         let free = self.free.get(&token).copied().unwrap_or(u64::MAX);
         ensure!(serial <= free, "the lease was free, since serial {free} or earlier");
         Ok(())
     }
 }
 
+/// Returns the serial of the command that granted a token. The bits above it hold the cluster's epoch.
 fn serial_of(token: u64) -> u64 {
     token & ((1 << SERIAL_BITS) - 1)
 }
@@ -100,6 +107,7 @@ pub fn judge(orders: &[v1::Order], ledger: &Ledger, reigns: &Reigns) -> Result<V
         check_authority(order, reigns).with_context(|| format!("wrongly authorised: {order:?}"))?;
         authorized.insert(Some(order.client_order_id.as_str()), order);
     }
+
     for request in ledger.new_orders() {
         // `compare` has found the authorisation of every request.
         let order = authorized[&request.client_order_id.as_deref()];
@@ -120,18 +128,22 @@ pub fn judge(orders: &[v1::Order], ledger: &Ledger, reigns: &Reigns) -> Result<V
     })
 }
 
+/// Fails unless the order's token was that of the lease's holder when the order was authorised.
 fn check_authority(order: &v1::Order, reigns: &Reigns) -> Result<()> {
     let serial = order.authorized_serial.context("the order has no serial of an authorisation")?;
     reigns.check(order.token, serial).with_context(|| format!("at serial {serial}"))
 }
 
+/// Fails unless the exchange has received the symbol, side, quantity, timestamp and window that the log has
+/// authorised.
 fn check_unchanged(request: &Request, order: &v1::Order) -> Result<()> {
     let Request { symbol, side, quantity, timestamp, receive_window, .. } = request;
     let sent = [symbol, side, quantity, timestamp, receive_window].map(Option::as_deref);
-    let word = order.side().as_str_name().trim_start_matches("SIDE_");
+
+    let authorized_side = order.side().as_str_name().trim_start_matches("SIDE_");
     let time = order.timestamp_ms.context("the order has no timestamp")?.to_string();
     let window = order.window_ms.context("the order has no window")?.to_string();
-    let authorized = [&order.symbol, word, &order.quantity, &time, &window].map(Some);
+    let authorized = [&order.symbol, authorized_side, &order.quantity, &time, &window].map(Some);
     ensure!(sent == authorized, "sent {sent:?}, but authorised {authorized:?}");
     Ok(())
 }

@@ -1,4 +1,7 @@
 //! Many orders on one desk: they are authorised, filled and closed through all nodes, and then queried.
+//!
+//! An order's *number* determines its terms and its fate: it is denied if the number is 1 modulo 50,
+//! cancelled if it is 2 modulo 10, and otherwise filled.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -30,7 +33,7 @@ const BOTS_PER_NODE: usize = 16;
 /// Time within which a repeated request runs only once.
 const REPEATED_FOR: Duration = Duration::from_secs(25);
 
-/// Number of reports in one call. Each reports two things.
+/// Number of reports in one call. Each has two facts, and the API takes 32 in a call.
 const REPORTS: usize = 16;
 
 /// Variable with the file from which a node reads how far its stopwatch is ahead. [`LogClock`] writes it.
@@ -43,15 +46,17 @@ pub struct LogClock {
 
 impl LogClock {
     pub fn new(directory: &Path) -> Result<Self> {
-        let days = Self { file: directory.join("stopwatch") };
-        days.write(0)?;
-        Ok(days)
+        let clock = Self { file: directory.join("stopwatch") };
+        clock.write(0)?;
+        Ok(clock)
     }
 
     pub fn file(&self) -> &Path {
         &self.file
     }
 
+    /// Sets the stopwatches of the nodes ahead by `days` and a minute. The days count from the start, not
+    /// from the last call.
     pub fn pass(&self, days: u64) -> Result<()> {
         self.write(days * 24 * 60 * 60 * 1000 + 60_000)
     }
@@ -93,6 +98,7 @@ pub fn next_authorized(number: usize) -> usize {
 /// Returns the order with this number.
 pub fn order(number: usize, token: u64) -> v1::NewOrder {
     let denied = number % DENIED_OF == 1;
+
     v1::NewOrder {
         key: format!("order-{number:08}"),
         account: ACCOUNTS[number % 2].into(),
@@ -102,6 +108,7 @@ pub fn order(number: usize, token: u64) -> v1::NewOrder {
         symbol: SYMBOLS[number / 2 % 4].into(),
         side: if number.is_multiple_of(2) { v1::Side::Buy } else { v1::Side::Sell }.into(),
         r#type: v1::OrderType::Limit.into(),
+        // The accounts have the limit 10.
         quantity: if denied { "11" } else { "0.1" }.into(),
         price: Some("100.01".into()),
         lease: "desk".into(),
@@ -110,22 +117,23 @@ pub fn order(number: usize, token: u64) -> v1::NewOrder {
     }
 }
 
-/// Returns the last report of an order.
+/// Returns the report with which a bot closes the order with this number: as cancelled without a fill, or as
+/// filled by one trade.
 pub fn report(number: usize, order_id: u64) -> v1::OrderReport {
     let which = Some(v1::order_report::Which::OrderId(order_id));
     let venue_order_id = Some(format!("{}", 900_000_000 + number));
+
     if number % CANCELED_OF == 2 {
-        let (ended, cumulative_quantity) = (v1::OrderStatus::Canceled.into(), Some("0".into()));
-        let acknowledged = true;
         return v1::OrderReport {
             which,
             venue_order_id,
-            acknowledged,
-            ended,
-            cumulative_quantity,
+            acknowledged: true,
+            ended: v1::OrderStatus::Canceled.into(),
+            cumulative_quantity: Some("0".into()),
             ..Default::default()
         };
     }
+
     let fill = v1::Fill {
         trade_id: format!("{}", 700_000_000 + number),
         quantity: "0.1".into(),
@@ -135,12 +143,11 @@ pub fn report(number: usize, order_id: u64) -> v1::OrderReport {
         maker: Some(true),
         ..Default::default()
     };
-    let (ended, cumulative_quantity) = (v1::OrderStatus::Filled.into(), Some("0.1".into()));
     v1::OrderReport {
         which,
         venue_order_id,
-        ended,
-        cumulative_quantity,
+        ended: v1::OrderStatus::Filled.into(),
+        cumulative_quantity: Some("0.1".into()),
         fills: vec![fill],
         ..Default::default()
     }
@@ -155,47 +162,55 @@ pub async fn authorize(
     let next = Arc::new(AtomicUsize::new(numbers.start));
     let mut bots = JoinSet::new();
     for port in ports.iter().cycle().take(BOTS_PER_NODE * ports.len()) {
-        let (next, end, client) = (next.clone(), numbers.end, grpc::orders(*port)?);
-        bots.spawn(async move {
-            let mut authorized = Vec::new();
-            loop {
-                let number = next.fetch_add(1, Ordering::Relaxed);
-                if number >= end {
-                    return Ok(authorized);
-                }
-                let request = v1::AuthorizeRequest {
-                    order: Some(order(number, token)),
-                    request_id: grpc::request_id(),
-                };
-                let ask = || {
-                    let (mut client, request) = (client.clone(), request.clone());
-                    async move { client.authorize(request).await }
-                };
-                match until_known(ask).await {
-                    Ok(reply) => {
-                        let order = reply.into_inner().order.context("the reply has no order")?;
-                        authorized.push((number, order.order_id));
-                    }
-                    Err(refused) if number % DENIED_OF == 1 => {
-                        ensure!(grpc::reason(&refused).as_deref() == Some("LIMIT"), "{refused:?}");
-                    }
-                    Err(refused) => return Err(refused.into()),
-                }
-            }
-        });
+        bots.spawn(authorize_as_one_bot(grpc::orders(*port)?, token, next.clone(), numbers.end));
     }
-    gathered(bots).await
+    join_bots(bots).await
 }
 
-/// Reports the end of orders, several in one call.
+/// Authorises one order after the other. All bots take their numbers from `next`, up to `end`. Returns the numbers and ids of the orders that were not denied.
+async fn authorize_as_one_bot(
+    client: OrderServiceClient<Channel>,
+    token: u64,
+    next: Arc<AtomicUsize>,
+    end: usize,
+) -> Result<Vec<(usize, u64)>> {
+    let mut authorized = Vec::new();
+    loop {
+        let number = next.fetch_add(1, Ordering::Relaxed);
+        if number >= end {
+            return Ok(authorized);
+        }
+
+        let request =
+            v1::AuthorizeRequest { order: Some(order(number, token)), request_id: grpc::request_id() };
+        let ask = || {
+            let (mut client, request) = (client.clone(), request.clone());
+            async move { client.authorize(request).await }
+        };
+        match until_known(ask).await {
+            Ok(reply) => {
+                let order = reply.into_inner().order.context("the reply has no order")?;
+                authorized.push((number, order.order_id));
+            }
+            // Such an order exceeds the limit of its account on purpose.
+            Err(refused) if number % DENIED_OF == 1 => {
+                ensure!(grpc::reason(&refused).as_deref() == Some("LIMIT"), "{refused:?}");
+            }
+            Err(refused) => return Err(refused.into()),
+        }
+    }
+}
+
+/// Closes orders by their reports, several in one call. `authorized` has the number and the id of each, as
+/// [`authorize`] returns them.
 pub async fn close(ports: &[u16], authorized: &[(usize, u64)]) -> Result<()> {
     let mut bots = JoinSet::new();
-    let share = authorized.len().div_ceil(BOTS_PER_NODE * ports.len()).max(1);
-    for (mine, port) in authorized.chunks(share).zip(ports.iter().cycle()) {
-        let (mine, client) = (mine.to_vec(), grpc::orders(*port)?);
+    let orders_per_bot = authorized.len().div_ceil(BOTS_PER_NODE * ports.len()).max(1);
+    for (own_orders, port) in authorized.chunks(orders_per_bot).zip(ports.iter().cycle()) {
+        let (own_orders, client) = (own_orders.to_vec(), grpc::orders(*port)?);
         bots.spawn(async move {
-            for some in mine.chunks(REPORTS) {
-                let reports = some.iter().map(|(number, id)| report(*number, *id)).collect();
+            for batch in own_orders.chunks(REPORTS) {
+                let reports = batch.iter().map(|(number, id)| report(*number, *id)).collect();
                 let request = v1::ReportRequest { reports, request_id: grpc::request_id() };
                 let ask = || {
                     let (mut client, request) = (client.clone(), request.clone());
@@ -207,7 +222,7 @@ pub async fn close(ports: &[u16], authorized: &[(usize, u64)]) -> Result<()> {
             Ok(Vec::<()>::new())
         });
     }
-    gathered(bots).await.map(drop)
+    join_bots(bots).await.map(drop)
 }
 
 /// Repeats a request under its id while its outcome is unknown or no node can accept it. Every client must do so.
@@ -226,7 +241,8 @@ where
     }
 }
 
-async fn gathered<T: Send + 'static>(mut bots: JoinSet<Result<Vec<T>>>) -> Result<Vec<T>> {
+/// Waits for all bots, and returns their results in one list. Fails at the first bot that has failed.
+async fn join_bots<T: Send + 'static>(mut bots: JoinSet<Result<Vec<T>>>) -> Result<Vec<T>> {
     let mut all = Vec::new();
     while let Some(bot) = bots.join_next().await {
         all.extend(bot??);
@@ -236,7 +252,10 @@ async fn gathered<T: Send + 'static>(mut bots: JoinSet<Result<Vec<T>>>) -> Resul
 
 /// Returns all orders of a node, read page by page, and how long that took.
 pub async fn all(port: u16) -> Result<(Vec<v1::Order>, Duration)> {
-    let (mut client, mut all, began) = (grpc::orders(port)?, Vec::new(), Instant::now());
+    let mut client = grpc::orders(port)?;
+    let mut all = Vec::new();
+    let began = Instant::now();
+
     let mut request = v1::ListOrdersRequest { limit: 1000, ..Default::default() };
     loop {
         let page = client.list(request.clone()).await?.into_inner();
@@ -258,11 +277,13 @@ pub async fn get(port: u16, order_id: u64) -> Result<Option<v1::Order>> {
     }
 }
 
+/// Whether the order has moved from the node's memory to its history.
 pub fn is_archived(order: &v1::Order) -> bool {
     order.flags.iter().any(|flag| flag == "archived")
 }
 
-/// Returns queries with their names: one for each filter, and one for each way to find a single order.
+/// Returns queries with their names: one for each filter, and one for each way to find the single order
+/// `found`. The filters of time use `middle_ms` as a bound.
 pub fn queries(found: &v1::Order, middle_ms: i64) -> Vec<(&'static str, Query)> {
     let list = |change: &dyn Fn(&mut v1::ListOrdersRequest)| {
         let mut request = v1::ListOrdersRequest::default();
@@ -271,30 +292,34 @@ pub fn queries(found: &v1::Order, middle_ms: i64) -> Vec<(&'static str, Query)> 
     };
     let status = |status: v1::OrderStatus| -> i32 { status.into() };
     let key = v1::StrategyKey { strategy: found.strategy.clone(), key: found.key.clone() };
+
     vec![
         ("newest", list(&|_| ())),
-        ("account", list(&|it| it.account = ACCOUNTS[0].into())),
-        ("strategy", list(&|it| it.strategy = STRATEGIES[1].into())),
-        ("symbol", list(&|it| it.symbol = SYMBOLS[2].into())),
-        ("status", list(&|it| it.statuses = vec![status(v1::OrderStatus::Filled)])),
+        ("account", list(&|request| request.account = ACCOUNTS[0].into())),
+        ("strategy", list(&|request| request.strategy = STRATEGIES[1].into())),
+        ("symbol", list(&|request| request.symbol = SYMBOLS[2].into())),
+        ("status", list(&|request| request.statuses = vec![status(v1::OrderStatus::Filled)])),
         (
             "statuses",
-            list(&|it| {
-                it.statuses = [v1::OrderStatus::Canceled, v1::OrderStatus::Denied].map(status).to_vec();
+            list(&|request| {
+                request.statuses = [v1::OrderStatus::Canceled, v1::OrderStatus::Denied].map(status).to_vec();
             }),
         ),
-        ("time", list(&|it| (it.from_ms, it.to_ms) = (Some(middle_ms), Some(middle_ms + 1000)))),
+        (
+            "time",
+            list(&|request| (request.from_ms, request.to_ms) = (Some(middle_ms), Some(middle_ms + 1000))),
+        ),
         (
             "all_filters",
-            list(&|it| {
-                it.account = ACCOUNTS[0].into();
-                it.strategy = STRATEGIES[2].into();
-                it.symbol = SYMBOLS[1].into();
-                it.statuses = vec![status(v1::OrderStatus::Filled)];
-                it.to_ms = Some(middle_ms);
+            list(&|request| {
+                request.account = ACCOUNTS[0].into();
+                request.strategy = STRATEGIES[2].into();
+                request.symbol = SYMBOLS[1].into();
+                request.statuses = vec![status(v1::OrderStatus::Filled)];
+                request.to_ms = Some(middle_ms);
             }),
         ),
-        ("none_of_it", list(&|it| it.statuses = vec![status(v1::OrderStatus::Rejected)])),
+        ("none_of_it", list(&|request| request.statuses = vec![status(v1::OrderStatus::Rejected)])),
         ("order_id", Query::Get(Which::OrderId(found.order_id))),
         ("client_order_id", Query::Get(Which::ClientOrderId(found.client_order_id.clone()))),
         ("key", Query::Get(Which::Key(key))),

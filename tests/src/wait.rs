@@ -7,22 +7,23 @@ use anyhow::{Context, Result};
 /// Pause between two checks.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Calls `look` until it returns a value, for at most `limit`. An error of the last call is part of the failure.
-pub async fn until<T, F, Fut>(limit: Duration, what: &str, mut look: F) -> Result<T>
+/// Calls `poll` until it returns `Some`, for at most `limit`. An error is retried like `None`, and that of
+/// the last call is part of the failure. `what` names the awaited thing in that message.
+pub async fn until<T, F, Fut>(limit: Duration, what: &str, mut poll: F) -> Result<T>
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Result<Option<T>>>,
 {
     let deadline = Instant::now() + limit;
     loop {
-        let why = match look().await {
+        let last_error = match poll().await {
             Ok(Some(found)) => return Ok(found),
             Ok(None) => None,
             Err(error) => Some(error),
         };
         if Instant::now() >= deadline {
-            let why = why.unwrap_or_else(|| anyhow::anyhow!("the condition is still false"));
-            return Err(why).with_context(|| format!("waited {limit:?} for {what}"));
+            let last_error = last_error.unwrap_or_else(|| anyhow::anyhow!("the condition is still false"));
+            return Err(last_error).with_context(|| format!("waited {limit:?} for {what}"));
         }
         tokio::time::sleep(PAUSE).await;
     }

@@ -6,7 +6,8 @@ pub fn wall_ms(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64
 }
 
-/// Returns the time at which the order with this key was first submitted.
+/// Returns the time at which the order with this key was first submitted. The keys of a generated desk have
+/// the form `MILLISECONDS-NUMBER`.
 pub fn submitted_ms(key: &str) -> Option<u64> {
     key.split_once('-')?.0.parse().ok()
 }

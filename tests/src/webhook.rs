@@ -40,7 +40,8 @@ impl Webhook {
         let port = listener.local_addr()?.port();
         let requests = Arc::<Mutex<Vec<Request>>>::default();
 
-        let (mut server, recorded) = (JoinSet::new(), requests.clone());
+        let recorded = requests.clone();
+        let mut server = JoinSet::new();
         server.spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
@@ -55,7 +56,8 @@ impl Webhook {
         self.files.path().join(name)
     }
 
-    /// Writes the file of a receiver, and returns its table for a node's config file.
+    /// Writes the file with the URL of a receiver, and returns its table for a node's config file. `kind` is
+    /// the format, such as `json`.
     pub fn receiver(&self, name: &str, kind: &str) -> Result<String> {
         let (port, file) = (self.port, self.file(name));
         let url =
@@ -77,15 +79,17 @@ impl Webhook {
         after: Instant,
         limit: Duration,
     ) -> Result<Request> {
-        let is_it = |request: &Request| {
+        let is_awaited = |request: &Request| {
             request.at > after && request.body["event"] == event && request.body["code"] == code
         };
         let what = format!("the {event} of {code}");
-        let found = wait::until(limit, &what, || async { Ok(self.requests("json").into_iter().find(is_it)) });
+        let found =
+            wait::until(limit, &what, || async { Ok(self.requests("json").into_iter().find(is_awaited)) });
         found.await.with_context(|| format!("the receiver has got {:#?}", self.requests("json")))
     }
 }
 
+/// Records one HTTP request, and answers as its receiver does.
 async fn serve(stream: TcpStream, requests: Arc<Mutex<Vec<Request>>>) -> Result<()> {
     let mut stream = BufReader::new(stream);
     let mut head = String::new();
@@ -104,7 +108,9 @@ async fn serve(stream: TcpStream, requests: Arc<Mutex<Vec<Request>>>) -> Result<
     requests.lock().unwrap_or_else(PoisonError::into_inner).push(request);
 
     let answer = match receiver {
+        // The read keeps the connection open until the node gives up.
         "hang" => return Ok(stream.read_to_end(&mut Vec::new()).await.map(drop)?),
+        // The path has the token. It comes back in three places, none of which a node may print.
         "echo" => {
             format!("HTTP/1.1 404 {path}\r\nlocation: {path}\r\ncontent-length: {}\r\n\r\n{path}", path.len())
         }

@@ -13,6 +13,7 @@ use crate::{http, wait};
 /// Limit of the position in each symbol that no load reaches.
 const POSITION_MAX: u32 = 1_000_000;
 
+/// Number of orders in one request: the limit of the API.
 const BATCH_ORDERS: usize = 20;
 
 /// Time after which an order of a batch will not be sent any more.
@@ -21,6 +22,7 @@ const BATCH_TIMEOUT: Duration = Duration::from_secs(3);
 /// Binance's limit of unfilled orders.
 const ORDERS_PER_10_SECONDS: u32 = 100;
 
+/// Dimensions of a generated desk, and the simulated round trip to its exchange.
 #[derive(Clone, Copy)]
 pub struct Size {
     pub accounts: usize,
@@ -52,6 +54,7 @@ impl Setup {
     /// Returns the same with futures accounts in hedge mode, and with a limit for each position.
     pub fn generated_futures(size: Size, position_max: u32) -> Self {
         let mut setup = Self::generated(size);
+
         let flags =
             setup.accounts.iter().map(|account| format!("--futures-account={account},hedge,leverage=5"));
         setup.exchange_flags.extend(flags);
@@ -67,30 +70,39 @@ impl Desk {
     pub async fn rest(&self, count: usize) -> Result<()> {
         self.wait_open().await?;
         self.control("/settings", json!({"round_trip_ms": 0, "orders_per_10_seconds": u32::MAX})).await?;
-        let (port, begun) = (self.nodes[self.leader().await?].file.http_port(), Instant::now());
+
+        let port = self.nodes[self.leader().await?].file.http_port();
+        let begun = Instant::now();
         let mut arrived = self.orders_arrived().await?;
         let goal = arrived + count;
         while arrived < goal {
-            let next = goal.min(arrived + BATCH_ORDERS);
-            let batch: Vec<Value> = (arrived..next).map(|_| self.orders().next(Kind::Resting)).collect();
+            let batch_goal = goal.min(arrived + BATCH_ORDERS);
+            let batch: Vec<Value> =
+                (arrived..batch_goal).map(|_| self.orders().next(Kind::Resting)).collect();
             let answer = http::post(port, "/api/v1/orders/batch", &json!({"orders": batch})).await?;
             ensure!(
                 begun.elapsed() < TIMEOUT,
                 "only {arrived} of {goal} orders were placed: {}",
                 answer.body
             );
+
+            // Orders that never arrive are replaced by the next batch.
             let sent = Instant::now();
-            while arrived < next && sent.elapsed() < BATCH_TIMEOUT {
+            while arrived < batch_goal && sent.elapsed() < BATCH_TIMEOUT {
                 sleep(Duration::from_millis(2)).await;
                 arrived = self.orders_arrived().await?;
             }
         }
+
+        // The orders above must not count against the limit that returns now.
         self.reset_order_counts().await?;
-        let (round_trip_ms, limit) = (self.orders().size.round_trip_ms, ORDERS_PER_10_SECONDS);
-        self.control("/settings", json!({"round_trip_ms": round_trip_ms, "orders_per_10_seconds": limit}))
-            .await
+        let round_trip_ms = self.orders().size.round_trip_ms;
+        let settings =
+            json!({"round_trip_ms": round_trip_ms, "orders_per_10_seconds": ORDERS_PER_10_SECONDS});
+        self.control("/settings", settings).await
     }
 
+    /// Makes the exchange forget the orders that each account has sent in the present ten seconds.
     async fn reset_order_counts(&self) -> Result<()> {
         for account in Orders::accounts(self.orders().size) {
             self.control("/order-count", json!({"account": account, "per_10_seconds": 0})).await?;

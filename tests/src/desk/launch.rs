@@ -13,7 +13,8 @@ use crate::node::{Node, NodeFile};
 use crate::ports::Ports;
 use crate::suite;
 
-/// Creates the desk's directory.
+/// Creates the desk's directory. One below [`Setup::data`] stays until the desk removes it; a temporary one
+/// only if the test fails.
 pub(super) fn directory(setup: &Setup) -> Result<PathBuf> {
     if let Some(data) = &setup.data {
         return Ok(tempfile::Builder::new().prefix("desk-").tempdir_in(data)?.keep());
@@ -51,6 +52,7 @@ pub(super) async fn nodes(
     let keys = api_keys(setup, directory, exchange).await?;
     let kind = if setup.is_futures { "kind = \"binance-usdm\"\n" } else { "" };
     for file in &mut files {
+        // A node reaches the exchange through its link, through the test's relay, or directly.
         let address = match &links {
             Some(links) => links.attach(file),
             None => setup.exchange_address.map_or_else(|| exchange.address(), |relay| relay.to_string()),

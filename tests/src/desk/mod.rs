@@ -110,10 +110,12 @@ impl Desk {
         Trader::new(self.exchange.control(), self.cli(), self.token)
     }
 
+    /// Returns the source of orders. Panics unless the desk is a generated one.
     pub fn orders(&self) -> &Orders {
         self.orders.as_ref().expect("the desk is a generated one")
     }
 
+    /// Returns the network between the nodes. Panics unless [`Setup::has_links`] was set.
     pub fn links(&self) -> &Links {
         self.links.as_ref().expect("the desk was started with links")
     }
@@ -140,11 +142,12 @@ impl Desk {
         wait::until(TIMEOUT, "all symbols to open", || async {
             sleep(POLL_PAUSE).await;
             let status = self.cli().json(&["reconcile", "status"]).await?;
+
+            let is_open =
+                |account: &Value| account["reconciled"] == true && account["closed_symbols"][0].is_null();
             for id in &self.gateway_accounts {
-                let account =
-                    status.as_array().into_iter().flatten().find(|account| account["account"] == *id);
-                let is_open =
-                    |account: &Value| account["reconciled"] == true && account["closed_symbols"][0].is_null();
+                let mut accounts = status.as_array().into_iter().flatten();
+                let account = accounts.find(|account| account["account"] == *id);
                 ensure!(account.is_some_and(is_open), "{status}");
             }
             Ok(Some(()))
@@ -202,11 +205,13 @@ impl Desk {
         self.usage().await?[key].as_u64().context("the exchange reports no weight")
     }
 
+    /// Returns the number of requests for new orders that the exchange has received, accepted or not.
     pub async fn orders_arrived(&self) -> Result<usize> {
         let endpoint = if self.is_futures { NEW_FUTURES_ORDER } else { NEW_ORDER };
         Ok(self.usage().await?["requests"][endpoint].as_u64().unwrap_or(0).try_into()?)
     }
 
+    /// Returns the exchange's counters: request weight, and requests by endpoint.
     async fn usage(&self) -> Result<Value> {
         self.exchange.control().get("/usage").await
     }
@@ -223,7 +228,7 @@ impl Desk {
         .await
     }
 
-    /// Audits the desk, stops it and removes its data.
+    /// Audits the desk, checks that its accounts still take orders, stops it and removes its data.
     pub async fn finish(self) -> Result<Audit> {
         let audit = self.audit().await?;
         self.wait_open().await?;

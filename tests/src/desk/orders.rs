@@ -22,9 +22,12 @@ const FILLED_ONE_IN: usize = 7;
 /// The number of the first symbol and account that the simulated exchange generates.
 const FIRST_NUMBER: usize = 3;
 
+/// Fate of an order at the exchange.
 #[derive(Clone, Copy)]
 pub enum Kind {
+    /// Stays in the book, below the market.
     Resting,
+    /// Expires at once without a fill.
     Expiring,
     Filled,
     /// A sale that is filled at once. The others buy.
@@ -46,6 +49,7 @@ impl Orders {
         Self { size, token, is_futures: false, count: Rc::default() }
     }
 
+    /// Returns the names of the desk's accounts.
     pub fn accounts(size: Size) -> Vec<String> {
         (0..size.accounts).map(account).collect()
     }
@@ -53,7 +57,10 @@ impl Orders {
     /// Returns the account and the symbol whose turn it is. The pairs are spread evenly over all symbols.
     pub fn next_pair(&self) -> (String, String) {
         let Size { accounts, symbols, pairs, .. } = self.size;
-        let pair = self.count.replace(self.count.get() + 1) % pairs;
+        let turn = self.count.get();
+        self.count.set(turn + 1);
+
+        let pair = turn % pairs;
         (account(pair % accounts), format!("{}USDT", asset(pair * symbols / pairs)))
     }
 
@@ -111,9 +118,10 @@ impl Orders {
         loop {
             ticks.tick().await;
             ports.rotate_left(1);
+
             let is_filled = self.count.get().is_multiple_of(FILLED_ONE_IN);
-            let (order, ports) =
-                (self.next(if is_filled { Kind::Filled } else { Kind::Expiring }), ports.clone());
+            let order = self.next(if is_filled { Kind::Filled } else { Kind::Expiring });
+            let ports = ports.clone();
             tokio::spawn(async move {
                 for port in ports {
                     if http::post(port, "/api/v1/orders", &order).await.is_ok() {
@@ -125,6 +133,7 @@ impl Orders {
     }
 }
 
+/// Returns the base asset of a generated symbol, as the simulated exchange names it: `A0003` for the first.
 pub fn asset(index: usize) -> String {
     format!("A{:04}", FIRST_NUMBER + index)
 }

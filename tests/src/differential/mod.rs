@@ -40,6 +40,7 @@ pub async fn prepare<S: AsyncRead + AsyncWrite + Unpin>(
     let mut hashes = Vec::new();
     for script in scripts() {
         let loaded = connection.call_raw(&["SCRIPT", "LOAD", script]).await?;
+        // The reply is a bulk string with the 40 hexadecimal digits of a SHA-1.
         let hash = loaded.strip_prefix(b"$40\r\n").and_then(|hash| hash.strip_suffix(b"\r\n"));
         hashes.push(hash.with_context(|| format!("{script}: {}", loaded.escape_ascii()))?.to_vec());
     }
@@ -57,29 +58,34 @@ where
     A: AsyncRead + AsyncWrite + Unpin,
     B: AsyncRead + AsyncWrite + Unpin,
 {
-    const BEFORE: usize = 40;
-    let mut seen = Statistics::default();
-    let mut before: Vec<String> = Vec::new();
-    while seen.steps < steps {
-        let together = stream.together();
-        let requests: Vec<Request> = (0..together).map(|_| stream.take()).collect();
+    /// Number of requests that a failure shows.
+    const SHOWN_MAX: usize = 40;
+
+    let mut statistics = Statistics::default();
+    let mut transcript: Vec<String> = Vec::new();
+    while statistics.steps < steps {
+        // Both servers get the whole batch as a pipeline, before any reply is read.
+        let batch_size = stream.together();
+        let requests: Vec<Request> = (0..batch_size).map(|_| stream.take()).collect();
         tokio::try_join!(send(one, &requests), send(other, &requests))?;
+
         for request in &requests {
-            let (here, there) = tokio::try_join!(one.next_raw(), other.next_raw())?;
-            before.push(format!("{} => {}", request.shown(), here.escape_ascii()));
-            if !request.rule.holds(&here, &there) {
-                let asked = before.split_off(before.len().saturating_sub(BEFORE)).join("\n");
+            let (reply, other_reply) = tokio::try_join!(one.next_raw(), other.next_raw())?;
+            transcript.push(format!("{} => {}", request.shown(), reply.escape_ascii()));
+            if !request.rule.holds(&reply, &other_reply) {
+                let shown = transcript.split_off(transcript.len().saturating_sub(SHOWN_MAX)).join("\n");
                 bail!(
-                    "replies differ after {} steps\n{asked}\nthe other server replied\n{}",
-                    seen.steps,
-                    there.escape_ascii()
+                    "replies differ after {} steps\n{shown}\nthe other server replied\n{}",
+                    statistics.steps,
+                    other_reply.escape_ascii()
                 );
             }
-            seen.note(request, &here);
+            statistics.count(request, &reply);
         }
-        before.drain(..before.len().saturating_sub(BEFORE));
+
+        transcript.drain(..transcript.len().saturating_sub(SHOWN_MAX));
     }
-    Ok(seen)
+    Ok(statistics)
 }
 
 async fn send<S: AsyncRead + AsyncWrite + Unpin>(
@@ -94,8 +100,10 @@ async fn send<S: AsyncRead + AsyncWrite + Unpin>(
 }
 
 impl Statistics {
-    fn note(&mut self, request: &Request, reply: &[u8]) {
+    fn count(&mut self, request: &Request, reply: &[u8]) {
         self.steps += 1;
+
+        // An error begins with `-`, or with `!` as a bulk error of RESP3.
         if matches!(reply.first(), Some(b'-' | b'!')) {
             self.errors += 1;
         } else {

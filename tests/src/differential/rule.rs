@@ -25,12 +25,12 @@ impl Rule {
         }
         match self {
             Self::Same => false,
-            Self::Near(by) => match (integer(one), integer(other)) {
+            Self::Near(tolerance) => match (integer(one), integer(other)) {
                 // Negative values are answers, not times.
-                (Some(one @ 0..), Some(other @ 0..)) => one.abs_diff(other) <= by.unsigned_abs(),
+                (Some(one @ 0..), Some(other @ 0..)) => one.abs_diff(other) <= tolerance.unsigned_abs(),
                 _ => false,
             },
-            Self::OwnWords => match (engine_error(one), engine_error(other)) {
+            Self::OwnWords => match (script_error_place(one), script_error_place(other)) {
                 (Some(one), Some(other)) => one == other,
                 _ => false,
             },
@@ -59,17 +59,20 @@ fn elements(reply: &[u8]) -> Vec<&[u8]> {
     }
 }
 
-/// Returns the line at which a script failed, and its hash.
-fn engine_error(reply: &[u8]) -> Option<(&str, &str)> {
+/// Returns the parts of a script's error that must be equal: the line at which it failed, and the text from
+/// its hash on. All errors of compilation give the same pair. Returns `None` for any other reply.
+fn script_error_place(reply: &[u8]) -> Option<(&str, &str)> {
     let reply = str::from_utf8(reply).ok()?;
     if reply.starts_with("-ERR Error compiling script (new function): ") {
         return Some(("compiled", ""));
     }
+
     let reply = reply.strip_prefix("-ERR user_script:")?;
     let (line, words) = reply.split_once(':')?;
     Some((line, words.rsplit_once(" script: ")?.1))
 }
 
+/// Returns the value of an integer reply such as `:42`, or `None` for any other reply.
 fn integer(reply: &[u8]) -> Option<i64> {
     str::from_utf8(reply).ok()?.strip_prefix(':')?.strip_suffix("\r\n")?.parse().ok()
 }

@@ -53,8 +53,10 @@ pub(crate) fn short_script(below: &mut dyn FnMut(usize) -> usize) -> String {
     ScriptGenerator { below, depth: 0 }.script()
 }
 
+/// Draws Lua source. Most methods return the text of one expression, built from others.
 struct ScriptGenerator<'a> {
     below: &'a mut dyn FnMut(usize) -> usize,
+    /// Nesting of the expression that is being drawn.
     depth: usize,
 }
 
@@ -93,41 +95,54 @@ const TEXTS: [&str; 12] = [
 ];
 
 impl ScriptGenerator<'_> {
-    fn one(&mut self, words: &[&str]) -> String {
+    /// Returns one of the words at random.
+    fn choose(&mut self, words: &[&str]) -> String {
         words[(self.below)(words.len())].to_owned()
     }
 
+    /// Returns a whole script of one line, in one of several shapes: plain returns, conditions, loops, and
+    /// calls of Redis.
     fn script(&mut self) -> String {
         match (self.below)(16) {
-            0..4 => format!("return {}", self.any()),
-            4 => format!("return {{{}, {}, {}}}", self.any(), self.any(), self.any()),
-            5 => format!("return {}, {}", self.any(), self.call()),
-            6 => format!("if {} then return {} end return {}", self.truth(), self.any(), self.any()),
+            0..4 => format!("return {}", self.any_expression()),
+            4 => format!(
+                "return {{{}, {}, {}}}",
+                self.any_expression(),
+                self.any_expression(),
+                self.any_expression()
+            ),
+            5 => format!("return {}, {}", self.any_expression(), self.call()),
+            6 => format!(
+                "if {} then return {} end return {}",
+                self.condition(),
+                self.any_expression(),
+                self.any_expression()
+            ),
             7 => format!(
                 "local a, b = {}, {} a = {} return tostring(a) .. tostring(b)",
-                self.plain(),
-                self.plain(),
-                self.plain()
+                self.scalar(),
+                self.scalar(),
+                self.scalar()
             ),
             8 => format!(
                 "local a = {} return {{a, #ARGV, type(a) == 'number', a == {}}}",
-                self.any(),
-                self.any()
+                self.any_expression(),
+                self.any_expression()
             ),
             9 => {
-                let step = self.one(&["", "", ", 2", ", -1", ", 0.5", ", '1'"]);
+                let step = self.choose(&["", "", ", 2", ", -1", ", 0.5", ", '1'"]);
                 format!(
                     "local s = '' for i = {}, 3{step} do s = s .. i if #s > 40 then break end end return s",
-                    self.one(&["1", "5", "0.5", "#ARGV", "'2'"])
+                    self.choose(&["1", "5", "0.5", "#ARGV", "'2'"])
                 )
             }
             10 => {
-                let walk = self.one(&["ipairs", "ipairs", "pairs"]);
+                let walk = self.choose(&["ipairs", "ipairs", "pairs"]);
                 format!(
                     "local s = '' for i, v in {walk}({{{}, {}, {}}}) do s = s .. i .. tostring(v) end return s",
-                    self.plain(),
-                    self.plain(),
-                    self.plain()
+                    self.scalar(),
+                    self.scalar(),
+                    self.scalar()
                 )
             }
             11 => format!("{} return {}", self.call(), self.call()),
@@ -135,29 +150,29 @@ impl ScriptGenerator<'_> {
                 "local v = redis.call('get', KEYS[1]) if v == {} then return {} end return {}",
                 self.text(),
                 self.call(),
-                self.any()
+                self.any_expression()
             ),
             13 => format!(
                 "if redis.call('exists', KEYS[1]) == {} then return {} else return {} end",
-                self.one(&["0", "1"]),
+                self.choose(&["0", "1"]),
                 self.call(),
-                self.any()
+                self.any_expression()
             ),
             14 => {
-                let reply = self.one(&[
+                let reply = self.choose(&[
                     "{ok = %}",
                     "{err = %}",
                     "{ok = %, err = 'MY x'}",
                     "redis.status_reply(%)",
                     "redis.error_reply(%)",
                 ]);
-                format!("return {}", reply.replace('%', &self.any()))
+                format!("return {}", reply.replace('%', &self.any_expression()))
             }
             _ => format!(
                 "return redis.call('get', KEYS[1]) == {} and {} or {}",
                 self.text(),
                 self.call(),
-                self.any()
+                self.any_expression()
             ),
         }
     }
@@ -165,16 +180,21 @@ impl ScriptGenerator<'_> {
     /// Returns a command on the key.
     fn call(&mut self) -> String {
         let command = match (self.below)(10) {
-            0..3 => format!("'set', KEYS[1], {}", self.any()),
+            0..3 => format!("'set', KEYS[1], {}", self.any_expression()),
             3 => format!("'set', KEYS[1], {}, 'PX', 100000000", self.text()),
-            4 => format!("'set', KEYS[1], {}, {}", self.number(), self.one(&["'NX'", "'xx'", "'KEEPTTL'"])),
+            4 => {
+                format!("'set', KEYS[1], {}, {}", self.number(), self.choose(&["'NX'", "'xx'", "'KEEPTTL'"]))
+            }
             5 => format!("'setnx', KEYS[1], {}", self.number()),
             6 => "'del', KEYS[1]".to_owned(),
             7 => {
-                format!("'pexpire', KEYS[1], {}", self.one(&["1e8", "100000000", "'100000000'", "-1", "0.5"]))
+                format!(
+                    "'pexpire', KEYS[1], {}",
+                    self.choose(&["1e8", "100000000", "'100000000'", "-1", "0.5"])
+                )
             }
             8 => "'persist', KEYS[1]".to_owned(),
-            _ => format!("{}, KEYS[1]", self.one(&["'get'", "'GET'", "'exists'"])),
+            _ => format!("{}, KEYS[1]", self.choose(&["'get'", "'GET'", "'exists'"])),
         };
         format!("redis.{}({command})", if (self.below)(8) == 0 { "pcall" } else { "call" })
     }
@@ -184,42 +204,44 @@ impl ScriptGenerator<'_> {
         self.depth > 3 || (self.below)(3) == 0
     }
 
-    fn any(&mut self) -> String {
+    /// Returns an expression of any type, now and then a table.
+    fn any_expression(&mut self) -> String {
         if (self.below)(16) == 0 {
-            self.one(&["{}", "KEYS", "{1, nil, 3}", "{ok = 'a'}"])
+            self.choose(&["{}", "KEYS", "{1, nil, 3}", "{ok = 'a'}"])
         } else {
-            self.plain()
+            self.scalar()
         }
     }
 
     /// Returns an expression that is no table: `tostring` would show a table's address in memory.
-    fn plain(&mut self) -> String {
+    fn scalar(&mut self) -> String {
         match (self.below)(12) {
             0..5 => self.number(),
             5..9 => self.text(),
-            9 => self.truth(),
-            10 => self.one(&["nil", "false", "true", "redis.call('get', KEYS[1])", "tonumber('x')"]),
-            _ => format!("({} and {} or {})", self.truth(), self.number(), self.text()),
+            9 => self.condition(),
+            10 => self.choose(&["nil", "false", "true", "redis.call('get', KEYS[1])", "tonumber('x')"]),
+            _ => format!("({} and {} or {})", self.condition(), self.number(), self.text()),
         }
     }
 
+    /// Returns an expression that gives a number, or fails where Lua cannot convert its operand.
     fn number(&mut self) -> String {
         if self.is_leaf() {
-            return self.one(&NUMBERS);
+            return self.choose(&NUMBERS);
         }
         self.depth += 1;
         let number = match (self.below)(12) {
             0..3 => format!("(tonumber({}) or 0)", self.text()),
             3..5 => {
-                let base = self.one(&["10", "16", "16", "2", "36", "8", "1", "37", "'16'", "10.5"]);
+                let base = self.choose(&["10", "16", "16", "2", "36", "8", "1", "37", "'16'", "10.5"]);
                 format!("(tonumber({}, {base}) or 0)", self.text())
             }
-            5 => format!("#{}", self.one(&["ARGV", "KEYS", "ARGV[1]", "'abc'", "KEYS[1]"])),
+            5 => format!("#{}", self.choose(&["ARGV", "KEYS", "ARGV[1]", "'abc'", "KEYS[1]"])),
             6 => format!("-{}", self.number()),
-            7 => format!("ARGV[1] {} {}", self.one(&["+", "-", "*", "/", "%"]), self.number()),
+            7 => format!("ARGV[1] {} {}", self.choose(&["+", "-", "*", "/", "%"]), self.number()),
             // The first operand is no constant: Lua 5.1 mixes up the constants 0 and -0.
             _ => {
-                let operator = self.one(&["+", "-", "*", "/", "%"]);
+                let operator = self.choose(&["+", "-", "*", "/", "%"]);
                 format!("((tonumber(ARGV[2]) or 3) {operator} {})", self.number())
             }
         };
@@ -227,13 +249,18 @@ impl ScriptGenerator<'_> {
         number
     }
 
+    /// Returns an expression that gives a string.
     fn text(&mut self) -> String {
         if self.is_leaf() {
-            return if (self.below)(3) == 0 { self.one(&TEXTS) } else { self.one(&["ARGV[1]", "ARGV[2]"]) };
+            return if (self.below)(3) == 0 {
+                self.choose(&TEXTS)
+            } else {
+                self.choose(&["ARGV[1]", "ARGV[2]"])
+            };
         }
         self.depth += 1;
         let text = match (self.below)(5) {
-            0..2 => format!("tostring({})", self.plain()),
+            0..2 => format!("tostring({})", self.scalar()),
             2..4 => {
                 let (left, right) = (self.number(), self.text());
                 if (self.below)(2) == 0 {
@@ -242,28 +269,29 @@ impl ScriptGenerator<'_> {
                     format!("({right} .. {left})")
                 }
             }
-            _ => format!("({} or {})", self.one(&["ARGV[1]", "ARGV[3]", "KEYS[2]", "nil"]), self.text()),
+            _ => format!("({} or {})", self.choose(&["ARGV[1]", "ARGV[3]", "KEYS[2]", "nil"]), self.text()),
         };
         self.depth -= 1;
         text
     }
 
-    fn truth(&mut self) -> String {
+    /// Returns an expression that gives a boolean.
+    fn condition(&mut self) -> String {
         if self.depth > 3 {
             return "true".to_owned();
         }
         self.depth += 1;
-        let truth = match (self.below)(6) {
+        let condition = match (self.below)(6) {
             0..2 => {
-                let order = self.one(&["<", "<=", ">", ">=", "==", "~="]);
+                let order = self.choose(&["<", "<=", ">", ">=", "==", "~="]);
                 format!("({} {order} {})", self.number(), self.number())
             }
-            2 => format!("({} {} {})", self.text(), self.one(&["<", ">=", "==", "~="]), self.text()),
-            3 => format!("({} == {})", self.any(), self.any()),
-            4 => format!("not {}", self.any()),
-            _ => format!("({} {} {})", self.truth(), self.one(&["and", "or"]), self.truth()),
+            2 => format!("({} {} {})", self.text(), self.choose(&["<", ">=", "==", "~="]), self.text()),
+            3 => format!("({} == {})", self.any_expression(), self.any_expression()),
+            4 => format!("not {}", self.any_expression()),
+            _ => format!("({} {} {})", self.condition(), self.choose(&["and", "or"]), self.condition()),
         };
         self.depth -= 1;
-        truth
+        condition
     }
 }

@@ -1,4 +1,7 @@
 //! Judges the events of a driver by facts from outside its client: the grants to a rival, and the exchange's ledger.
+//!
+//! A *driver* is a process that uses one of Tenure's clients and prints what it sees. The *rival* is the test
+//! itself, which competes for the driver's lease.
 
 use std::collections::BTreeSet;
 
@@ -19,6 +22,7 @@ pub struct Grant {
 pub fn check_beliefs(events: &[Event], rival_grants: &[Grant]) -> Result<()> {
     for event in events {
         let Event::Believes { token, until } = *event else { continue };
+        // A greater token is a later grant: the driver's lease must have ended before it.
         for grant in rival_grants.iter().filter(|grant| grant.token > token) {
             ensure!(
                 until <= grant.at,
@@ -59,10 +63,12 @@ mod tests {
 
     use super::*;
 
+    /// Returns the event of an order that has one trade.
     fn changed(order_id: u64, serial: u64, trade: &str) -> Event {
         Event::Changed { order_id, serial, trades: vec![trade.into()] }
     }
 
+    /// A rival gets token 8. A belief in token 7 must end by then; one in token 9 comes from a later grant.
     #[test]
     fn belief_beyond_later_grant_fails() {
         let grant = Grant { token: 8, at: BootTime::now() };

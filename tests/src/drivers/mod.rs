@@ -178,14 +178,16 @@ impl Driver {
     /// Waits until `find` returns a value for the events so far. Fails at once if the driver ends.
     pub async fn wait<T>(&self, what: &str, find: impl Fn(&[Event]) -> Result<Option<T>>) -> Result<T> {
         let what = format!("{what} of the client {}", self.kind.name());
-        let look = || async {
+
+        // `wait::until` retries an error, so the end of the driver is returned as a value.
+        let poll = || async {
             let output = self.output.lock().unwrap_or_else(PoisonError::into_inner);
             match &output.end {
                 Some(end) => Ok(Some(Err(end.clone()))),
                 None => Ok(find(&output.events)?.map(Ok)),
             }
         };
-        wait::until(TIMEOUT, &what, look).await?.map_err(|end| anyhow::anyhow!("waited for {what}: {end}"))
+        wait::until(TIMEOUT, &what, poll).await?.map_err(|end| anyhow::anyhow!("waited for {what}: {end}"))
     }
 
     /// Waits until the driver's last event is [`Event::Ready`].
@@ -198,6 +200,7 @@ impl Driver {
     }
 }
 
+/// Collects a driver's events until its output ends or has an invalid line, and then stores that reason.
 async fn record(stdout: ChildStdout, output: Arc<Mutex<Output>>) {
     let mut lines = BufReader::new(stdout).lines();
     let end = loop {

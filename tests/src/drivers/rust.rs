@@ -35,12 +35,14 @@ pub async fn main() -> Result<()> {
     match Task::TIMED.into_iter().find(|timed| timed.name() == task) {
         Some(timed) => loop {
             time_call(&Client::new(endpoints, ConnectOptions::default())?, timed).await?;
-            proceeded().await?;
+            wait_for_proceed().await?;
         },
         None => trade(&Client::new(endpoints, ConnectOptions::default())?).await,
     }
 }
 
+/// Does [`Task::Trade`]: prints every change of an order, and beside that competes for the lease and buys
+/// while it holds it. Returns only with an error.
 async fn trade(client: &Client) -> Result<()> {
     let mut watch = client.watch_orders("main", "", None).await?;
     print(&Event::Ready);
@@ -53,7 +55,7 @@ async fn trade(client: &Client) -> Result<()> {
         }
     };
     let competing = async {
-        proceeded().await?;
+        wait_for_proceed().await?;
         loop {
             let lease = client.acquire(&LeaseOptions::new(NAME, NAME, TRADE_TTL)).await?;
             tokio::select! {
@@ -79,6 +81,7 @@ async fn print_beliefs(lease: &LeaseGuard) {
             return;
         }
 
+        // The check has called the lease valid, so the belief lasts until `now` at least.
         let until = lease.valid_until().max(now);
         if printed.replace(until) != Some(until) {
             print(&Event::Believes { token: lease.token(), until });
@@ -87,6 +90,7 @@ async fn print_beliefs(lease: &LeaseGuard) {
     }
 }
 
+/// Buys again and again under one token, and prints each order that is authorised. Never returns.
 async fn keep_buying(client: &Client, token: u64) {
     loop {
         if let Ok(order_id) = buy(client, NAME, token).await {
@@ -116,6 +120,8 @@ pub async fn buy(client: &Client, name: &str, token: u64) -> Result<u64, Error> 
 
     loop {
         match client.submit(order.clone()).await {
+            // An order with `waits_for` is still held. Like an unknown outcome, it is submitted again under
+            // its key.
             Ok(v1::SubmitResponse { order: Some(order), waits_for, .. }) if waits_for.is_empty() => {
                 return match order.status() {
                     v1::OrderStatus::Denied => {
@@ -130,14 +136,17 @@ pub async fn buy(client: &Client, name: &str, token: u64) -> Result<u64, Error> 
     }
 }
 
+/// Does one round of a timed task: reports that it is ready, waits for the test's signal, and prints how long
+/// one call takes.
 async fn time_call(client: &Client, task: Task) -> Result<()> {
     // Only the task that trades needs the lease of the strategy.
     let name = if task == Task::Order { NAME.to_owned() } else { format!("{NAME}-{}", task.name()) };
     let lease = client.acquire(&LeaseOptions::new(&name, NAME, TIMED_TTL)).await?;
     let granted_until = lease.valid_until();
+
     client.get_lease(&name).await?;
     print(&Event::Ready);
-    proceeded().await?;
+    wait_for_proceed().await?;
 
     let began = Instant::now();
     match task {
@@ -155,6 +164,7 @@ async fn time_call(client: &Client, task: Task) -> Result<()> {
     Ok(())
 }
 
+/// Engages or releases the kill switch of one trader.
 async fn set_kill_switch(client: &Client, trader: &str, engaged: bool) -> Result<()> {
     let subject = Some(v1::Subject { scope: v1::Scope::Trader.into(), name: trader.into() });
     let reason = Some(v1::Reason { actor: NAME.into(), text: "benchmark".into() });
@@ -164,8 +174,8 @@ async fn set_kill_switch(client: &Client, trader: &str, engaged: bool) -> Result
     Ok(())
 }
 
-/// Waits for a line on standard input.
-async fn proceeded() -> Result<()> {
+/// Waits for a line on standard input, with which the test starts the next step.
+async fn wait_for_proceed() -> Result<()> {
     // A thread of the runtime that still reads would keep the process from ending after an error.
     let (tx, rx) = tokio::sync::oneshot::channel();
     std::thread::spawn(|| tx.send(std::io::stdin().lines().next()));

@@ -37,6 +37,7 @@ impl Control {
         self.get("/ledger").await
     }
 
+    /// Makes the exchange apply these faults to the requests that match them.
     pub async fn arm(self, faults: &[Value]) -> Result<()> {
         self.post("/faults", &json!({ "faults": faults })).await.map(drop)
     }

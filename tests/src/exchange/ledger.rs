@@ -1,4 +1,7 @@
 //! Ledger of the simulated exchange: what it really did with each request, whatever it answered.
+//!
+//! An order's *window* is Binance's `recvWindow`: the time after the request's timestamp within which the
+//! exchange may execute it.
 
 use std::collections::BTreeMap;
 
@@ -130,14 +133,17 @@ impl Request {
         [NEW_ORDER, NEW_FUTURES_ORDER].contains(&self.endpoint.as_str())
     }
 
+    /// Whether the exchange answered that the request was outside its window.
     pub fn is_refused_as_late(&self) -> bool {
         (self.status, self.code) == TOO_LATE
     }
 
+    /// Whether the request arrived after its window. One without a timestamp or a window counts as late.
     pub fn arrived_late(&self) -> bool {
         self.not_after_ms().is_none_or(|not_after_ms| self.arrived_ms > not_after_ms)
     }
 
+    /// Fails if the request arrived late and was not rejected for that, or was executed after its window.
     fn check_window(&self) -> Result<()> {
         let not_after_ms =
             self.not_after_ms().context("the request has no timestamp or no receive window")?;

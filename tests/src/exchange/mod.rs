@@ -51,13 +51,15 @@ impl Exchange {
         Exchange::start_with(self.ports, &[OsStr::new("--data"), data.as_os_str()]).await
     }
 
+    /// Starts the exchange at the ports that `tenure dev` would give it, and waits for its line `ready`.
     async fn start_with(ports: Ports, arguments: &[&OsStr]) -> Result<Exchange> {
         let mut command = Command::new(suite::binary());
-        let at = |offset| format!("127.0.0.1:{}", ports.base + offset);
-        command.args(["venue-sim", "--listen", &at(900), "--control", &at(901)]);
+        let address = |offset| format!("127.0.0.1:{}", ports.base + offset);
+        command.args(["venue-sim", "--listen", &address(900), "--control", &address(901)]);
         command.args(arguments);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true);
         let mut process = command.spawn().context("`tenure venue-sim` cannot be started")?;
+
         let stdout = process.stdout.take().context("standard output is not piped")?;
         let mut lines = BufReader::new(stdout).lines();
         let ready = async {

@@ -27,7 +27,8 @@ pub struct Links {
 impl Links {
     /// Starts the relays, and builds the resolver in `directory`.
     pub async fn start(directory: &Path, nodes: &[NodeFile], exchange: &str) -> Result<Self> {
-        let (mut between_nodes, mut to_exchange) = (BTreeMap::new(), BTreeMap::new());
+        let mut between_nodes = BTreeMap::new();
+        let mut to_exchange = BTreeMap::new();
         for from in nodes {
             to_exchange.insert(from.id, Relay::start("127.0.0.1:0", exchange.into()).await?);
             for to in nodes {
@@ -54,6 +55,7 @@ impl Links {
 
     /// Sets the flow of the bytes from `node` to `other`, and of those back.
     pub fn set_between(&self, node: u64, other: u64, out: Flow, back: Flow) {
+        // Each of the two opens connections to the other, so each direction passes two relays.
         self.between_nodes[&(node, other)].set(out, back);
         self.between_nodes[&(other, node)].set(back, out);
     }
@@ -65,10 +67,12 @@ impl Links {
         }
     }
 
+    /// Sets the flow of the bytes from `node` to the exchange, and of those back.
     pub fn set_to_exchange(&self, node: u64, out: Flow, back: Flow) {
         self.to_exchange[&node].set(out, back);
     }
 
+    /// Delays the resolution of host names at all nodes, until [`Self::heal`].
     pub fn slow_down_names(&self) -> Result<()> {
         Ok(std::fs::write(&self.slow_names, "")?)
     }
@@ -85,6 +89,7 @@ impl Links {
     }
 }
 
+/// Compiles `names.c` into the library that the nodes preload, and returns its path.
 async fn build_resolver(directory: &Path) -> Result<PathBuf> {
     let (source, library) = (directory.join("names.c"), directory.join("names.so"));
     std::fs::write(&source, include_str!("names.c"))?;

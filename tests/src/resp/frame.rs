@@ -28,14 +28,17 @@ impl<'a> Frame<'a> {
         let mut end = line_end + 2;
 
         let body = match kind {
+            // Status, error, integer, double, boolean, big number, null.
             b'+' | b'-' | b':' | b',' | b'#' | b'(' | b'_' => Body::Line(line),
             b'$' | b'*' if number::<i64>(line)? < 0 => Body::Null,
+            // Bulk string, verbatim string, bulk error: the line has the length of the bytes that follow.
             b'$' | b'=' | b'!' => {
                 let length: usize = number(line)?;
                 let Some(with_line_end) = bytes.get(end..end + length + 2) else { return Ok(None) };
                 end += with_line_end.len();
                 Body::Bulk(&with_line_end[..length])
             }
+            // Array, set, push message, map: the line has the number of entries that follow.
             b'*' | b'~' | b'>' | b'%' => {
                 let items_per_entry = if *kind == b'%' { 2 } else { 1 };
                 let mut items = Vec::new();
@@ -61,6 +64,7 @@ pub(super) fn number<T: std::str::FromStr>(line: &[u8]) -> io::Result<T> {
     str::from_utf8(line).ok().and_then(|text| text.parse().ok()).ok_or_else(|| invalid(line))
 }
 
+/// Returns the error for bytes that are no valid reply. It quotes their start.
 pub(super) fn invalid(bytes: &[u8]) -> io::Error {
     let start = String::from_utf8_lossy(&bytes[..bytes.len().min(60)]);
     io::Error::new(io::ErrorKind::InvalidData, format!("unexpected bytes in a Redis reply: {start:?}"))

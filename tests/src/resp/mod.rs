@@ -37,6 +37,7 @@ impl Value {
         })
     }
 
+    /// Returns an integer reply, or the number in a bulk string, as `GET` returns a counter.
     pub fn integer(&self) -> Result<i64> {
         match self {
             Self::Integer(integer) => Ok(*integer),
@@ -75,7 +76,7 @@ impl Value {
 /// Connection to a server. Requests are sent and answered in the order in which they were pushed.
 pub struct Connection<S = tls::Stream> {
     stream: S,
-    out: Vec<u8>,
+    unsent: Vec<u8>,
     read: Vec<u8>,
     /// Number of bytes at the start of `read` whose replies were already returned.
     consumed: usize,
@@ -96,16 +97,16 @@ impl Connection {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     pub fn on(stream: S) -> Self {
-        Self { stream, out: Vec::new(), read: Vec::new(), consumed: 0 }
+        Self { stream, unsent: Vec::new(), read: Vec::new(), consumed: 0 }
     }
 
     /// Queues a request until the next `flush`.
     pub fn push(&mut self, arguments: &[&[u8]]) {
-        self.out.extend_from_slice(format!("*{}\r\n", arguments.len()).as_bytes());
+        self.unsent.extend_from_slice(format!("*{}\r\n", arguments.len()).as_bytes());
         for argument in arguments {
-            self.out.extend_from_slice(format!("${}\r\n", argument.len()).as_bytes());
-            self.out.extend_from_slice(argument);
-            self.out.extend_from_slice(b"\r\n");
+            self.unsent.extend_from_slice(format!("${}\r\n", argument.len()).as_bytes());
+            self.unsent.extend_from_slice(argument);
+            self.unsent.extend_from_slice(b"\r\n");
         }
     }
 
@@ -117,12 +118,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Queues raw bytes.
     pub fn push_raw(&mut self, bytes: &[u8]) {
-        self.out.extend_from_slice(bytes);
+        self.unsent.extend_from_slice(bytes);
     }
 
     pub async fn flush(&mut self) -> io::Result<()> {
-        let written = self.stream.write_all(&self.out).await;
-        self.out.clear();
+        let written = self.stream.write_all(&self.unsent).await;
+        self.unsent.clear();
         written
     }
 
@@ -157,6 +158,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.buffered_as(Value::decode)?.transpose()
     }
 
+    /// Takes the next reply from the bytes that were read. Returns `None` if it has not arrived completely.
     fn buffered_as<T>(&mut self, decode: fn(&Frame<'_>) -> T) -> io::Result<Option<T>> {
         let Some(frame) = Frame::parse(&self.read[self.consumed..])? else { return Ok(None) };
         self.consumed += frame.raw.len();
