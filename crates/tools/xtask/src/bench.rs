@@ -32,7 +32,8 @@ pub(crate) fn compare(arguments: &[String]) -> Result<bool> {
 
 /// Measures the time that an order loses. etcd and the libraries of the Python client are installed first.
 pub(crate) fn order(arguments: &[String]) -> Result<bool> {
-    let (servers, python) = (tools::compared()?, libraries::python(&target().join("tools"))?);
+    let servers = tools::compared()?;
+    let python = libraries::python(&target().join("tools"))?;
     succeeds(benchmark("order")?.args(arguments).envs(servers).env("TENURE_PYTHON", python))
 }
 
@@ -71,6 +72,7 @@ fn benchmark(name: &str) -> Result<Command> {
     Ok(bench)
 }
 
+/// Returns the program to measure: that of the variable, or a new build.
 pub(crate) fn program() -> Result<PathBuf> {
     std::env::var_os(PROGRAM).map_or_else(|| build("tenure"), |program| existing(program.as_ref()))
 }

@@ -9,6 +9,8 @@ use crate::demo::network;
 use crate::libraries;
 use crate::run::{root, succeeds, target};
 
+/// Installs the bots and runs their tests with `program`: all, or those whose name contains `only`. Returns
+/// whether they passed.
 pub(crate) fn test(program: &Path, only: Option<&str>) -> Result<bool> {
     network::check()?;
     let tests = root().join("tests/port");
@@ -17,6 +19,8 @@ pub(crate) fn test(program: &Path, only: Option<&str>) -> Result<bool> {
         &target().join("tools/bots-venv"),
         &tests.join("bots/requirements.txt"),
     )?;
+
+    // A new network namespace has its loopback interface down.
     let mut run = network::in_new_namespaces(Path::new("sh"));
     run.args(["-c", "ip link set lo up && \"$0\" \"$@\""]).arg(python);
     run.args(["-B", "-m", "unittest", "--verbose", "test_bots", "test_trailing_stop", "test_take_over"]);

@@ -16,6 +16,8 @@ pub(crate) fn bench(program: &Path) -> Result<bool> {
     succeeds(&mut script("bench.js", program)?)
 }
 
+/// Returns the command that runs a script of `tests/console` against `program`. The browser is installed
+/// first.
 fn script(name: &str, program: &Path) -> Result<Command> {
     let browser = test_tools::require(&[tools::CHROMIUM, tools::CONSOLE_MODULES])?;
     let mut node = Command::new("node");

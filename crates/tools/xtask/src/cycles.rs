@@ -25,17 +25,7 @@ pub(crate) fn too_large() -> Result<Vec<String>> {
     let mut findings = Vec::new();
     for (name, files_max) in CYCLE_FILES_MAX {
         let source = format!("{}/src", crate_directory(name)?);
-        let mut git = std::process::Command::new("git");
-        let listed = git.current_dir(root()).args(["ls-files", "--cached", "--others", "--exclude-standard"]);
-        let mut modules = BTreeMap::new();
-        for file in output(listed.arg(&source))?.lines().filter(|file| file.ends_with(".rs")) {
-            let path = root().join(file);
-            // A deleted file is listed until the change is committed.
-            let Ok(text) = std::fs::read_to_string(&path) else { continue };
-            let module = module_of(path.strip_prefix(root().join(&source))?);
-            modules.insert(module, syn::parse_file(&text).with_context(|| file.to_owned())?);
-        }
-        let cycle = largest_cycle(&modules);
+        let cycle = largest_cycle(&parse_modules(&source)?);
         if cycle.len() > files_max {
             let files = cycle.join(", ");
             findings.push(format!(
@@ -45,6 +35,24 @@ pub(crate) fn too_large() -> Result<Vec<String>> {
         }
     }
     Ok(findings)
+}
+
+/// Parses the Rust files below a crate's directory `src`, which is relative to the repository. Returns them by their modules.
+fn parse_modules(source: &str) -> Result<BTreeMap<Segments, syn::File>> {
+    let mut git = std::process::Command::new("git");
+    git.current_dir(root()).args(["ls-files", "--cached", "--others", "--exclude-standard"]);
+    let files = output(git.arg(source))?;
+
+    let mut modules = BTreeMap::new();
+    for file in files.lines().filter(|file| file.ends_with(".rs")) {
+        let path = root().join(file);
+        // A deleted file is listed until the change is committed.
+        let Ok(text) = std::fs::read_to_string(&path) else { continue };
+
+        let module = module_of(path.strip_prefix(root().join(source))?);
+        modules.insert(module, syn::parse_file(&text).with_context(|| file.to_owned())?);
+    }
+    Ok(modules)
 }
 
 /// Returns the module of a source file: `orders::order` for `orders/order.rs`, `orders` for `orders/mod.rs`.
@@ -58,6 +66,9 @@ fn module_of(file: &Path) -> Segments {
 /// Returns the modules of the largest cycle, or nothing if there is none.
 fn largest_cycle(modules: &BTreeMap<Segments, syn::File>) -> Vec<String> {
     let names: Vec<&Segments> = modules.keys().collect();
+
+    // `imports` has the paths that each module uses, in the order of `names`. `exports` maps the path of each
+    // re-export to its target.
     let mut imports = Vec::new();
     let mut exports = BTreeMap::new();
     for (module, file) in modules {
@@ -69,6 +80,8 @@ fn largest_cycle(modules: &BTreeMap<Segments, syn::File>) -> Vec<String> {
         }
         imports.push(collected.imports);
     }
+
+    // An edge leads to the module that defines the item, not to the one that re-exports it.
     let mut graph = DiGraph::<usize, ()>::new();
     let nodes: Vec<_> = (0..names.len()).map(|module| graph.add_node(module)).collect();
     for (from, paths) in imports.iter().enumerate() {
@@ -81,6 +94,9 @@ fn largest_cycle(modules: &BTreeMap<Segments, syn::File>) -> Vec<String> {
             }
         }
     }
+
+    // In a strongly connected component every module reaches every other. A module alone is one too, but no
+    // cycle.
     let largest = tarjan_scc(&graph).into_iter().max_by_key(Vec::len).unwrap_or_default();
     let mut cycle: Vec<String> = largest.into_iter().map(|module| names[graph[module]].join("::")).collect();
     cycle.sort();
@@ -95,12 +111,14 @@ fn defining_module(
 ) -> Segments {
     // A re-export of a re-export is rare, and none leads back.
     for _ in 0..4 {
-        let module =
+        // The longest prefix that is a file names the module, and the next segment names an item in it.
+        let module_length =
             (0..=path.len()).rev().find(|length| modules.contains_key(&path[..*length])).unwrap_or(0);
-        let item = path[..path.len().min(module + 1)].to_vec();
+        let item = path[..path.len().min(module_length + 1)].to_vec();
+
         match exports.get(&item) {
             Some(target) if *target != item => path = [target, &path[item.len()..]].concat(),
-            _ => return path[..module].to_vec(),
+            _ => return path[..module_length].to_vec(),
         }
     }
     path
@@ -129,8 +147,11 @@ impl Paths<'_> {
                 }
             }
             child => {
+                // Any other first segment is of this crate only if it names a child module.
                 let module = [base.as_slice(), &[child.to_owned()]].concat();
-                self.modules.contains_key(&module).then_some(())?;
+                if !self.modules.contains_key(&module) {
+                    return None;
+                }
             }
         }
         Some([base.as_slice(), rest].concat())
@@ -148,6 +169,8 @@ impl<'ast> Visit<'ast> for Paths<'_> {
         let mut paths = Vec::new();
         flatten(&item.tree, &mut Vec::new(), &mut paths);
         let paths = paths.iter().filter_map(|path| self.absolute(path)).collect::<Vec<_>>();
+
+        // A plain `use` is an import, and one with `pub` is a re-export.
         match item.vis {
             Visibility::Inherited => self.imports.extend(paths),
             _ => self.exports.extend(paths),
@@ -156,6 +179,7 @@ impl<'ast> Visit<'ast> for Paths<'_> {
 
     fn visit_path(&mut self, path: &'ast syn::Path) {
         let segments: Segments = path.segments.iter().map(|segment| segment.ident.to_string()).collect();
+        // A single name is local, or was counted with its `use`.
         if segments.len() > 1 {
             self.imports.extend(self.absolute(&segments));
         }
@@ -163,6 +187,7 @@ impl<'ast> Visit<'ast> for Paths<'_> {
     }
 }
 
+/// Whether an item has `#[cfg(test)]`.
 fn is_test(attributes: &[Attribute]) -> bool {
     attributes.iter().any(|attribute| {
         attribute.path().is_ident("cfg")
@@ -170,7 +195,8 @@ fn is_test(attributes: &[Attribute]) -> bool {
     })
 }
 
-/// Splits `a::{b, c::d}` into `a::b` and `a::c::d`.
+/// Splits `a::{b, c::d}` into `a::b` and `a::c::d`, and appends them to `paths`. `prefix` has the segments in
+/// front of `tree`.
 fn flatten(tree: &UseTree, prefix: &mut Segments, paths: &mut Vec<Segments>) {
     match tree {
         UseTree::Path(path) => {
@@ -194,6 +220,7 @@ fn flatten(tree: &UseTree, prefix: &mut Segments, paths: &mut Vec<Segments>) {
 mod tests {
     use super::*;
 
+    /// Returns the largest cycle of a crate whose files have these names and texts.
     fn cycle(files: &[(&str, &str)]) -> Vec<String> {
         let parse = |(name, text): &(&str, &str)| {
             (module_of(Path::new(name)), syn::parse_file(text).expect("valid Rust"))

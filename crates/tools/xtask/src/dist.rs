@@ -39,10 +39,11 @@ struct Release {
 }
 
 impl Release {
+    /// Describes the present checkout, and warns if it has changes that are not committed.
     fn of_checkout() -> Result<Self> {
         let git = |arguments: &[&str]| -> Result<String> {
-            let said = output(Command::new("git").current_dir(root()).args(arguments))?;
-            Ok(said.trim().to_owned())
+            let printed = output(Command::new("git").current_dir(root()).args(arguments))?;
+            Ok(printed.trim().to_owned())
         };
         if !git(&["status", "--porcelain"])?.is_empty() {
             eprintln!(
@@ -67,18 +68,22 @@ pub(crate) fn dist(binary: Option<&Path>) -> Result<bool> {
     let mut parts = Timing::begin();
     tools::packaging()?;
     let release = Release::of_checkout()?;
+
     // Advisories are left out: their database changes daily, and a commit must give the same result later.
     if !succeeds(tools::cargo_plugin(tools::DENY)?.args(["check", "bans", "licenses", "sources"]))? {
         return Ok(false);
     }
     parts.end("rules for dependencies");
+
     let binary = binary.map_or_else(program::build, existing)?;
     parts.end("build of the program");
+
     let results = results();
     if results.exists() {
         std::fs::remove_dir_all(&results)?;
     }
     std::fs::create_dir_all(&results)?;
+
     let stripped = program::split(&binary, &release)?;
     parts.end("debug information");
     let licences = components::list(&release)?;
@@ -87,6 +92,7 @@ pub(crate) fn dist(binary: Option<&Path>) -> Result<bool> {
     parts.end("Debian package");
     archive(&stripped, &licences, &release)?;
     parts.end("archive");
+
     let sums = write_checksums()?;
     println!("{parts}");
     println!("program: {} MB, {} MB with debug information", megabytes(&stripped)?, megabytes(&binary)?);
@@ -107,11 +113,14 @@ fn archive(program: &Path, licences: &Path, release: &Release) -> Result<()> {
         std::fs::remove_dir_all(&directory)?;
     }
     std::fs::create_dir_all(&directory)?;
+
     std::fs::copy(program, directory.join("tenure"))?;
     std::fs::copy(licences, directory.join(components::LICENCES_FILE))?;
     copy_tracked(&["README.md", "CHANGELOG.md", "LICENSE", "docs", "cluster"], &directory)?;
     copy_tracked(&["deploy/ansible", "deploy/monitoring", "deploy/experiments"], &directory)?;
     copy_tracked(&["deploy/tenure*.service", "deploy/tenure*.timer", "deploy/tenure.sysusers"], &directory)?;
+
+    // Order, owners, modes and times are fixed, so that the same commit gives the same bytes.
     let mut tar = Command::new("tar");
     tar.arg("--directory").arg(target().join("dist-archive")).args(["--sort=name", "--format=gnu"]);
     tar.args(["--owner=0", "--group=0", "--numeric-owner", "--mode=u=rwX,go=rX"]);
@@ -119,7 +128,7 @@ fn archive(program: &Path, licences: &Path, release: &Release) -> Result<()> {
     quietly(tar.arg("--create").arg("--file").arg(results().join(format!("{name}.tar.gz"))).arg(&name))
 }
 
-/// Copies the files of the repository below these paths.
+/// Copies the files that git tracks below these paths into the directory `to`, under the same relative paths.
 fn copy_tracked(paths: &[&str], to: &Path) -> Result<()> {
     let root = root();
     let files = output(Command::new("git").current_dir(&root).args(["ls-files", "--"]).args(paths))?;
@@ -140,6 +149,7 @@ fn write_checksums() -> Result<String> {
         names.push(entry?.file_name());
     }
     names.sort();
+
     let sums = output(Command::new("sha256sum").current_dir(&results).args(names))?;
     std::fs::write(results.join("SHA256SUMS"), &sums)?;
     Ok(sums)

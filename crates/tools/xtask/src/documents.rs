@@ -49,19 +49,23 @@ pub(crate) fn broken_links(name: &str, text: &str) -> Vec<String> {
     let directory = root().join(name).parent().map(Path::to_owned).unwrap_or_default();
     let targets = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
     let local = targets.filter(|target| !target.contains("://") && !target.contains(' '));
-    local
-        .filter_map(|target| {
-            let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
-            let path = if file.is_empty() { root().join(name) } else { directory.join(file) };
-            let is_broken = match anchor {
-                "" => !path.exists(),
-                anchor => {
-                    !std::fs::read_to_string(path).is_ok_and(|page| anchors(&page).any(|it| it == anchor))
-                }
-            };
-            is_broken.then(|| format!("{name}: the link to {target} leads nowhere"))
-        })
-        .collect()
+
+    let mut findings = Vec::new();
+    for target in local {
+        // A link without a file leads to a heading of the same document.
+        let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
+        let path = if file.is_empty() { root().join(name) } else { directory.join(file) };
+
+        let exists = if anchor.is_empty() {
+            path.exists()
+        } else {
+            std::fs::read_to_string(path).is_ok_and(|page| anchors(&page).any(|found| found == anchor))
+        };
+        if !exists {
+            findings.push(format!("{name}: the link to {target} leads nowhere"));
+        }
+    }
+    findings
 }
 
 /// Returns the lines of prose that are too long, and could be wrapped.
@@ -77,6 +81,7 @@ pub(crate) fn unwrapped(name: &str, text: &str) -> Vec<String> {
         is_code ^= line.trim_start().starts_with("```");
         is_generated = line.starts_with("<!-- begin") || (is_generated && !line.starts_with("<!-- end"));
 
+        // Indented code, tables, headings and HTML cannot be wrapped.
         let is_prose = !is_code
             && !is_generated
             && !line.starts_with("    ")
@@ -94,6 +99,7 @@ fn can_be_wrapped(line: &str) -> bool {
     text.split('`').step_by(2).any(|outside| outside.contains(' '))
 }
 
+/// Returns the anchors of a page's headings.
 fn anchors(page: &str) -> impl Iterator<Item = String> {
     page.lines().filter(|line| line.starts_with('#')).map(anchor)
 }

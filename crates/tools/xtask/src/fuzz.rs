@@ -43,15 +43,21 @@ pub(crate) fn fuzz(only: Option<&str>, seconds: u32) -> Result<bool> {
     Ok(failed.is_empty())
 }
 
+/// Returns the command that builds one target and runs it for `seconds`. Creates the directories of its
+/// corpus and its findings.
 fn command(name: &str, seconds: u32) -> Result<Command> {
     let directory = target().join("fuzz");
-    let (corpus, findings) = (directory.join("corpus").join(name), directory.join("findings"));
+    let corpus = directory.join("corpus").join(name);
+    let findings = directory.join("findings");
     std::fs::create_dir_all(&corpus)?;
     std::fs::create_dir_all(&findings)?;
+
     let mut command = cargo();
     // With `--target`, build scripts and macros are compiled without the flags, and need no libFuzzer.
     command.args(["run", "--target", "host-tuple", "--bin", name]).env("RUSTFLAGS", COVERAGE.join(" "));
     command.args(["--manifest-path", MANIFEST]).arg("--target-dir").arg(&directory);
+
+    // The remaining arguments are for libFuzzer.
     command.arg("--").arg(&corpus).env("FUZZ_CORPUS", &corpus).args(LIMITS);
     command.arg(format!("-max_total_time={seconds}")).arg("-print_final_stats=1");
     // Otherwise a few slow inputs, such as lines at the limit, take most of the time.

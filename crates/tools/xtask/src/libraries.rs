@@ -43,6 +43,7 @@ pub(crate) fn environment_of(interpreter: &str, venv: &Path, wanted: &Path) -> R
             apt_install(&[&format!("{interpreter}-venv")])?;
             quietly(Command::new(interpreter).args(["-m", "venv", "--clear"]).arg(venv))?;
         }
+
         let install = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--requirement"];
         quietly(Command::new(&python).args(install).arg(wanted).env("PIP_CACHE_DIR", cache("pip")))
     })?;
@@ -67,10 +68,12 @@ pub(crate) fn node_packages(directory: &Path, source: &Path) -> Result<PathBuf> 
         if on_path("npm").is_empty() {
             apt_install(&NODE_PACKAGES)?;
         }
+
         std::fs::create_dir_all(directory)?;
         for file in &wanted {
             std::fs::copy(file, directory.join(file.file_name().context("it is a file")?))?;
         }
+
         // Two libraries do not declare yet that they work with the present ioredis.
         let install = ["ci", "--silent", "--no-audit", "--no-fund", "--legacy-peer-deps"];
         quietly(
@@ -139,18 +142,21 @@ pub(crate) fn debian(program: &str, works: &[&str], packages: &[&str]) -> Result
     working().with_context(|| format!("no {program} on PATH succeeds with the arguments {works:?}"))
 }
 
-/// Installs into a directory, unless that was done for the same list. A copy of the list in the directory, written
-/// last, marks a complete installation.
+/// Calls `install`, unless that was done for the same content of the files `wanted`, which list the packages.
+/// A copy of them in `directory`, written last, marks a complete installation.
 pub(crate) fn unless_done(
     directory: &Path,
     wanted: &[&Path],
     install: impl Fn() -> Result<()>,
 ) -> Result<()> {
-    let wanted: Vec<String> = wanted.iter().map(std::fs::read_to_string).collect::<Result<_, _>>()?;
-    let (wanted, mark) = (wanted.concat(), directory.join("installed"));
+    let lists: Vec<String> = wanted.iter().map(std::fs::read_to_string).collect::<Result<_, _>>()?;
+    let wanted = lists.concat();
+
+    let mark = directory.join("installed");
     if std::fs::read_to_string(&mark).is_ok_and(|installed| installed == wanted) {
         return Ok(());
     }
+
     install()?;
     Ok(std::fs::write(mark, wanted)?)
 }

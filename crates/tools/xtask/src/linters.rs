@@ -22,17 +22,21 @@ enum Language {
     Shell,
 }
 
+/// Runs ruff and mypy. Returns whether they found nothing. Each runs even if the other has failed.
 pub(crate) fn python() -> Result<bool> {
     let mut files = files(Language::Python)?;
     files.retain(|name| !name.starts_with(PYTHON_PACKAGE));
 
     let python =
         libraries::environment(&tools_directory().join("lint-venv"), &settings().join("requirements.txt"))?;
+
     let mut ruff = Command::new(&python);
     ruff.args(["-m", "ruff", "check", "--quiet", "--no-cache", "--config"]).arg(settings().join("ruff.toml"));
+
     let mut mypy = Command::new(&python);
     mypy.args(["-m", "mypy", "--no-error-summary", "--disallow-untyped-defs", "--ignore-missing-imports"]);
     mypy.arg("--cache-dir").arg(target().join("mypy"));
+
     Ok(passes(ruff, &files)? & passes(mypy, &source(&files))? & python_package(&python)?)
 }
 
@@ -50,15 +54,18 @@ fn python_package(python: &Path) -> Result<bool> {
     Ok(succeeds(&mut ruff)? & succeeds(&mut mypy)?)
 }
 
+/// Runs ESLint, and TypeScript's type checker on the source. Returns whether they found nothing.
 pub(crate) fn javascript() -> Result<bool> {
     let files = files(Language::JavaScript)?;
     if files.is_empty() {
         return Ok(true);
     }
+
     let modules = libraries::node_packages(&tools_directory().join("lint-node"), &settings())?;
     let mut eslint = Command::new(modules.join(".bin/eslint"));
     eslint.args(["--max-warnings", "0", "--config"]).arg(settings().join("eslint.config.cjs"));
     eslint.env("NODE_PATH", &modules);
+
     let mut tsc = Command::new(modules.join(".bin/tsc"));
     tsc.args([
         "--noEmit",
@@ -77,10 +84,13 @@ pub(crate) fn shell() -> Result<bool> {
     passes(Command::new(tools::shellcheck(&tools_directory())?), &files(Language::Shell)?)
 }
 
+/// Runs a tool on files of the repository, and returns whether it found nothing. Without files it does not
+/// run.
 fn passes(mut tool: Command, files: &[String]) -> Result<bool> {
     Ok(files.is_empty() || succeeds(tool.current_dir(root()).args(files))?)
 }
 
+/// Returns the names of the repository's files in a language, except the unchecked ones.
 fn files(wanted: Language) -> Result<Vec<String>> {
     let is_checked = |name: &str| !UNCHECKED.lines().any(|line| line == name);
     let files = repository_files()?.into_iter();
@@ -97,6 +107,7 @@ fn source(files: &[String]) -> Vec<String> {
 
 /// Returns the language of a file by its extension, or else by the interpreter in its first line.
 fn language(name: &str, text: &str) -> Option<Language> {
+    // The last word of `#!/bin/sh` or of `#!/usr/bin/env python3`.
     let interpreter =
         text.lines().next().and_then(|line| line.strip_prefix("#!/")?.rsplit(['/', ' ']).next());
     let extension = Path::new(name).extension().and_then(|extension| extension.to_str());
@@ -108,6 +119,7 @@ fn language(name: &str, text: &str) -> Option<Language> {
     })
 }
 
+/// Returns the directory with the settings and the pinned versions of the linters.
 fn settings() -> PathBuf {
     root().join("crates/tools/xtask/linters")
 }

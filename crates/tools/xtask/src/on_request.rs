@@ -151,15 +151,18 @@ pub(crate) fn upgrade(released: Option<&Path>) -> Result<bool> {
 /// Installs the program from the repository's URL as a user does, outside the checkout, and floods its nodes with
 /// scripts.
 pub(crate) fn installed() -> Result<bool> {
-    let (place, url) = (target().join("installed"), format!("file://{}", root().display()));
+    let directory = target().join("installed");
+    let url = format!("file://{}", root().display());
+
     let mut install = cargo();
     install
         .current_dir(std::env::temp_dir())
         .args(["install", "--locked", "--force", "--git", &url, "--root"]);
-    if !succeeds(install.arg(&place).arg("tenure"))? {
+    if !succeeds(install.arg(&directory).arg("tenure"))? {
         bail!("`cargo install` failed; see the errors above");
     }
-    test::with_program(&place.join("bin/tenure"), &["parallel::redis::scripts::"], Vec::new())
+
+    test::with_program(&directory.join("bin/tenure"), &["parallel::redis::scripts::"], Vec::new())
 }
 
 /// Tests the locks of every Redis library and updates the page with the results.
@@ -197,16 +200,20 @@ fn run(name: &str, environment: Environment) -> Result<bool> {
     run_on(&Profile::Release.program()?, name, environment)
 }
 
+/// Runs a test of the module `long` on this program.
 fn run_on(program: &Path, name: &str, environment: Environment) -> Result<bool> {
     run_test(program, &format!("long::{name}"), environment)
 }
 
+/// Runs the end-to-end test with this full name on `program`, and shows its output. Returns whether it
+/// passed. A test that lacks a tool fails.
 fn run_test(program: &Path, name: &str, environment: Environment) -> Result<bool> {
     let cargo = |option| {
         let mut cargo = cargo_ci("test");
         cargo.args(["--test", END_TO_END, "--", "--exact", name, option]);
         cargo
     };
+
     // An unknown name would select no test, and succeed.
     ensure!(output(&mut cargo("--list"))?.contains(name), "there is no test {name}");
     succeeds(cargo("--nocapture").env("TENURE_BIN", program).envs(environment))

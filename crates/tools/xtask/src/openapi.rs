@@ -40,6 +40,7 @@ pub(crate) fn check(program: &Path) -> Result<bool> {
 
     let base_port = free_base_port()?;
     let _cluster = Cluster::start(program, base_port)?;
+
     let origin = format!("http://127.0.0.1:{}", base_port + HTTP_OFFSET);
     let mut run = Command::new(python.with_file_name("schemathesis"));
     run.arg("run").arg(format!("{origin}/api/v1/openapi.json"));
@@ -63,12 +64,14 @@ fn free_base_port() -> Result<u16> {
 struct Cluster(Child);
 
 impl Cluster {
+    /// Starts a cluster of one node, and waits for its line `ready`.
     fn start(program: &Path, base_port: u16) -> Result<Self> {
         let mut dev = Command::new(program);
         // A node that crashes must stay down, so that the crash is noticed.
         dev.args(["dev", "--nodes", "1", "--no-restart", "--base-port", &base_port.to_string()]);
         let child = dev.stdin(Stdio::null()).stdout(Stdio::piped()).spawn();
         let mut cluster = Self(child.with_context(|| format!("cannot run {}", program.display()))?);
+
         let output = cluster.0.stdout.as_mut().context("standard output is not piped")?;
         if !BufReader::new(output).lines().map_while(Result::ok).any(|line| line.starts_with("ready")) {
             bail!("`{} dev` ended before it was ready; see its errors above", program.display());

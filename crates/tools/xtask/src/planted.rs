@@ -1,5 +1,8 @@
 //! `cargo xtask sim --planted`: proves that the simulation finds bugs. For each bug of the crate `planted`
 //! it runs seeds until one breaks a promise.
+//!
+//! A *planted bug* is a deliberate fault in the product's code, which only a test build contains, and which
+//! is off unless a run names it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -51,14 +54,24 @@ struct FoundBug {
     rule: String,
 }
 
-/// Searches for every bug, or for one, and stores the seeds that find them.
+/// Line of [`KNOWN`], without the name of its bug.
+struct KnownSeed {
+    seed: u64,
+    /// First violation that the seed shows.
+    rule: String,
+}
+
+/// Searches for every bug, or for one, and stores the seeds that find them. Returns whether all were found.
 pub(crate) fn search(bug: Option<Bug>) -> Result<bool> {
     let bugs = bug.map_or(Bug::ALL.to_vec(), |bug| vec![bug]);
     let mut known = known()?;
-    let found = look_for_all(&sim::build()?, &bugs, |_| FIRST_SEED)?;
-    known.extend(found.iter().map(|it| (it.bug.name().to_owned(), (it.seed, it.rule.clone()))));
-    keep(&known)?;
-    Ok(sum_up(&bugs, &found))
+    let found = find_seeds(&sim::build()?, &bugs, |_| FIRST_SEED)?;
+
+    for FoundBug { bug, seed, rule } in &found {
+        known.insert(bug.name().to_owned(), KnownSeed { seed: *seed, rule: rule.clone() });
+    }
+    write_known(&known)?;
+    Ok(print_summary(&bugs, &found))
 }
 
 /// Checks for every test run that the [`COMMON`] bugs are found, from their known seeds on.
@@ -67,31 +80,36 @@ pub(crate) fn check_common_bugs(program: &Path) -> Result<bool> {
     let bugs = Bug::ALL;
     let unknown = bugs.iter().find(|bug| !known.contains_key(bug.name()));
     ensure!(unknown.is_none(), "{KNOWN} has no seed for {unknown:?}; run `cargo xtask sim --planted`");
-    Ok(sum_up(&COMMON, &look_for_all(program, &COMMON, |bug| known[bug.name()].0)?))
+
+    let found = find_seeds(program, &COMMON, |bug| known[bug.name()].seed)?;
+    Ok(print_summary(&COMMON, &found))
 }
 
 /// Searches for bugs, each from its first seed on, and one on each processor. Returns those that were found.
-fn look_for_all(program: &Path, bugs: &[Bug], first: impl Fn(Bug) -> u64 + Sync) -> Result<Vec<FoundBug>> {
-    let found = on_every_processor(bugs, |bug| look_for(program, *bug, first(*bug)))?;
+fn find_seeds(program: &Path, bugs: &[Bug], first: impl Fn(Bug) -> u64 + Sync) -> Result<Vec<FoundBug>> {
+    let found = on_every_processor(bugs, |bug| find_seed(program, *bug, first(*bug)))?;
     let found: Vec<FoundBug> = found.into_iter().flatten().collect();
+
     // A seed proves nothing if it also fails without the bug.
     let seeds: BTreeSet<_> = found.iter().map(|found| (flags(found.bug), found.seed)).collect();
-    on_every_processor(&Vec::from_iter(seeds), |(flags, seed)| match broken(program, flags, *seed, None)? {
-        Some(rule) => {
-            let flags = flags.join(" ");
-            bail!(
-                "seed {seed} fails without a planted bug: {rule}; run: cargo xtask sim --seed {seed} {flags}"
-            )
+    on_every_processor(&Vec::from_iter(seeds), |(flags, seed)| {
+        match first_violation(program, flags, *seed, None)? {
+            Some(rule) => {
+                let flags = flags.join(" ");
+                bail!(
+                    "seed {seed} fails without a planted bug: {rule}; run: cargo xtask sim --seed {seed} {flags}"
+                )
+            }
+            None => Ok(()),
         }
-        None => Ok(()),
     })?;
     Ok(found)
 }
 
 /// Returns the smallest seed from `first` on that finds the bug.
-fn look_for(program: &Path, bug: Bug, first: u64) -> Result<Option<FoundBug>> {
+fn find_seed(program: &Path, bug: Bug, first: u64) -> Result<Option<FoundBug>> {
     for seed in first..first + PLANTED_SEEDS_MAX {
-        if let Some(rule) = broken(program, &flags(bug), seed, Some(bug))? {
+        if let Some(rule) = first_violation(program, &flags(bug), seed, Some(bug))? {
             println!("{:<26} {:>4} seeds, seed {seed:>4}: {rule}", bug.name(), seed - first + 1);
             return Ok(Some(FoundBug { bug, seed, rule }));
         }
@@ -104,20 +122,22 @@ fn flags(bug: Bug) -> Vec<String> {
     Vec::from_iter(Bug::OF_PROTECTION.contains(&bug).then(|| sim::protection::FLAG.to_owned()))
 }
 
-/// Returns the first violation of one run, if there is any.
-fn broken(program: &Path, flags: &[String], seed: u64, bug: Option<Bug>) -> Result<Option<String>> {
+/// Runs one seed, with or without a planted bug. Returns its first violation, or `None` if it passes.
+fn first_violation(program: &Path, flags: &[String], seed: u64, bug: Option<Bug>) -> Result<Option<String>> {
     let run = sim::run(program, flags, seed, bug)?;
     if !run.failed() {
         return Ok(None);
     }
+
     // The place of a panic is a path of one machine. The next line is its message.
     let is_place = |line: &&str| line.starts_with("thread '") && line.contains("panicked at");
     let first = run.said.lines().map(str::trim).find(|line| !line.is_empty() && !is_place(line));
     Ok(first.map(|first| first.chars().take(RULE_CHARS_MAX).collect()))
 }
 
-fn sum_up(bugs: &[Bug], found: &[FoundBug]) -> bool {
-    for bug in bugs.iter().filter(|bug| !found.iter().any(|it| it.bug == **bug)) {
+/// Prints the bugs that were missed, and a total. Returns whether all were found.
+fn print_summary(bugs: &[Bug], found: &[FoundBug]) -> bool {
+    for bug in bugs.iter().filter(|bug| !found.iter().any(|found| found.bug == **bug)) {
         println!("{:<26} not found within {PLANTED_SEEDS_MAX} seeds", bug.name());
     }
     println!("{} of {} planted bugs found", found.len(), bugs.len());
@@ -125,23 +145,28 @@ fn sum_up(bugs: &[Bug], found: &[FoundBug]) -> bool {
 }
 
 /// Reads the known seeds: seed and violation by name of the bug.
-fn known() -> Result<BTreeMap<String, (u64, String)>> {
+fn known() -> Result<BTreeMap<String, KnownSeed>> {
     let text = std::fs::read_to_string(root().join(KNOWN)).with_context(|| KNOWN.to_owned())?;
-    let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let known = lines.map(|line| {
+
+    let mut known = BTreeMap::new();
+    for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let mut parts = line.splitn(3, ' ');
-        let (name, seed) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+        let name = parts.next().unwrap_or_default();
+        let seed = parts.next().unwrap_or_default();
+        let rule = parts.next().unwrap_or_default().to_owned();
+
         name.parse::<Bug>().with_context(|| format!("{KNOWN}: {line}"))?;
-        let seed = seed.parse().with_context(|| format!("{KNOWN}: {line}"))?;
-        Ok((name.to_owned(), (seed, parts.next().unwrap_or_default().to_owned())))
-    });
-    known.collect()
+        let seed: u64 = seed.parse().with_context(|| format!("{KNOWN}: {line}"))?;
+        known.insert(name.to_owned(), KnownSeed { seed, rule });
+    }
+    Ok(known)
 }
 
-fn keep(known: &BTreeMap<String, (u64, String)>) -> Result<()> {
+/// Writes the file of the known seeds, in the order of the bugs.
+fn write_known(known: &BTreeMap<String, KnownSeed>) -> Result<()> {
     let mut text = KNOWN_HEAD.to_owned();
     for bug in Bug::ALL {
-        if let Some((seed, rule)) = known.get(bug.name()) {
+        if let Some(KnownSeed { seed, rule }) = known.get(bug.name()) {
             writeln!(text, "{bug} {seed} {rule}")?;
         }
     }

@@ -45,9 +45,12 @@ pub(crate) fn clients() -> Result<Environment> {
     ])
 }
 
-/// Builds programs as a user does, in a package that depends on the client in a checkout.
+/// Builds programs as a user does, in a package `name` that depends on the client in a checkout. `programs`
+/// has the name and the source file of each. Returns the paths of the executables.
 fn build_with(checkout: &Path, name: &str, programs: &[(&str, PathBuf)]) -> Result<Vec<PathBuf>> {
-    let (package, build) = (directory().join(name), directory().join("clients"));
+    let package = directory().join(name);
+    let build = directory().join("clients");
+
     let client = checkout.join("crates/tenure-client");
     let mut manifest = format!(
         r#"package = {{ name = "{name}", edition = "2024" }}
@@ -78,6 +81,7 @@ tokio = {{ version = "1", features = ["macros", "rt-multi-thread", "time"] }}
     Ok(built)
 }
 
+/// Returns the sources of the release, which are checked out as a git worktree unless they are present.
 fn sources() -> Result<PathBuf> {
     let sources = directory().join(COMMIT);
     if !sources.exists() {

@@ -25,6 +25,8 @@ const OF_FUTURES: [Bug; 3] = [Bug::HedgeSidesNetted, Bug::FundingCountedTwice, B
 /// Start of a line in which the checker reports a kind of violation.
 const VIOLATION: &str = "violation ";
 
+/// Builds the checker, and runs it as the options demand. Returns whether it found no violation, or with
+/// `--planted` every bug.
 pub(crate) fn risk(options: &Risk) -> Result<bool> {
     let program = profile::binary(PROGRAM)?;
     if options.planted { find_planted_bugs(&program) } else { check(&program, options) }
@@ -37,7 +39,9 @@ pub(crate) fn test() -> Result<Vec<bool>> {
     Ok(vec![check(&program, &Risk::default())?, find_planted_bugs(&program)?])
 }
 
+/// Runs one seed or a range of them. Returns whether none breaks a risk rule.
 fn check(program: &Path, options: &Risk) -> Result<bool> {
+    // Without an option, the committed source code determines the first seed.
     let first = options.seed.or(options.from).map_or_else(sim::of_the_code, Ok)?;
     let seeds = if options.seed.is_some() { 1 } else { options.seeds.unwrap_or(SEEDS) };
 
@@ -57,6 +61,7 @@ fn check(program: &Path, options: &Risk) -> Result<bool> {
     succeeds(&mut command)
 }
 
+/// Runs the checker with each planted bug of the risk rules. Returns whether it finds all of them.
 fn find_planted_bugs(program: &Path) -> Result<bool> {
     let bugs = [Bug::OF_RISK_RULES, &OF_FUTURES].concat();
     let mut found = 0;

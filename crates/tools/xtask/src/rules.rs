@@ -226,10 +226,13 @@ pub(crate) fn broken() -> Result<Vec<String>> {
 /// Returns the direct dependencies of the build. Tests may use more.
 fn dependencies(package: &Value) -> Result<Vec<String>> {
     let dependencies = package["dependencies"].as_array().context("a package lists dependencies")?;
+    // Cargo gives a kind only to the dependencies of tests and of build scripts.
     let built = dependencies.iter().filter(|dependency| dependency["kind"].is_null());
     Ok(built.filter_map(|dependency| dependency["name"].as_str().map(str::to_owned)).collect())
 }
 
+/// Returns a message for each dependency that breaks a rule. `crates` maps each crate of the workspace to its
+/// direct dependencies.
 fn find(crates: &BTreeMap<String, Vec<String>>) -> Vec<String> {
     let mut broken = Vec::new();
     for (name, dependencies) in crates {
@@ -240,20 +243,20 @@ fn find(crates: &BTreeMap<String, Vec<String>>) -> Vec<String> {
             continue;
         };
         for dependency in dependencies {
-            let ours = crates.contains_key(dependency);
-            if ours && !allowed.contains(&dependency.as_str()) {
+            let is_ours = crates.contains_key(dependency);
+            if is_ours && !allowed.contains(&dependency.as_str()) {
                 broken.push(format!(
                     "{name} must not depend on {dependency} (see crates/tools/xtask/src/rules.rs)"
                 ));
             }
-            let known_by = THEIRS.iter().find(|(library, _)| is_of(dependency, library));
-            if let Some((library, knowers)) = known_by
-                && !knowers.contains(&name.as_str())
+
+            let library_rule = THEIRS.iter().find(|(library, _)| belongs_to(dependency, library));
+            if let Some((library, users)) = library_rule
+                && !users.contains(&name.as_str())
             {
-                let knowers = knowers.join(", ");
-                broken.push(format!(
-                    "{name} must not depend on {dependency}; only {knowers} may use {library}"
-                ));
+                let users = users.join(", ");
+                broken
+                    .push(format!("{name} must not depend on {dependency}; only {users} may use {library}"));
             }
         }
     }
@@ -261,7 +264,7 @@ fn find(crates: &BTreeMap<String, Vec<String>>) -> Vec<String> {
 }
 
 /// Whether a dependency is this library or one of its companions, as `tonic-types` of `tonic`.
-fn is_of(dependency: &str, library: &str) -> bool {
+fn belongs_to(dependency: &str, library: &str) -> bool {
     dependency.strip_prefix(library).is_some_and(|rest| rest.is_empty() || rest.starts_with(['-', '_']))
 }
 
@@ -269,6 +272,7 @@ fn is_of(dependency: &str, library: &str) -> bool {
 mod tests {
     use super::*;
 
+    /// Returns the number of violations in a workspace whose only dependency is this one.
     fn broken_by(name: &str, dependency: &str) -> usize {
         let ours = OURS.iter().map(|(name, _)| ((*name).to_owned(), Vec::new()));
         let mut crates: BTreeMap<String, Vec<String>> = ours.collect();

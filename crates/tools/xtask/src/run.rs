@@ -83,8 +83,8 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
 pub(crate) fn quietly(command: &mut Command) -> Result<()> {
     let output = command.stdin(Stdio::null()).output();
     let output = output.with_context(|| format!("cannot run {:?}", command.get_program()))?;
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    ensure!(output.status.success(), "{command:?} ended with {}: {}", output.status, said.trim());
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    ensure!(output.status.success(), "{command:?} ended with {}: {}", output.status, stderr.trim());
     Ok(())
 }
 
@@ -100,6 +100,8 @@ pub(crate) fn on_every_processor<T: Sync, R: Send + Sync>(
 ) -> Result<Vec<R>> {
     let next = AtomicUsize::new(0);
     let results: Vec<OnceLock<Result<R>>> = items.iter().map(|_| OnceLock::new()).collect();
+
+    // Each thread takes the next item that is left, with the slot for its result.
     let take = || {
         let index = next.fetch_add(1, Ordering::Relaxed);
         items.get(index).zip(results.get(index))
@@ -113,5 +115,6 @@ pub(crate) fn on_every_processor<T: Sync, R: Send + Sync>(
             });
         }
     });
+
     results.into_iter().filter_map(OnceLock::into_inner).collect()
 }

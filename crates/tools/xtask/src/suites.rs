@@ -70,6 +70,8 @@ const TCL_SKIP: &str = "/COPY
 /// Timeout of a unit. A unit hangs when it uses a missing command.
 const TCL_UNIT_SECONDS: &str = "300";
 
+/// Runs the tests of redis-py and those of Redis, the second even if the first fail. Returns whether both
+/// passed.
 pub(crate) fn all() -> Result<bool> {
     Ok(redis_py()? & tcl()?)
 }
@@ -86,8 +88,9 @@ pub(crate) fn redis_py() -> Result<bool> {
         quietly(Command::new(&python).args(download).current_dir(&directory))?;
         unpack(&directory, "redis-", &directory.join("source"))?;
     }
+
     let nodes = Nodes::start()?;
-    let mut is_well = true;
+    let mut has_passed = true;
     for protocol in ["2", "3"] {
         for node in 1..=3 {
             let mut pytest = Command::new(&python);
@@ -95,13 +98,14 @@ pub(crate) fn redis_py() -> Result<bool> {
             pytest.args(["-p", "no:cacheprovider", "-W", "ignore", "--protocol", protocol]);
             pytest.args(["--redis-url", &format!("redis://127.0.0.1:{}/0", nodes.redis(node))]);
             println!("redis-py's lock, RESP{protocol}, node {node}:");
-            is_well &= succeeds(pytest.args(["tests/test_lock.py", "tests/test_asyncio/test_lock.py"]))?;
+            has_passed &= succeeds(pytest.args(["tests/test_lock.py", "tests/test_asyncio/test_lock.py"]))?;
         }
     }
-    Ok(is_well)
+    Ok(has_passed)
 }
 
-/// Runs the test suite of Redis in its mode for an external server.
+/// Runs the test suite of Redis in its mode for an external server. Some of its tests may fail; returns whether
+/// at least [`TCL_PASSES_MIN`] pass.
 pub(crate) fn tcl() -> Result<bool> {
     let directory = directory("tcl")?;
     let source = directory.join("source");
@@ -111,6 +115,7 @@ pub(crate) fn tcl() -> Result<bool> {
         unpack(&directory, "redis_", &source)?;
         patch_harness(&source)?;
     }
+
     std::fs::write(directory.join("skip"), TCL_SKIP)?;
     let nodes = Nodes::start()?;
     let mut passes = 0;
@@ -126,14 +131,16 @@ pub(crate) fn tcl() -> Result<bool> {
             "--durable",
         ]);
         run.args(["--tags", TCL_TAGS, "--skipfile", "../skip", "--single", unit]);
-        let said = run.output().context("cannot run timeout")?;
-        let said = plain(&String::from_utf8_lossy(&said.stdout));
-        let (passed, failed) = tcl_results(&said);
+
+        let output = run.output().context("cannot run timeout")?;
+        let output = plain(&String::from_utf8_lossy(&output.stdout));
+        let (passed, failed) = tcl_results(&output);
         println!("{unit}: {passed} passed, {} failed", failed.len());
         passes += passed;
         failures.extend(failed);
-        std::fs::write(directory.join(format!("{}.log", unit.replace('/', "-"))), said)?;
+        std::fs::write(directory.join(format!("{}.log", unit.replace('/', "-"))), output)?;
     }
+
     for failure in &failures {
         println!("{failure}");
     }
@@ -152,15 +159,17 @@ pub(crate) fn resp_compatibility(clone: &str) -> Result<bool> {
         venv(&directory, &["redis==5.0.8", "pyyaml"])?;
     }
     let cases = Cases::read(&std::fs::read_to_string(clone.join(CASES)).context(CASES)?)?;
+
     let nodes = Nodes::start()?;
     let mut run = Command::new(&python);
     run.current_dir(&clone).args(["resp_compatibility.py", "--testfile", CASES, "--show-failed"]);
     run.args(["--host", "127.0.0.1", "--port", &nodes.redis(1).to_string(), "--specific-version", "6.2.0"]);
-    let said = run.output().context("cannot run resp-compatibility")?;
-    ensure!(said.status.success(), "{}", String::from_utf8_lossy(&said.stderr));
-    let said = String::from_utf8_lossy(&said.stdout);
-    std::fs::write(directory.join("log"), &*said)?;
-    let results = cases.results(&said, &compatibility::served()?)?;
+    let output = run.output().context("cannot run resp-compatibility")?;
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
+    let output = String::from_utf8_lossy(&output.stdout);
+    std::fs::write(directory.join("log"), &*output)?;
+    let results = cases.results(&output, &compatibility::served()?)?;
     println!("{results}\nlog in {}", directory.display());
     Ok(results.have_passed())
 }
@@ -169,15 +178,18 @@ pub(crate) fn resp_compatibility(clone: &str) -> Result<bool> {
 struct Nodes(Child);
 
 impl Nodes {
+    /// Builds the program, starts `tenure dev`, and waits for its line `ready`.
     fn start() -> Result<Self> {
         if !succeeds(cargo().args(["build", "--release", "--package", "tenure"]))? {
             bail!("the build failed; see the errors above");
         }
+
         let mut dev = Command::new(target().join("release/tenure"));
         dev.args(["dev", "--base-port", &BASE_PORT.to_string()]).stdin(Stdio::null()).stdout(Stdio::piped());
         let mut nodes = Self(dev.spawn().context("cannot run `tenure dev`")?);
-        let said = nodes.0.stdout.take().context("standard output is not piped")?;
-        for line in BufReader::new(said).lines() {
+
+        let stdout = nodes.0.stdout.take().context("standard output is not piped")?;
+        for line in BufReader::new(stdout).lines() {
             if line?.starts_with("ready") {
                 return Ok(nodes);
             }
@@ -185,6 +197,7 @@ impl Nodes {
         bail!("`tenure dev` ended before it was ready");
     }
 
+    /// Returns the Redis port of a node.
     fn redis(&self, node: u16) -> u16 {
         BASE_PORT + 100 * node + 79
     }
@@ -194,20 +207,22 @@ impl Drop for Nodes {
     fn drop(&mut self) {
         // SIGTERM ends its nodes and removes its data, the temporary directory included.
         let pid = self.0.id().to_string();
-        let is_told = Command::new("kill").arg(&pid).status().is_ok_and(|status| status.success());
-        if !is_told {
+        let is_signalled = Command::new("kill").arg(&pid).status().is_ok_and(|status| status.success());
+        if !is_signalled {
             let _ = self.0.kill();
         }
         let _ = self.0.wait();
     }
 }
 
+/// Creates the directory of one suite.
 fn directory(name: &str) -> Result<PathBuf> {
     let directory = target().join("suites").join(name);
     std::fs::create_dir_all(&directory)?;
     Ok(directory)
 }
 
+/// Creates the Python environment `venv` in a directory anew, with these packages.
 fn venv(directory: &Path, packages: &[&str]) -> Result<()> {
     let venv = directory.join("venv");
     quietly(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&venv))?;
@@ -221,9 +236,11 @@ fn apt_source(directory: &Path, package: &str) -> Result<()> {
     for path in [&lists, &cache, &parts] {
         std::fs::create_dir_all(path)?;
     }
-    let mut found = vec![PathBuf::from("/etc/apt/sources.list")];
-    found.extend(std::fs::read_dir("/etc/apt/sources.list.d")?.flatten().map(|entry| entry.path()));
-    for file in found {
+
+    // Each source of binary packages becomes one of source packages, in the one-line format and in deb822.
+    let mut source_lists = vec![PathBuf::from("/etc/apt/sources.list")];
+    source_lists.extend(std::fs::read_dir("/etc/apt/sources.list.d")?.flatten().map(|entry| entry.path()));
+    for file in source_lists {
         let (Ok(text), Some(name)) = (std::fs::read_to_string(&file), file.file_name()) else { continue };
         let sources = text.lines().map(|line| match line.strip_prefix("deb ") {
             Some(rest) => format!("deb-src {rest}\n"),
@@ -231,6 +248,7 @@ fn apt_source(directory: &Path, package: &str) -> Result<()> {
         });
         std::fs::write(parts.join(name), sources.collect::<String>())?;
     }
+
     let option = |name: &str, path: &Path| format!("{name}={}", path.display());
     let apt = |arguments: &[&str]| {
         let mut apt = Command::new("apt-get");
@@ -239,6 +257,7 @@ fn apt_source(directory: &Path, package: &str) -> Result<()> {
         apt.arg("-o").arg(option("Dir::State::Lists", &lists)).arg("-o").arg(option("Dir::Cache", &cache));
         quietly(apt.args(arguments))
     };
+
     // Other package sources may have no source packages. The next command reports what is missing.
     let _ = apt(&["update"]);
     apt(&["source", "--download-only", package])
@@ -254,6 +273,7 @@ fn unpack(directory: &Path, name: &str, to: &Path) -> Result<()> {
             archives.push(entry.path());
         }
     }
+
     let archive =
         archives.first().with_context(|| format!("no archive of {name} in {}", directory.display()))?;
     std::fs::create_dir_all(to)?;
@@ -279,20 +299,26 @@ fn patch_harness(source: &Path) -> Result<()> {
         ensure!(text.matches(before).count() == 1, "{file} must contain this text exactly once: {before}");
         std::fs::write(&path, text.replace(before, after))?;
     }
+
     // Between the tests, this file sets and reads how Redis encodes small values and their memory. Neither is possible
     // here.
     let path = source.join("tests/unit/type/hash.tcl");
     let text = std::fs::read_to_string(&path).with_context(|| path.display().to_string())?;
-    let between = ["r config set ", "config_set ", "assert_morethan [memory_usage "];
-    let softened =
-        text.lines().map(|line| match between.iter().any(|what| line.trim_start().starts_with(what)) {
-            true => format!("catch {{{line}}}\n"),
-            false => format!("{line}\n"),
-        });
-    Ok(std::fs::write(&path, softened.collect::<String>())?)
+    let unsupported = ["r config set ", "config_set ", "assert_morethan [memory_usage "];
+
+    let mut patched = String::new();
+    for line in text.lines() {
+        // Tcl's `catch` ignores the failure of a step.
+        if unsupported.iter().any(|step| line.trim_start().starts_with(step)) {
+            patched += &format!("catch {{{line}}}\n");
+        } else {
+            patched += &format!("{line}\n");
+        }
+    }
+    Ok(std::fs::write(&path, patched)?)
 }
 
-/// Removes the color codes.
+/// Removes the color codes. Each is the escape character, `[`, some numbers and `m`.
 fn plain(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     for (number, part) in text.split('\u{1b}').enumerate() {
@@ -302,11 +328,12 @@ fn plain(text: &str) -> String {
     plain
 }
 
-/// Returns the number of passed tests, and a message for each failed one.
-fn tcl_results(said: &str) -> (usize, Vec<String>) {
-    let passed = said.lines().filter(|line| line.starts_with("[ok]")).count();
+/// Returns the number of passed tests in the output of the Tcl suite, and a message for each failed one: its
+/// line, and the next with the cause.
+fn tcl_results(output: &str) -> (usize, Vec<String>) {
+    let passed = output.lines().filter(|line| line.starts_with("[ok]")).count();
     let mut failed: Vec<String> = Vec::new();
-    let mut lines = said.lines();
+    let mut lines = output.lines();
     while let Some(line) = lines.next() {
         if line.starts_with("[err]") || line.starts_with("[exception]") {
             failed.push(format!("{line}: {}", lines.next().unwrap_or_default()));
@@ -321,10 +348,10 @@ mod tests {
 
     #[test]
     fn results_are_read_without_color_codes() {
-        let said = plain(
+        let output = plain(
             "[\u{1b}[0;32;49mok\u{1b}[0m]: GET (1 ms)\n[\u{1b}[0;31;49merr\u{1b}[0m]: SET in x\nERR no\n",
         );
-        assert_eq!(said, "[ok]: GET (1 ms)\n[err]: SET in x\nERR no\n");
-        assert_eq!(tcl_results(&said), (1, vec!["[err]: SET in x: ERR no".to_owned()]));
+        assert_eq!(output, "[ok]: GET (1 ms)\n[err]: SET in x\nERR no\n");
+        assert_eq!(tcl_results(&output), (1, vec!["[err]: SET in x: ERR no".to_owned()]));
     }
 }

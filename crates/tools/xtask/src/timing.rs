@@ -23,10 +23,10 @@ impl Timing {
 
 impl fmt::Display for Timing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let second = |took: &Duration| took.as_secs_f64().round();
+        let whole_seconds = |took: &Duration| took.as_secs_f64().round();
         for (name, took) in &self.done {
-            writeln!(f, "{:>6} s  {name}", second(took))?;
+            writeln!(f, "{:>6} s  {name}", whole_seconds(took))?;
         }
-        write!(f, "{:>6} s  together", second(&self.done.iter().map(|(_, took)| *took).sum()))
+        write!(f, "{:>6} s  together", whole_seconds(&self.done.iter().map(|(_, took)| *took).sum()))
     }
 }

@@ -107,6 +107,7 @@ pub(crate) fn shellcheck(tools: &Path) -> Result<PathBuf> {
 pub(crate) fn compared() -> Result<Environment> {
     let tools = target().join("tools");
     let servers = [(ETCD, etcd as fn(&Path) -> _), (ETCD_CURRENT, current_etcd), (REDIS_CLI, redis_cli)];
+
     let mut environment = Environment::new();
     for (variable, install) in servers.into_iter().filter(|(name, _)| std::env::var_os(name).is_none()) {
         match install(&tools) {
@@ -118,6 +119,7 @@ pub(crate) fn compared() -> Result<Environment> {
     Ok(environment)
 }
 
+/// Returns the path of the etcd on `PATH`, or else of Debian's.
 fn etcd(tools: &Path) -> Result<PathBuf> {
     server(tools, "etcd-server", "etcd")
 }
@@ -180,6 +182,7 @@ fn server(tools: &Path, package: &str, program: &str) -> Result<PathBuf> {
     if let Some(path) = find(tools, program) {
         return Ok(path);
     }
+
     eprintln!("unpacking {package} …");
     let unpacked = unpack(tools, &[package]).or_else(|error| {
         if !is_root() {
@@ -188,6 +191,7 @@ fn server(tools: &Path, package: &str, program: &str) -> Result<PathBuf> {
         // The package list may be old or missing.
         apt(&["update"]).and_then(|()| unpack(tools, &[package]))
     });
+
     let hint = || format!("{program} is missing; install it (Debian: apt-get install {package})");
     unpacked.with_context(hint)?;
     find(tools, program).with_context(hint)
@@ -227,6 +231,7 @@ pub(crate) fn cargo_plugin((name, version): Plugin) -> Result<Command> {
         cargo.arg(name).envs([search_path("PATH", &[directory.join("bin")])?]);
         anyhow::Ok(cargo)
     };
+
     if !output(command()?.arg("--version")).is_ok_and(|found| found.contains(version)) {
         eprintln!("building cargo-{name} …");
         let install =
@@ -263,6 +268,7 @@ fn debian(tools: &Path, packages: &[&str], file: &str) -> Result<PathBuf> {
 pub(crate) fn is_root() -> bool {
     // The kernel shows the user of this process; no library is needed.
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    // The line is `Uid: REAL EFFECTIVE …`.
     status.lines().any(|line| line.starts_with("Uid:") && line.split_ascii_whitespace().nth(2) == Some("0"))
 }
 

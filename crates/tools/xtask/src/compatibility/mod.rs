@@ -69,15 +69,16 @@ reply of a Redis server without a cluster.
 /// Whether the page is up to date.
 pub(crate) fn is_current() -> Result<bool> {
     let page = std::fs::read_to_string(root().join(PAGE)).unwrap_or_default();
-    let is_current = page == write_page()?;
+    let is_current = page == page_text()?;
     if !is_current {
         eprintln!("error: {PAGE} is out of date with {TABLE} or {RESULTS}; run `cargo xtask compatibility`");
     }
     Ok(is_current)
 }
 
+/// Writes the page. Returns true, the result of a command that has found nothing wrong.
 pub(crate) fn fix() -> Result<bool> {
-    std::fs::write(root().join(PAGE), write_page()?)?;
+    std::fs::write(root().join(PAGE), page_text()?)?;
     Ok(true)
 }
 
@@ -91,41 +92,55 @@ pub(crate) fn group(command: &str) -> Option<&'static str> {
     GROUPS.iter().find(|(_, commands)| commands.contains(&command)).map(|(group, _)| *group)
 }
 
-fn write_page() -> Result<String> {
+/// Returns the text of the page: a table of the tested libraries, and one of the commands.
+fn page_text() -> Result<String> {
     let served = served()?;
     let results = std::fs::read_to_string(root().join(RESULTS)).context(RESULTS)?;
     let results: Value = serde_json::from_str(&results).context(RESULTS)?;
+
     let mut page = format!("# Redis compatibility\n\n{TOP}{CLIENTS}");
     for result in results.as_array().context("results are a list")? {
-        page.push_str(&client(result)?);
+        page.push_str(&library_row(result)?);
     }
     page.push_str(REMARKS);
+
     page.push_str(COMMANDS);
     let mut known: BTreeSet<&str> = BTreeSet::new();
     for (group, names) in GROUPS {
-        let (here, not_here): (Vec<&str>, Vec<&str>) = names.iter().partition(|name| served.contains(**name));
-        writeln!(page, "| {group} | {} | {} |", listed(&here), listed(&not_here))?;
+        let (accepted, refused): (Vec<&str>, Vec<&str>) =
+            names.iter().partition(|name| served.contains(**name));
+        writeln!(page, "| {group} | {} | {} |", code_spans(&accepted), code_spans(&refused))?;
         known.extend(names);
     }
-    let more: Vec<&str> = served.iter().map(String::as_str).filter(|name| !known.contains(name)).collect();
-    writeln!(page, "| beyond Redis 7.0 | {} | |", listed(&more))?;
+
+    let additional: Vec<&str> =
+        served.iter().map(String::as_str).filter(|name| !known.contains(name)).collect();
+    writeln!(page, "| beyond Redis 7.0 | {} | |", code_spans(&additional))?;
     Ok(page)
 }
 
-fn client(result: &Value) -> Result<String> {
-    let text = |what: &str| result[what].as_str().with_context(|| format!("{what} of {result}"));
-    let count = |what: &str| result[what].as_u64().with_context(|| format!("{what} of {result}"));
-    let did = result["did"].as_array().with_context(|| format!("did of {result}"))?;
-    let did: Vec<&str> = did.iter().filter_map(Value::as_str).collect();
-    let (library, version, did) = (text("library")?, text("version")?, did.join(", "));
-    let (kept, kills) = (count("kept_through")?, count("kills")?);
-    let (hand_overs, errors) = (count("hand_overs")?, count("errors")?);
+/// Returns the table row for the result of one library.
+fn library_row(result: &Value) -> Result<String> {
+    let text = |field: &str| result[field].as_str().with_context(|| format!("{field} of {result}"));
+    let count = |field: &str| result[field].as_u64().with_context(|| format!("{field} of {result}"));
+
+    let steps = result["did"].as_array().with_context(|| format!("did of {result}"))?;
+    let steps: Vec<&str> = steps.iter().filter_map(Value::as_str).collect();
+    let steps = steps.join(", ");
+
+    let library = text("library")?;
+    let version = text("version")?;
+    let kept = count("kept_through")?;
+    let kills = count("kills")?;
+    let hand_overs = count("hand_overs")?;
+    let errors = count("errors")?;
     Ok(format!(
-        "| {library} | {version} | {did} | {hand_overs} times | {kept} of {kills} kills | {errors} |\n"
+        "| {library} | {version} | {steps} | {hand_overs} times | {kept} of {kills} kills | {errors} |\n"
     ))
 }
 
-fn listed(names: &[&str]) -> String {
+/// Returns command names as code spans in upper case.
+fn code_spans(names: &[&str]) -> String {
     names.iter().map(|name| format!("`{}`", name.to_ascii_uppercase())).collect::<Vec<_>>().join(" ")
 }
 
@@ -134,6 +149,8 @@ fn listed(names: &[&str]) -> String {
 fn commands(table: &str) -> Result<BTreeSet<String>> {
     let (_, rest) = table.split_once("static COMMANDS").context("the table of commands has its name")?;
     let (lines, _) = rest.split_once("\n]").context("the table of commands has an end")?;
+
+    // A line looks like `read("get", 2, …),`.
     let served = lines.lines().filter(|line| !line.contains("cluster_disabled"));
     let names = served.filter_map(|line| Some(line.split_once("(\"")?.1.split_once('"')?.0.to_owned()));
     let names: BTreeSet<String> = names.collect();
@@ -145,6 +162,8 @@ fn commands(table: &str) -> Result<BTreeSet<String>> {
 mod tests {
     use super::*;
 
+    /// `quit` is in the table, `asking` only reports a missing cluster, and `not` and `nor` stand before and
+    /// after the table.
     #[test]
     fn served_commands_are_read_from_table() -> Result<()> {
         let rows: String =

@@ -2,6 +2,9 @@
 //! output of the bots and the orders that are found at the end.
 //!
 //! This module does no I/O. Times are in seconds since the cut.
+//!
+//! The *cut* is the start of the network partition. A *reign* is a time in which one bot believed to hold the
+//! lock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,18 +92,20 @@ impl Verdict {
     }
 }
 
-/// Parses the output of a bot, which are lines of `tests/clients/python/partition.py`.
+/// Parses the output of a bot, which are lines of `tests/clients/python/partition.py`. `cut` is the time of
+/// the cut on the clock of these lines.
 pub(super) fn read_bot(printed: &str, cut: f64) -> Result<Bot> {
     let mut bot = Bot::default();
     for line in printed.lines() {
         let line: Value = serde_json::from_str(line).with_context(|| line.to_owned())?;
         let time = |what: &str| line[what].as_f64().map(|time| time - cut);
+
         if let Some(name) = line["bot"].as_str() {
             bot.name = name.into();
             bot.redis_py = line["redis_py"].as_str().context("a bot names its library")?.into();
         }
         if let Some(taken) = time("took").or(time("renewed")) {
-            bot.leads(taken, time("until").context("a reign has an end")?);
+            bot.extend_reign(taken, time("until").context("a reign has an end")?);
         }
         if let Some(over) = time("lost").or(time("left")) {
             bot.end_reign(over);
@@ -109,19 +114,24 @@ pub(super) fn read_bot(printed: &str, cut: f64) -> Result<Bot> {
             bot.orders.push(Order { number, at });
             bot.answers.push(at);
         }
+
+        // A refusal, and the news that the lock is lost, are answers too: the server was there.
         bot.answers.extend(["took", "renewed", "refused", "lost"].iter().find_map(|what| time(what)));
     }
     Ok(bot)
 }
 
 impl Bot {
-    fn leads(&mut self, from: f64, until: f64) {
+    /// Records that the bot has taken or renewed the lock. A renewal in time extends its reign; a late one
+    /// begins another.
+    fn extend_reign(&mut self, from: f64, until: f64) {
         match self.reigns.last_mut() {
             Some(reign) if from <= reign.until => reign.until = until,
             _ => self.reigns.push(Span { from, until }),
         }
     }
 
+    /// Ends the latest reign at `at`, unless it had expired before.
     fn end_reign(&mut self, at: f64) {
         if let Some(reign) = self.reigns.last_mut() {
             reign.until = reign.until.min(at);
@@ -140,7 +150,8 @@ pub(super) fn read_found(printed: &str) -> Result<BTreeMap<String, BTreeSet<u64>
     Ok(found)
 }
 
-/// Evaluates the trial. The first bot was the one cut off; `healed` is the end of the partition.
+/// Evaluates the trial. The first bot was the one cut off. `found` has the orders that could be read at the
+/// end, by bot. `healed` is the end of the partition, and `ended` that of the trial.
 pub(super) fn judge(
     bots: &[Bot],
     found: &BTreeMap<String, BTreeSet<u64>>,
@@ -148,13 +159,15 @@ pub(super) fn judge(
     ended: f64,
 ) -> Verdict {
     let (cut_off, others) = bots.split_at(1);
-    let is_there =
-        |bot: &Bot, order: &Order| found.get(&bot.name).is_some_and(|there| there.contains(&order.number));
-    let lost = bots.iter().flat_map(|bot| bot.orders.iter().filter(|order| !is_there(bot, order)));
+
+    let was_found = |bot: &Bot, order: &Order| {
+        found.get(&bot.name).is_some_and(|numbers| numbers.contains(&order.number))
+    };
+    let lost = bots.iter().flat_map(|bot| bot.orders.iter().filter(|order| !was_found(bot, order)));
     Verdict {
         cut_off: side(cut_off, ended),
         others: side(others, ended),
-        two_holders: two_led(bots, ended),
+        two_holders: times_with_two_holders(bots, ended),
         acknowledged: bots.iter().map(|bot| bot.orders.len()).sum(),
         lost: lost.map(|order| order.at).collect(),
         cut: Span { from: 0.0, until: healed },
@@ -162,6 +175,7 @@ pub(super) fn judge(
     }
 }
 
+/// Returns the reigns and the outages of the bots on one side of the partition, up to `ended`.
 fn side(bots: &[Bot], ended: f64) -> Side {
     let reigns = bots.iter().flat_map(|bot| bot.reigns.iter().map(|reign| (bot.name.clone(), *reign)));
     let mut reigns: Vec<(String, Span)> = reigns.collect();
@@ -169,30 +183,36 @@ fn side(bots: &[Bot], ended: f64) -> Side {
     for (_, reign) in &mut reigns {
         reign.until = reign.until.min(ended);
     }
+
+    // The end of the trial counts as an answer, so that an outage which lasts until then is closed.
     let mut answers: Vec<f64> = bots.iter().flat_map(|bot| bot.answers.iter().copied()).collect();
     answers.push(ended);
     answers.retain(|at| *at <= ended);
     answers.sort_by(f64::total_cmp);
+
     let silences = answers.windows(2).map(|pair| Span { from: pair[0].max(0.0), until: pair[1] });
     Side { reigns, silences: silences.filter(|silence| silence.length() > SILENCE).collect() }
 }
 
 /// Returns the times with two or more holders. It splits time where any reign begins or ends, and counts the holders of
 /// each piece.
-fn two_led(bots: &[Bot], ended: f64) -> Vec<Span> {
+fn times_with_two_holders(bots: &[Bot], ended: f64) -> Vec<Span> {
     let reigns = || bots.iter().flat_map(|bot| &bot.reigns);
-    let mut ends: Vec<f64> = reigns().flat_map(|reign| [reign.from, reign.until]).collect();
-    ends.push(ended);
-    ends.retain(|end| *end <= ended);
-    ends.sort_by(f64::total_cmp);
+    let mut boundaries: Vec<f64> = reigns().flat_map(|reign| [reign.from, reign.until]).collect();
+    boundaries.push(ended);
+    boundaries.retain(|end| *end <= ended);
+    boundaries.sort_by(f64::total_cmp);
+
     let mut spans: Vec<Span> = Vec::new();
-    for pair in ends.windows(2) {
+    for pair in boundaries.windows(2) {
         let (from, until) = (pair[0], pair[1]);
         // Reigns of one bot never overlap, so each one counted is another bot's.
-        let led = reigns().filter(|reign| reign.from <= from && reign.until >= until).count();
-        if led < 2 || from == until {
+        let holders = reigns().filter(|reign| reign.from <= from && reign.until >= until).count();
+        if holders < 2 || from == until {
             continue;
         }
+
+        // Adjacent pieces become one span.
         match spans.last_mut() {
             Some(last) if last.until == from => last.until = until,
             _ => spans.push(Span { from, until }),
@@ -205,6 +225,7 @@ fn two_led(bots: &[Bot], ended: f64) -> Vec<Span> {
 mod tests {
     use super::*;
 
+    /// Output of bot A. The cut is at 100, so A believes to hold the lock until 9 s after it.
     const LEADS: &str = r#"{"bot": "A", "redis_py": "8.1.0"}
 {"took": 95.0, "until": 105.0}
 {"wrote": 1, "at": 96.0}
@@ -214,6 +235,7 @@ mod tests {
 {"error": "TimeoutError", "at": 102.0}
 "#;
 
+    /// Output of bot B, which takes the lock 7 s after the cut.
     const FOLLOWS: &str = r#"{"bot": "B", "redis_py": "8.1.0"}
 {"refused": 96.0}
 {"refused": 99.9}
@@ -222,6 +244,7 @@ mod tests {
 {"wrote": 1, "at": 107.2}
 "#;
 
+    /// Judges the output of the bots A and B. The partition heals after 10 s, and the trial ends after 12 s.
     fn verdict(a: &str, b: &str, found: &str) -> Verdict {
         let bots = [a, b].map(|printed| read_bot(printed, 100.0).unwrap());
         judge(&bots, &read_found(found).unwrap(), 10.0, 12.0)
@@ -248,8 +271,8 @@ mod tests {
 
     #[test]
     fn reign_ends_when_bot_loses_lock() {
-        for told in ["{\"lost\": 107.5}\n", "{\"left\": 107.5}\n"] {
-            let verdict = verdict(&format!("{LEADS}{told}"), FOLLOWS, ALL_FOUND);
+        for last_line in ["{\"lost\": 107.5}\n", "{\"left\": 107.5}\n"] {
+            let verdict = verdict(&format!("{LEADS}{last_line}"), FOLLOWS, ALL_FOUND);
             assert_eq!(verdict.two_holders, [Span { from: 7.0, until: 7.5 }]);
         }
     }

@@ -31,6 +31,7 @@ const INSIDE: &str = "--inside";
 /// Timeout: twice the usual duration. After it the machines are gone, whatever hangs.
 const TAKES_MAX: Duration = Duration::from_secs(240);
 
+/// Builds and installs everything, and runs [`inside`] in new namespaces. Returns whether it succeeded.
 pub(crate) fn partition() -> Result<bool> {
     network::check()?;
     ensure!(
@@ -41,16 +42,20 @@ pub(crate) fn partition() -> Result<bool> {
     succeeds(network::in_new_namespaces(&std::env::current_exe()?).args(["demo", "partition", INSIDE]))
 }
 
-/// Runs both trials inside the namespaces.
+/// Runs both trials inside the namespaces. Returns whether Tenure's was conclusive, without two holders and
+/// without a lost order.
 pub(crate) fn inside() -> Result<bool> {
+    // This is the first process of its namespaces, so its exit ends every server and bot.
     thread::spawn(|| {
         thread::sleep(TAKES_MAX);
         eprintln!("xtask: the demo did not finish within {TAKES_MAX:?}");
         std::process::exit(1);
     });
+
     let testbed = Testbed::new()?;
     let trials = [trial::run(&testbed, redis::start)?, trial::run(&testbed, tenure::start)?];
     write_report(&trials)?;
+
     let [_, tenure] = &trials;
     Ok(tenure.verdict.is_clean() && tenure.verdict.is_conclusive())
 }
@@ -62,19 +67,26 @@ fn write_report(trials: &[Trial]) -> Result<()> {
         "One lock, three machines. For {seconds} s machine 1 is cut off, and with it the leader and bot A"
     );
     let date = output(Command::new("date").args(["-u", "+%F"]))?;
-    let mut below =
+    let mut captions =
         vec![format!("cargo xtask demo partition, {}, redis-py {}", date.trim(), trials[0].redis_py)];
-    below.extend(trials.iter().map(|trial| format!("{}: {}", trial.system, trial.settings)));
-    println!("\n{title}\n\n{}\n{}", report::table(trials), below.join("\n"));
+    captions.extend(trials.iter().map(|trial| format!("{}: {}", trial.system, trial.settings)));
+
+    println!("\n{title}\n\n{}\n{}", report::table(trials), captions.join("\n"));
     for trial in trials.iter().filter(|trial| !trial.verdict.is_conclusive()) {
         println!("{}: inconclusive: no bot on the other side took over during the partition", trial.system);
     }
-    let printed = target().join("demo");
+
+    // An inconclusive run must not replace the published picture.
+    let output_directory = target().join("demo");
     let picture = match trials.iter().all(|trial| trial.verdict.is_conclusive()) {
         true => root().join(PICTURE),
-        false => printed.join("inconclusive.svg"),
+        false => output_directory.join("inconclusive.svg"),
     };
-    std::fs::write(&picture, picture::draw(trials, &title, &below)?)?;
-    println!("picture: {}; output of the bots and servers: {}", picture.display(), printed.display());
+    std::fs::write(&picture, picture::draw(trials, &title, &captions)?)?;
+    println!(
+        "picture: {}; output of the bots and servers: {}",
+        picture.display(),
+        output_directory.display()
+    );
     Ok(())
 }

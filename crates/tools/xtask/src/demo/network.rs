@@ -55,9 +55,13 @@ impl Network {
         );
         // The names of network namespaces are files in this directory.
         quietly(Command::new("mount").args(["-t", "tmpfs", "tmpfs", "/run"]))?;
+
         ip("netns add switch")?;
         ip("-n switch link add bridge type bridge")?;
         ip("-n switch link set bridge up")?;
+
+        // A pair of veth interfaces is the cable: one end is in the bridge, and the other is the machine's
+        // `eth0`.
         for machine in MACHINES {
             let name = name(machine);
             ip(&format!("netns add {name}"))?;
@@ -92,6 +96,7 @@ pub(super) fn address(machine: u8) -> String {
     format!("10.0.0.{machine}")
 }
 
+/// Returns the name of a machine's namespace, which is also that of its port at the switch.
 fn name(machine: u8) -> String {
     format!("machine{machine}")
 }

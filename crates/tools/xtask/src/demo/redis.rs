@@ -20,6 +20,7 @@ sentinel down-after-milliseconds mymaster 5000
 
 const READY_WITHIN: Duration = Duration::from_secs(30);
 
+/// Starts the servers and the Sentinels, and waits until a failover would work.
 pub(super) fn start(testbed: &Testbed) -> Result<System> {
     let directory = testbed.directory("redis")?;
     let mut processes = Vec::new();
@@ -37,6 +38,7 @@ pub(super) fn start(testbed: &Testbed) -> Result<System> {
         let replication = asked(testbed.redis_cli(1, "6379").args(["INFO", "replication"]));
         Ok(replication.matches("state=online").count() == 2)
     })?;
+
     for machine in MACHINES {
         let file = directory.join(format!("sentinel{machine}.conf"));
         std::fs::write(&file, SENTINEL)?;
@@ -44,6 +46,8 @@ pub(super) fn start(testbed: &Testbed) -> Result<System> {
         sentinel.arg(&file).arg("--sentinel");
         processes.push(Process::start(&mut sentinel, &directory.join(format!("sentinel{machine}.log")))?);
     }
+
+    // redis-cli prints the fields of the answer and their values on alternating lines.
     for machine in MACHINES {
         until(READY_WITHIN, "a Sentinel that knows all others", || {
             let master = asked(testbed.redis_cli(machine, "26379").args(["SENTINEL", "MASTER", "mymaster"]));
@@ -52,6 +56,7 @@ pub(super) fn start(testbed: &Testbed) -> Result<System> {
             Ok(knows_two("num-slaves") && knows_two("num-other-sentinels"))
         })?;
     }
+
     let name = format!("Redis {} with Sentinel", version(&testbed.programs.redis_server)?);
     Ok(System { name, settings: SETTINGS, directory, processes })
 }
@@ -62,7 +67,7 @@ fn server(testbed: &Testbed, machine: u8) -> Command {
 
 /// Returns the version from a line like `Redis server v=7.0.15 sha=…`.
 fn version(server: &Path) -> Result<String> {
-    let said = asked(Command::new(server).arg("--version"));
-    let version = said.split_ascii_whitespace().find_map(|word| word.strip_prefix("v="));
-    Ok(version.with_context(|| format!("`redis-server --version` printed no version: {said}"))?.to_owned())
+    let output = asked(Command::new(server).arg("--version"));
+    let version = output.split_ascii_whitespace().find_map(|word| word.strip_prefix("v="));
+    Ok(version.with_context(|| format!("`redis-server --version` printed no version: {output}"))?.to_owned())
 }

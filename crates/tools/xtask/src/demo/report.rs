@@ -19,13 +19,13 @@ const ROWS: [Row; 5] = [
 /// Returns a table with a column for each system.
 pub(super) fn table(trials: &[Trial]) -> String {
     let mut table = String::new();
-    let mut row = |what: &str, cells: Vec<String>| {
+    let mut row = |label: &str, cells: Vec<String>| {
         let cells: String = cells.iter().map(|cell| format!("{cell:<30}")).collect();
-        let _ = writeln!(table, "{}", format!("{what:<36}{cells}").trim_end());
+        let _ = writeln!(table, "{}", format!("{label:<36}{cells}").trim_end());
     };
     row("", trials.iter().map(|trial| trial.system.clone()).collect());
-    for (what, say) in ROWS {
-        row(what, trials.iter().map(|trial| say(&trial.verdict)).collect());
+    for (label, format_cell) in ROWS {
+        row(label, trials.iter().map(|trial| format_cell(&trial.verdict)).collect());
     }
     table
 }
@@ -40,6 +40,7 @@ pub(super) fn headline(verdict: &Verdict) -> String {
     format!("{holders}; {lost} of {acknowledged} acknowledged writes lost")
 }
 
+/// Returns how long the lock had two holders in all, or `never`.
 fn two_holders(verdict: &Verdict) -> String {
     match verdict.two_holders.is_empty() {
         true => "never".into(),
@@ -47,6 +48,7 @@ fn two_holders(verdict: &Verdict) -> String {
     }
 }
 
+/// Returns how long the bots of a side got no answers in all, or `none`.
 fn no_service(side: &Side) -> String {
     match side.silences.is_empty() {
         true => "none".into(),
@@ -58,6 +60,7 @@ pub(super) fn seconds(seconds: f64) -> String {
     format!("{seconds:.1} s")
 }
 
+/// Returns a number with a comma between thousands.
 fn thousands(count: usize) -> String {
     let digits = count.to_string();
     let mut grouped = String::new();
@@ -76,11 +79,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_are_grouped_and_summed_up() {
+    fn thousands_are_grouped() {
         assert_eq!(
             [0, 12, 999, 1000, 12_345, 1_234_567].map(thousands),
             ["0", "12", "999", "1,000", "12,345", "1,234,567"]
         );
+    }
+
+    #[test]
+    fn headline_and_table_sum_up_results() {
         let [redis, tenure] = trials();
         assert_eq!(headline(&redis.verdict), "two holders for 19.5 s; 3 of 4 acknowledged writes lost");
         assert_eq!(headline(&tenure.verdict), "one holder at a time; 0 of 4 acknowledged writes lost");

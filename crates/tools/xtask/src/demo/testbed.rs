@@ -15,7 +15,7 @@ use crate::run::{root, target};
 use crate::{libraries, tools};
 
 /// Interval between two checks of a condition.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) struct Programs {
     pub(super) tenure: PathBuf,
@@ -35,7 +35,7 @@ pub(super) struct Testbed {
 /// Process of a server or a bot. It is killed when this is dropped.
 pub(super) struct Process {
     child: Child,
-    complaints: PathBuf,
+    error_file: PathBuf,
     /// Standard input, kept open because a bot ends when it is closed.
     stdin: Option<ChildStdin>,
 }
@@ -68,14 +68,16 @@ fn redis_server(tools: &Path, redis_cli: &Path) -> Result<PathBuf> {
 impl Testbed {
     /// Creates the machines and an empty directory, in a process that is [`super::network::in_new_namespaces`].
     pub(super) fn new() -> Result<Self> {
-        let (network, directory) = (Network::create()?, target().join("demo"));
+        let network = Network::create()?;
+
+        let directory = target().join("demo");
         if directory.exists() {
             std::fs::remove_dir_all(&directory)?;
         }
         Ok(Self { network, programs: Programs::install()?, directory })
     }
 
-    /// Creates a directory.
+    /// Creates a directory below that of the demo.
     pub(super) fn directory(&self, name: &str) -> Result<PathBuf> {
         let directory = self.directory.join(name);
         std::fs::create_dir_all(&directory)?;
@@ -93,21 +95,22 @@ impl Testbed {
 impl Process {
     /// Starts a process. Its output goes into `printed`, its errors into a file beside it.
     pub(super) fn start(command: &mut Command, printed: &Path) -> Result<Self> {
-        let complaints = printed.with_extension("err");
-        command.stdin(Stdio::piped()).stdout(File::create(printed)?).stderr(File::create(&complaints)?);
+        let error_file = printed.with_extension("err");
+        command.stdin(Stdio::piped()).stdout(File::create(printed)?).stderr(File::create(&error_file)?);
         let mut child = command.spawn().with_context(|| format!("cannot run {:?}", command.get_program()))?;
         let stdin = child.stdin.take();
-        Ok(Self { child, complaints, stdin })
+        Ok(Self { child, error_file, stdin })
     }
 
-    /// Closes the standard input of the process and waits until it ends.
+    /// Closes the standard input of the process and waits until it ends. Fails unless it succeeds; the error
+    /// names the file with its messages.
     pub(super) fn finish(mut self, within: Duration) -> Result<()> {
         self.stdin = None;
         until(within, "the end of the process", || match self.child.try_wait()? {
             Some(status) if !status.success() => bail!("the process ended with {status}"),
             ended => Ok(ended.is_some()),
         })
-        .with_context(|| self.complaints.display().to_string())
+        .with_context(|| self.error_file.display().to_string())
     }
 }
 
@@ -125,17 +128,19 @@ pub(super) fn now() -> f64 {
 }
 
 /// Waits until the condition holds, at most for `within`.
-pub(super) fn until(within: Duration, what: &str, mut is_so: impl FnMut() -> Result<bool>) -> Result<()> {
+pub(super) fn until(within: Duration, what: &str, mut condition: impl FnMut() -> Result<bool>) -> Result<()> {
     let deadline = Instant::now() + within;
-    while !is_so()? {
+    while !condition()? {
         ensure!(Instant::now() < deadline, "timed out after {within:?} waiting for {what}");
-        thread::sleep(LOOK);
+        thread::sleep(POLL_PAUSE);
     }
     Ok(())
 }
 
 /// Returns the output of a program, or an empty text if it failed: callers wait for servers that may not run yet.
 pub(super) fn asked(command: &mut Command) -> String {
-    let asked = command.output().ok().filter(|asked| asked.status.success());
-    asked.map(|asked| String::from_utf8_lossy(&asked.stdout).into_owned()).unwrap_or_default()
+    match command.output() {
+        Ok(output) if output.status.success() => String::from_utf8_lossy(&output.stdout).into_owned(),
+        _ => String::new(),
+    }
 }

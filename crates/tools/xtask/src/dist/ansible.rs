@@ -22,6 +22,8 @@ const TALKATIVE: &str = "--diff -vvv";
 /// Prints when the node was started, in microseconds of the clock that all machines share.
 const STARTED_AT: &str = "systemctl show --property=ExecMainStartTimestampMonotonic --value tenure";
 
+/// Gives the operator's machine Ansible and the package, and then installs and upgrades the cluster of three
+/// empty machines.
 pub(super) fn test(site: &Site) -> Result<()> {
     provide(&site.desk)?;
     site.desk.run(&format!("apt install ./{}", site.package))?;
@@ -29,13 +31,16 @@ pub(super) fn test(site: &Site) -> Result<()> {
     upgrade(site)
 }
 
+/// Runs the section "Install", whose last command is the playbook. Check mode and a second run must change
+/// nothing.
 fn install(site: &Site) -> Result<()> {
     let steps = manual::steps(PAGE, "## Install")?;
     let (playbook, preparations) = steps.split_last().context("the page has no command")?;
     for step in preparations {
         site.desk.run(&step.command)?;
     }
-    let (playbook, machines) = (&playbook.command, Vec::from_iter(site.machines()));
+    let playbook = &playbook.command;
+    let machines = Vec::from_iter(site.machines());
 
     let check = format!("{playbook} --check");
     unchanged(&machines, &check, || site.desk.run(&check))?;
@@ -57,9 +62,13 @@ fn install(site: &Site) -> Result<()> {
     Ok(())
 }
 
+/// Runs the section "Upgrade". It must not begin while a node is down, must restart the leader last, and must
+/// leave the bot running with its lease.
 fn upgrade(site: &Site) -> Result<()> {
     let playbook = &manual::steps(PAGE, "## Upgrade")?[0].command;
     let machines = Vec::from_iter(site.machines());
+
+    // The next release is the same package with a higher version.
     site.desk.run(&format!(
         "dpkg-deb --raw-extract {0} /srv/next && sed -i 's/^Version: .*/&+next/' /srv/next/DEBIAN/control
          dpkg-deb -Znone --build /srv/next next.deb && rm -r /srv/next
@@ -68,10 +77,13 @@ fn upgrade(site: &Site) -> Result<()> {
     ))?;
 
     // The first machine of the inventory leads, so the inventory's order is the wrong one.
-    let (leader, last) = (site.machine("node1")?, site.machine("node3")?);
+    let leader = site.machine("node1")?;
+    let last = site.machine("node3")?;
     if evidence::status(site)?["leader"] != 1 {
         site.desk.run(&format!("{TENURE} leader transfer --to 1 --yes"))?;
     }
+
+    // systemd gives a unit a new invocation id at each start.
     let (bot, token) = evidence::active_bot(site)?;
     let bot_process = format!("systemctl show --property=InvocationID {BOT_UNIT}");
     let old_bot = bot.run(&bot_process)?;
@@ -82,6 +94,7 @@ fn upgrade(site: &Site) -> Result<()> {
     last.run("systemctl start tenure")?;
     println!("ok: the upgrade does not begin while a node is down");
 
+    // This node has just been started, so any later start belongs to the upgrade.
     let begun_at: u64 = last.run(STARTED_AT)?.trim().parse()?;
     site.desk.run(playbook)?;
     let last_start: u64 = leader.run(STARTED_AT)?.trim().parse()?;

@@ -22,6 +22,7 @@ const SHARE: &str = "## On a network share";
 /// Prints the fencing token of the bot's lease.
 const TOKEN: &str = "tenure -o json lease get desk/bot | grep --only-matching '\"token\":[^,]*'";
 
+/// The operator's machine, `desk`, and the machines of the three nodes.
 struct Cluster<'a> {
     desk: &'a Machine,
     nodes: Vec<&'a Machine>,
@@ -29,6 +30,8 @@ struct Cluster<'a> {
     shell: String,
 }
 
+/// Boots the machines, and follows the manual from the package to the loss of the quorum. Each step builds on
+/// those before it.
 pub(super) fn test(package: &Path) -> Result<()> {
     // An earlier test may have left backups of another cluster.
     let _ = std::fs::remove_dir_all(machine::share());
@@ -45,7 +48,7 @@ pub(super) fn test(package: &Path) -> Result<()> {
     cluster.renew_certificate()?;
     println!("ok: the nodes serve only clients with TLS, and a renewed certificate without a restart");
     cluster.back_up_first()?;
-    cluster.enforce_rights()?;
+    cluster.enforce_permissions()?;
     println!("ok: rights are enforced as the documents say");
     cluster.back_up_with_token()?;
     println!("ok: backups are made before and after rights are enforced");
@@ -86,8 +89,9 @@ impl Cluster<'_> {
         }
 
         for node in &self.nodes {
-            let said = node.run(&format!("{}tenure node check /etc/tenure/node.toml --peers", self.shell))?;
-            ensure!(!said.contains("critical") && !said.contains("warning"), "{said}");
+            let printed =
+                node.run(&format!("{}tenure node check /etc/tenure/node.toml --peers", self.shell))?;
+            ensure!(!printed.contains("critical") && !printed.contains("warning"), "{printed}");
         }
         self.on_desk("tenure init")?;
         self.expect_health()
@@ -99,6 +103,8 @@ impl Cluster<'_> {
         let status = self.on_desk("tenure status")?;
         let expected = ["node1", "node2", "node3", "leader node", "failure tolerance 1"];
         ensure!(expected.iter().all(|text| status.contains(text)), "{status}");
+
+        // Each node must show a role, and exactly one that of the leader.
         let is_shown =
             format!("{ROLE} | grep --extended-regexp --count '^(leader|follower of node N), term N$'");
         let mut leaders = 0;
@@ -110,9 +116,10 @@ impl Cluster<'_> {
         Ok(())
     }
 
+    /// Checks that a client without TLS is refused with the cause, and that one with TLS is served.
     fn refuse_without_tls(&self) -> Result<()> {
-        let said = self.on_desk("env --unset=TENURE_TLS_AUTHORITY tenure lease list 2>&1 || true")?;
-        ensure!(said.contains("10.0.0.1:7101 accepts only connections with TLS"), "{said}");
+        let printed = self.on_desk("env --unset=TENURE_TLS_AUTHORITY tenure lease list 2>&1 || true")?;
+        ensure!(printed.contains("10.0.0.1:7101 accepts only connections with TLS"), "{printed}");
         self.on_desk("tenure lease acquire first --holder bot --ttl 1s").map(drop)
     }
 
@@ -134,29 +141,31 @@ impl Cluster<'_> {
         expect_backup(self.nodes[0])
     }
 
-    /// Writes the settings for backups, and returns the commands for the first one.
+    /// Writes the settings for backups on the machine with this index, and returns the commands that make its
+    /// first backup.
     fn prepare_backups(&self, node: usize) -> Result<String> {
         let settings = manual::blocks(BACKUPS, SHARE, "ini")?.concat();
         self.nodes[node].write("/etc/tenure/backup.env", &settings)?;
         Ok(manual::blocks(BACKUPS, SHARE, "sh")?.concat())
     }
 
-    /// Runs the commands of "Enforce rights" in one shell.
-    fn enforce_rights(&self) -> Result<()> {
+    /// Runs the commands of "Enforce rights" in one shell, and keeps the admin's token in `admin.token`. Then
+    /// a lease must need a login, and the bot's token must work only for its prefix.
+    fn enforce_permissions(&self) -> Result<()> {
         let steps = manual::steps(ACCESS, "## Enforce rights")?;
         let commands: Vec<String> = steps.into_iter().map(|step| step.command).collect();
         let keep = "printf %s \"$TENURE_TOKEN\" > admin.token";
-        let said = self.on_desk(&format!("{}\n{keep}", commands.join("\n")))?;
-        ensure!(said.contains("root   admin   all     all       no        1"), "{said}");
+        let printed = self.on_desk(&format!("{}\n{keep}", commands.join("\n")))?;
+        ensure!(printed.contains("root   admin   all     all       no        1"), "{printed}");
 
         let acquire = "tenure lease acquire --holder bot --ttl 1s";
-        let said = self.on_desk(&format!("{acquire} desk/a 2>&1 || true"))?;
-        ensure!(said.contains("needs a login"), "{said}");
+        let printed = self.on_desk(&format!("{acquire} desk/a 2>&1 || true"))?;
+        ensure!(printed.contains("needs a login"), "{printed}");
         self.as_admin("tenure token issue bot-1 > bot.token")?;
         self.on_desk(&format!("export TENURE_TOKEN_FILE=bot.token\n{acquire} desk/a"))?;
-        let said =
+        let printed =
             self.on_desk(&format!("export TENURE_TOKEN_FILE=bot.token\n{acquire} other/a 2>&1 || true"))?;
-        ensure!(said.contains("none of the user's lease prefixes"), "{said}");
+        ensure!(printed.contains("none of the user's lease prefixes"), "{printed}");
 
         // The way back for an operator who has lost every token.
         let commands = manual::blocks(ACCESS, "## Enforce rights", "sh")?.concat();
@@ -197,11 +206,13 @@ impl Cluster<'_> {
              tenure lease exec desk/bot -- sleep infinity",
         )?;
         self.as_admin_waits("tenure check lease desk/bot | cut --delimiter=: --fields=1", "LEASE OK")?;
+
         let token = self.as_admin(TOKEN)?;
         for Step { host, command, output } in manual::steps(OPERATIONS, "## Restart nodes one by one")? {
             match host.strip_prefix("node") {
                 Some(number) => self.nodes[number.parse::<usize>()? - 1].expect(&command, &output)?,
                 None => {
+                    // The page shows only the beginning of this output.
                     let first = format!("{command} | cut --bytes=1-{}", output.len());
                     self.as_admin_waits(&first, &output)?;
                 }
@@ -211,26 +222,29 @@ impl Cluster<'_> {
         self.desk.expect("systemctl is-active bot", "active")
     }
 
-    /// Stops two nodes. The third one says so, and its socket still answers.
+    /// Stops two nodes. The third one reports that it has no quorum, and its socket still answers.
     fn lose_quorum(&self) -> Result<()> {
         self.nodes[0].run("systemctl stop tenure")?;
         self.nodes[1].run("systemctl stop tenure")?;
         self.nodes[2].wait(ROLE, "waiting for a quorum, term N")?;
         let socket = manual::blocks(TLS, "## All certificates have expired", "sh")?.concat();
-        let said = self.nodes[2].run(&format!("{} || true", socket.trim()))?;
-        ensure!(said.contains("node3"), "{said}");
+        let printed = self.nodes[2].run(&format!("{} || true", socket.trim()))?;
+        ensure!(printed.contains("node3"), "{printed}");
         println!("ok: a node without a quorum shows that it waits for one");
         Ok(())
     }
 
+    /// Runs a command on the operator's machine, in a shell with the variables of the manual.
     fn on_desk(&self, command: &str) -> Result<String> {
         self.desk.run(&format!("{}{command}", self.shell))
     }
 
+    /// Repeats such a command until it prints the expected text.
     fn desk_waits(&self, command: &str, expected: &str) -> Result<()> {
         self.desk.wait(&format!("{}{command}", self.shell), expected)
     }
 
+    /// Runs a command on the operator's machine with the admin's access token.
     fn as_admin(&self, command: &str) -> Result<String> {
         self.on_desk(&format!("export TENURE_TOKEN_FILE=admin.token\n{command}"))
     }
@@ -240,6 +254,7 @@ impl Cluster<'_> {
     }
 }
 
+/// Fails unless the timer for backups runs on this machine, and the share has one sound restore point.
 fn expect_backup(node: &Machine) -> Result<()> {
     node.expect("systemctl is-active tenure-backup.timer", "active")?;
     let verified = node.run("runuser -u tenure -- tenure backup verify /srv/backup/tenure")?;

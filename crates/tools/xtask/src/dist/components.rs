@@ -28,26 +28,18 @@ const DEPTH: &str = "3";
 /// Writes the SBOM to the results, and returns the file with the licences.
 pub(super) fn list(release: &Release) -> Result<PathBuf> {
     let name = format!("tenure-{}.cdx", release.version);
-    let mut sbom = tools::cargo_plugin(tools::CYCLONEDX)?;
-    sbom.args(["--format", "json", "--spec-version", "1.5"]);
-    sbom.args(["--target", program::TARGET, "--override-filename", &name]);
-    sbom.arg("--manifest-path").arg(root().join("crates/tenure/Cargo.toml"));
+    let mut cyclonedx = tools::cargo_plugin(tools::CYCLONEDX)?;
+    cyclonedx.args(["--format", "json", "--spec-version", "1.5"]);
+    cyclonedx.args(["--target", program::TARGET, "--override-filename", &name]);
+    cyclonedx.arg("--manifest-path").arg(root().join("crates/tenure/Cargo.toml"));
     // Also leaves out the serial number, which is drawn at random.
-    sbom.env("SOURCE_DATE_EPOCH", &release.committed_at);
-    quietly(&mut sbom)?;
-    // It writes a file beside each manifest of the workspace.
+    cyclonedx.env("SOURCE_DATE_EPOCH", &release.committed_at);
+    quietly(&mut cyclonedx)?;
+
     let name = format!("{name}.json");
-    let mut manifests = vec![root().join("tests")];
-    manifests.extend(crate_directories()?);
-    let mut sbom = None;
-    for written in manifests.iter().map(|directory| directory.join(&name)).filter(|file| file.exists()) {
-        if written.starts_with(root().join("crates/tenure")) {
-            sbom = Some(std::fs::read_to_string(&written)?);
-        }
-        std::fs::remove_file(written)?;
-    }
-    let sbom = sbom.context("cargo cyclonedx wrote no SBOM for crates/tenure")?;
-    // Crates of the workspace are named by their path.
+    let sbom = take_sbom_of_program(&name)?;
+
+    // Crates of the workspace are named by their path, which must not be that of this machine.
     let mut sbom = serde_json::from_str(&sbom.replace(&root().display().to_string(), program::SOURCES))?;
     remove_build_tools(&mut sbom)?;
     std::fs::write(results().join(&name), serde_json::to_string_pretty(&sbom)?)?;
@@ -55,6 +47,21 @@ pub(super) fn list(release: &Release) -> Result<PathBuf> {
     let file = target().join("dist-program").join(LICENCES_FILE);
     std::fs::write(&file, licences(&sbom)?)?;
     Ok(file)
+}
+
+/// Removes the file of this name that cargo-cyclonedx has written beside each manifest of the workspace. Returns the text of the program's.
+fn take_sbom_of_program(name: &str) -> Result<String> {
+    let mut crates = vec![root().join("tests")];
+    crates.extend(crate_directories()?);
+
+    let mut sbom = None;
+    for written in crates.iter().map(|directory| directory.join(name)).filter(|file| file.exists()) {
+        if written.starts_with(root().join("crates/tenure")) {
+            sbom = Some(std::fs::read_to_string(&written)?);
+        }
+        std::fs::remove_file(written)?;
+    }
+    sbom.context("cargo cyclonedx wrote no SBOM for crates/tenure")
 }
 
 /// Removes the crates that only build scripts use, but for the sources that one of them compiles into the program.
@@ -69,6 +76,8 @@ fn remove_build_tools(sbom: &mut Value) -> Result<()> {
         }
         !is_tool
     });
+
+    // The graph of dependencies must not name a removed component.
     let dependencies = sbom["dependencies"].as_array_mut().context("the SBOM has no dependencies")?;
     dependencies.retain(|dependency| !removed.contains(&dependency["ref"].to_string()));
     for dependency in dependencies {
@@ -83,10 +92,15 @@ fn remove_build_tools(sbom: &mut Value) -> Result<()> {
 fn licences(sbom: &Value) -> Result<String> {
     let field = |item: &Value, name: &str| item[name].as_str().unwrap_or_default().to_owned();
     let components = sbom["components"].as_array().context("the SBOM has no components")?;
-    let linked: BTreeSet<_> = components.iter().map(|it| (field(it, "name"), field(it, "version"))).collect();
+    let linked: BTreeSet<_> =
+        components.iter().map(|component| (field(component, "name"), field(component, "version"))).collect();
+
+    // The SBOM lacks the directories of the crates, in which the texts are.
     let metadata = output(cargo().args(["metadata", "--format-version", "1", "--locked"]))?;
     let metadata: Value = serde_json::from_str(&metadata)?;
     let packages = metadata["packages"].as_array().context("cargo metadata lists no packages")?;
+
+    // The names of the libraries, by the text of their licence.
     let mut texts: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for package in packages {
         let (name, version) = (field(package, "name"), field(package, "version"));
@@ -100,22 +114,27 @@ fn licences(sbom: &Value) -> Result<String> {
         }
     }
     ensure!(!texts.is_empty(), "no library has a licence: has cargo cyclonedx changed its format?");
+
     let line = "=".repeat(80);
-    let of_libraries = |(text, names): (&String, &BTreeSet<String>)| {
+    let section = |(text, names): (&String, &BTreeSet<String>)| {
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         format!("{line}\n{}\n{line}\n\n{}\n\n", names.join("\n"), text.trim_end())
     };
-    let all: String = texts.iter().map(of_libraries).collect();
+    let all: String = texts.iter().map(section).collect();
     Ok(format!("Tenure contains the following libraries under their own licences.\n\n{all}"))
 }
 
+/// Returns the texts of the licence files in a crate's directory.
 fn licence_texts(directory: &Path) -> Result<Vec<String>> {
     let mut find = Command::new("find");
     find.arg(directory).args(["-maxdepth", DEPTH, "-type", "f", "-size", "-100k", "("]);
-    for (place, name) in LICENCES.iter().enumerate() {
-        find.args(if place == 0 { &[][..] } else { &["-o"] }).args(["-iname", name]);
+    // `find` gets `( -iname A -o -iname B … )`.
+    for (index, name) in LICENCES.iter().enumerate() {
+        find.args(if index == 0 { &[][..] } else { &["-o"] }).args(["-iname", name]);
     }
     let found = output(find.arg(")"))?;
+
+    // A name such as `license.rs` matches too.
     let is_source = |file: &&str| [".rs", ".c", ".h", ".py"].iter().any(|end| file.ends_with(end));
     let files = found.lines().filter(|file| !is_source(file));
     // A text in another encoding than UTF-8 must not be lost.

@@ -18,12 +18,15 @@ pub(super) const SERVICES: [&str; 5] = [
     "tenure-drill@.service",
 ];
 
-/// Packages a stripped program.
+/// Packages a stripped program and the licences of its libraries, and copies the package to the results.
+/// Fails if lintian does.
 pub(super) fn package(program: &Path, licences: &Path, release: &Release) -> Result<()> {
     let stage = target().join("dist-debian");
     if stage.exists() {
         std::fs::remove_dir_all(&stage)?;
     }
+
+    // debhelper expects its files in `debian`, at the top of a source tree.
     let source = stage.join("tenure");
     copy_tracked(&["README.md", "CHANGELOG.md", "docs", "cluster", "deploy"], &source)?;
     let rules = std::fs::rename(source.join("deploy/debian"), source.join("debian"));
@@ -31,6 +34,7 @@ pub(super) fn package(program: &Path, licences: &Path, release: &Release) -> Res
     std::fs::copy(program, source.join("tenure"))?;
     std::fs::copy(licences, source.join(LICENCES_FILE))?;
     std::fs::write(source.join("debian/changelog"), changelog(release)?)?;
+
     let mut build = Command::new("dpkg-buildpackage");
     build.current_dir(&source).args(["--build=binary", "--no-sign", "--no-check-builddeps"]);
     quietly(build.env("SOURCE_DATE_EPOCH", &release.committed_at))?;
@@ -38,6 +42,7 @@ pub(super) fn package(program: &Path, licences: &Path, release: &Release) -> Res
     let architecture = output(Command::new("dpkg").arg("--print-architecture"))?;
     let name = format!("tenure_{}_{}.deb", release.version, architecture.trim());
     let package = stage.join(&name);
+
     // Root may run lintian only with this option.
     let findings = Command::new("lintian").args(["--allow-root", "--no-cfg"]).arg(&package).output();
     let findings = findings.context("cannot run lintian")?;
@@ -52,6 +57,7 @@ fn changelog(release: &Release) -> Result<String> {
     let Release { version, commit, committed_at } = release;
     let date =
         output(Command::new("date").args(["--utc", "--rfc-email", "--date", &format!("@{committed_at}")]))?;
+
     let control = std::fs::read_to_string(root().join("deploy/debian/control"))?;
     let maintainer = control.lines().find_map(|line| line.strip_prefix("Maintainer: "));
     let maintainer = maintainer.context("deploy/debian/control names no maintainer")?;
@@ -68,6 +74,7 @@ mod tests {
     use crate::runner::SKIPPED;
     use crate::tools::SYSTEMD_ANALYZE;
 
+    /// systemd rates the sandbox of a unit from 0 (tight) to 100 (none). No service may exceed 20.
     #[test]
     fn units_expose_little() {
         let Some(program) = std::env::var_os(SYSTEMD_ANALYZE) else {

@@ -38,6 +38,8 @@ const ANONYMOUS_COMMANDS: [&str; 13] = [
     "notify test",
 ];
 
+/// Checks a new installation: health, closed access, a notification, a backup, the bot's failover, and
+/// journals without secrets.
 pub(super) fn expect_all(site: &Site) -> Result<()> {
     expect_health(site)?;
     expect_closed(site)?;
@@ -78,11 +80,13 @@ pub(super) fn expect_health(site: &Site) -> Result<()> {
     Ok(())
 }
 
+/// Returns the output of `tenure status`, also if its exit code reports a problem.
 pub(super) fn status(site: &Site) -> Result<Value> {
     site.desk.json(&format!("{TENURE} --output json status || true"))
 }
 
-/// Calls each of the first three nodes without a login.
+/// Fails unless each of the first three nodes refuses a caller without TLS, and by gRPC, HTTP and Redis one
+/// without a login.
 pub(super) fn expect_closed(site: &Site) -> Result<()> {
     site.desk.write("/srv/anonymous.py", include_str!("anonymous.py"))?;
     for host in ["10.0.0.1", "10.0.0.2", "10.0.0.3"] {
@@ -108,6 +112,7 @@ fn expect_notification(site: &Site) -> Result<()> {
     Ok(())
 }
 
+/// Returns the messages that the receiver has got, oldest first.
 pub(super) fn notifications(site: &Site) -> Result<Vec<String>> {
     Ok(site.desk.run(&format!("cat {RECEIVED}"))?.lines().map(String::from).collect())
 }
@@ -170,6 +175,7 @@ pub(super) fn expect_fills(site: &Site, count: usize) -> Result<()> {
 
 /// Fails if a text has a key, an access token, a password or the receiver's URL.
 pub(super) fn expect_no_secret(site: &Site, text: &str) -> Result<()> {
+    // Each line of these files is a secret, except the `-----BEGIN` and `-----END` lines of a key.
     let files = "binance.key desk/operator/*.token desk/operator/redis.password desk/bots/grid/token desk/*/tls/node.key";
     let secrets = site.desk.run(&format!("grep --no-filename --invert-match -e ----- {files}"))?;
     for secret in secrets.lines().chain([WEBHOOK_SECRET]) {

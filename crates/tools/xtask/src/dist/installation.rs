@@ -48,16 +48,18 @@ const FILES: [(&str, &str); 9] = [
 pub(super) fn install_and_purge(package: &Path) -> Result<()> {
     let machine = Machine::boot("new")?;
     machine.copy(package, PACKAGE)?;
-    let said = machine.run(&format!("dpkg --install {PACKAGE}"))?;
-    ensure!(said.contains("no node was started"), "{said}");
+    let printed = machine.run(&format!("dpkg --install {PACKAGE}"))?;
+    ensure!(printed.contains("no node was started"), "{printed}");
     for (file, expected) in FILES {
         let found = machine.run(&format!("stat --format='%a %U %G' {file}"))?;
         ensure!(found.trim() == expected, "{file}: {found}");
     }
+
     let units = "tenure.service tenure-backup.timer tenure-drill.timer";
     let state =
         machine.run(&format!("systemctl is-enabled {units} || true; systemctl is-active {units} || true"))?;
     ensure!(state == "disabled\n".repeat(3) + &"inactive\n".repeat(3), "{state}");
+
     machine.expect(&format!("systemd-analyze verify {units} 2>&1"), "")?;
     machine.expect("systemd-analyze verify tenure-backup@desk.timer tenure-drill@desk.timer 2>&1", "")?;
     for unit in SERVICES.map(|unit| unit.replace('@', "@desk")) {
@@ -72,6 +74,7 @@ pub(super) fn install_and_purge(package: &Path) -> Result<()> {
     )?;
     machine.run("echo secret > /srv/password && install -m 640 /srv/password /etc/tenure/redis.password")?;
     machine.run("mkdir /var/lib/tenure && mount -t tmpfs -o mode=755 tmpfs /var/lib/tenure")?;
+
     let checked = machine.run("tenure node check /etc/tenure/node.toml 2>&1")?;
     ensure!(!checked.contains("warning"), "{checked}");
     machine.run("systemctl enable --now tenure")?;
@@ -80,13 +83,15 @@ pub(super) fn install_and_purge(package: &Path) -> Result<()> {
     machine.wait(STATUS, "leader, term 1")?;
     println!("ok: the node runs as the user tenure, on a disk that was mounted at /var/lib/tenure");
 
+    // The next release is the same package with a higher version. An unchanged process id shows that the node
+    // was not restarted.
     let pid = machine.run(MAIN_PID)?;
     machine.run(&format!(
         "dpkg-deb --raw-extract {PACKAGE} /srv/next && sed -i 's/^Version: .*/&+next/' /srv/next/DEBIAN/control && \
          dpkg-deb -Znone --build /srv/next /srv/next.deb"
     ))?;
-    let said = machine.run("dpkg --install /srv/next.deb")?;
-    ensure!(said.contains("the running node was not restarted"), "{said}");
+    let printed = machine.run("dpkg --install /srv/next.deb")?;
+    ensure!(printed.contains("the running node was not restarted"), "{printed}");
     machine.expect(MAIN_PID, &pid)?;
     machine.run(&format!("dpkg --install {PACKAGE}"))?;
     machine.expect(MAIN_PID, &pid)?;
@@ -95,13 +100,15 @@ pub(super) fn install_and_purge(package: &Path) -> Result<()> {
     // The first backup waits for a cluster that never comes.
     machine.run(&format!("{CREATE} --port api=7201 && tenure setup install desk/operator"))?;
     machine.wait("systemctl is-active tenure-backup@desk.service || true", "activating")?;
+
     machine.run("dpkg --remove tenure")?;
     machine.expect("systemctl list-units --state=active --no-legend 'tenure*.timer'", "")?;
     let log = machine.run("journalctl --unit=tenure --output=cat")?;
     ensure!(log.contains("draining") && log.contains("stopped"), "the node was not drained: {log}");
     machine.expect("pgrep --count tenure || true", "0")?;
-    let said = machine.run("dpkg --purge tenure")?;
-    ensure!(said.contains("/var/lib/tenure was kept"), "{said}");
+
+    let printed = machine.run("dpkg --purge tenure")?;
+    ensure!(printed.contains("/var/lib/tenure was kept"), "{printed}");
     machine.run("test -d /var/lib/tenure/sled && test -f /etc/tenure/node.toml")?;
     println!("ok: a removal drains the node, and a purge keeps its data");
     Ok(())
@@ -111,6 +118,8 @@ pub(super) fn install_and_purge(package: &Path) -> Result<()> {
 pub(super) fn take_over(package: &Path) -> Result<()> {
     let machine = Machine::boot("old")?;
     machine.copy(package, PACKAGE)?;
+
+    // The present program stands in for the old one: only the unit differs.
     machine
         .run(&format!("dpkg-deb --fsys-tarfile {PACKAGE} | tar --extract --directory=/ ./usr/bin/tenure"))?;
     machine.run("mkdir /etc/tenure")?;
@@ -118,6 +127,8 @@ pub(super) fn take_over(package: &Path) -> Result<()> {
     machine.write("/etc/systemd/system/tenure.service", OLD_UNIT)?;
     machine.run("systemctl daemon-reload && systemctl start tenure")?;
     machine.wait("tenure init --endpoints 127.0.0.1:7101 2>&1 || true", "cluster founded with 1 nodes")?;
+
+    // The lease is the data that must survive. Its remaining time is cut off, because it changes.
     machine.wait(
         "tenure lease acquire desk --holder bot --ttl 1h > /dev/null 2>&1 && echo taken || true",
         "taken",
@@ -126,11 +137,13 @@ pub(super) fn take_over(package: &Path) -> Result<()> {
     let pid = machine.run(MAIN_PID)?;
     machine.expect("readlink /var/lib/tenure", "private/tenure")?;
 
-    let said = machine.run(&format!("dpkg --install {PACKAGE}"))?;
-    ensure!(said.contains("/etc/systemd/system/tenure.service replaces the unit"), "{said}");
+    let printed = machine.run(&format!("dpkg --install {PACKAGE}"))?;
+    ensure!(printed.contains("/etc/systemd/system/tenure.service replaces the unit"), "{printed}");
     machine.expect(MAIN_PID, &pid)?;
+
     // The temporary user of the running node has the same name.
     machine.run("grep --quiet ^tenure: /etc/passwd")?;
+
     machine.run(
         "rm /etc/systemd/system/tenure.service && systemctl daemon-reload && systemctl restart tenure",
     )?;
@@ -147,6 +160,7 @@ pub(super) fn install_archive(archive: &Path) -> Result<()> {
     let machine = Machine::boot("archive")?;
     machine.copy(archive, "/srv/tenure.tar.gz")?;
     machine.run(&format!("cd /srv && tar --extract --file=tenure.tar.gz && cd tenure-* && {commands}"))?;
+
     machine.run(CREATE)?;
     machine.run("tenure setup install desk/node1 && tenure setup install desk/operator")?;
     machine.expect(STATUS, "waiting for tenure init")?;

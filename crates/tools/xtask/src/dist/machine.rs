@@ -53,8 +53,10 @@ for attempt in $(seq 100); do
 	sleep 0.05
 done"#;
 
+/// A running machine. It ends when this is dropped.
 pub(super) struct Machine {
     pub(super) name: String,
+    /// The process of `unshare`, whose child is the machine's systemd.
     starter: Child,
     /// Process id of its systemd on the host.
     systemd: u32,
@@ -71,12 +73,14 @@ impl Machine {
         for directory in [&changes, &share] {
             std::fs::create_dir_all(directory)?;
         }
+
         // A host with both versions of cgroups has the second one here.
         let unified = Path::new("/sys/fs/cgroup/unified");
         let cgroups = if unified.exists() { unified } else { Path::new("/sys/fs/cgroup") };
         let cgroup = cgroups.join(format!("tenure-{name}-{}", std::process::id()));
         std::fs::create_dir(&cgroup)
             .context("a machine needs a control group of its own; run this as root")?;
+
         let mut remover = Command::new("sh");
         remover.args(["-c", REMOVE_GROUP]).arg(&cgroup).stdin(Stdio::piped()).stdout(Stdio::null());
         let remover = remover.spawn().context("cannot run sh")?;
@@ -106,6 +110,7 @@ impl Machine {
         Ok(machine)
     }
 
+    /// Finds the process id of the machine's systemd, and waits until it has started all units.
     fn wait_until_booted(&mut self) -> Result<()> {
         let deadline = Instant::now() + BOOTS_WITHIN;
         let starter = self.starter.id();
@@ -114,6 +119,7 @@ impl Machine {
                 self.starter.try_wait()?.is_none(),
                 "the machine ended while it booted; see the errors above"
             );
+
             let children = std::fs::read_to_string(format!("/proc/{starter}/task/{starter}/children"))?;
             if let Some(first) = children.split_whitespace().next() {
                 self.systemd = first.parse()?;
@@ -129,9 +135,15 @@ impl Machine {
 
     /// Runs a shell command in root's home, and returns what it printed.
     pub(super) fn run(&self, command: &str) -> Result<String> {
-        let ran = self.start(command)?;
-        ensure!(ran.status.success(), "{}$ {command}: {}: {}", self.name, ran.status, all_output(&ran));
-        Ok(String::from_utf8_lossy(&ran.stdout).into_owned())
+        let finished = self.start(command)?;
+        ensure!(
+            finished.status.success(),
+            "{}$ {command}: {}: {}",
+            self.name,
+            finished.status,
+            all_output(&finished)
+        );
+        Ok(String::from_utf8_lossy(&finished.stdout).into_owned())
     }
 
     /// Runs a command that prints JSON.
@@ -142,16 +154,17 @@ impl Machine {
 
     /// Fails unless a command fails, with a message that contains the cause.
     pub(super) fn expect_failure(&self, command: &str, cause: &str) -> Result<()> {
-        let ran = self.start(command)?;
-        let printed = all_output(&ran);
-        ensure!(!ran.status.success(), "{}$ {command}: succeeded: {printed}", self.name);
+        let finished = self.start(command)?;
+        let printed = all_output(&finished);
+        ensure!(!finished.status.success(), "{}$ {command}: succeeded: {printed}", self.name);
         ensure!(printed.contains(cause), "{}$ {command}: does not name {cause:?}: {printed}", self.name);
         Ok(())
     }
 
+    /// Runs a shell command in root's home until it ends, whatever its exit status.
     fn start(&self, command: &str) -> Result<Output> {
         let mut enter = Command::new("nsenter");
-        enter.args(self.entrance()).args(["sh", "-ec", &format!("cd\n{command}")]);
+        enter.args(self.nsenter_arguments()).args(["sh", "-ec", &format!("cd\n{command}")]);
         enter.stdin(Stdio::null()).output().context("cannot run nsenter")
     }
 
@@ -165,12 +178,12 @@ impl Machine {
              test \"$(cat {groups})\" = '{}' || {{ echo 'the machine has ended' >&2; exit 1; }}\n\
              exec nsenter {} bash -c \"cd; ${{*:-exec bash}}\"\n",
             own_groups.trim_end(),
-            self.entrance().join(" ")
+            self.nsenter_arguments().join(" ")
         ))
     }
 
     /// Returns the arguments with which `nsenter` runs the program that follows them in the machine.
-    fn entrance(&self) -> Vec<String> {
+    fn nsenter_arguments(&self) -> Vec<String> {
         let systemd = self.systemd.to_string();
         let enter = ["--target", &systemd, "--all", "--root", "--wd", "/usr/bin/env", "--ignore-environment"];
         enter.into_iter().chain(ENVIRONMENT).map(String::from).collect()
@@ -250,7 +263,7 @@ impl Drop for Machine {
     }
 }
 
-/// Repeats a check until it passes.
+/// Repeats a check until it passes. After [`SHOWN_WITHIN`] it returns the last error.
 pub(super) fn eventually<T>(check: impl Fn() -> Result<T>) -> Result<T> {
     let deadline = Instant::now() + SHOWN_WITHIN;
     loop {
@@ -264,8 +277,8 @@ pub(super) fn eventually<T>(check: impl Fn() -> Result<T>) -> Result<T> {
     }
 }
 
-fn all_output(ran: &Output) -> String {
-    String::from_utf8_lossy(&[&ran.stdout[..], &ran.stderr].concat()).into_owned()
+fn all_output(finished: &Output) -> String {
+    String::from_utf8_lossy(&[&finished.stdout[..], &finished.stderr].concat()).into_owned()
 }
 
 /// Returns the directory that all machines have as `/srv/backup`, like a network share.
@@ -275,16 +288,20 @@ pub(super) fn share() -> PathBuf {
 
 /// Returns the files of a minimal Debian, which are downloaded once.
 fn debian() -> Result<PathBuf> {
-    let (root, mark) = (target().join("tools/debian-root"), target().join("tools/debian-root.complete"));
-    // Files with other packages are replaced.
+    let root = target().join("tools/debian-root");
+    let mark = target().join("tools/debian-root.complete");
+
+    // The mark is written last, and lists the packages. Files without it, or with other packages, are replaced.
     if std::fs::read_to_string(&mark).is_ok_and(|packages| packages == PACKAGES) {
         return Ok(root);
     }
+
     ensure!(tools::is_root(), "a machine for the package needs root");
     tools::apt_install(&["debootstrap", "iproute2", "util-linux"])?;
     if root.exists() {
         std::fs::remove_dir_all(&root)?;
     }
+
     eprintln!("installing Debian {SUITE} in {} …", root.display());
     let options = ["--variant=minbase", PACKAGES, SUITE];
     output(Command::new("debootstrap").args(options).arg(&root).arg(MIRROR))?;

@@ -33,19 +33,21 @@ pub(super) fn steps_for_all_nodes(page: &str, heading: &str) -> Result<Vec<Step>
     Ok(repeat_for_all_nodes(&steps(page, heading)?))
 }
 
-/// The lines of the first node are the copy of its folder, and the commands on its machine that follow.
+/// Repeats the lines of the first node for the other two, with their names and addresses. These lines are the
+/// copy of its folder, and the commands on its machine that follow.
 fn repeat_for_all_nodes(steps: &[Step]) -> Vec<Step> {
     let mut all = Vec::new();
+    // A group is one step, with the steps on `node1` that follow it.
     for lines in steps.chunk_by(|_, next| next.host == "node1") {
         let count = if lines[0].command.contains("desk/node1 ") { 3 } else { 1 };
         for number in 1..=count {
-            let own = |text: &str| {
+            let for_this_node = |text: &str| {
                 text.replace("node1", &format!("node{number}"))
                     .replace("@10.0.0.1", &format!("@10.0.0.{number}"))
             };
             all.extend(lines.iter().map(|step| Step {
-                host: own(&step.host),
-                command: own(&step.command),
+                host: for_this_node(&step.host),
+                command: for_this_node(&step.command),
                 ..step.clone()
             }));
         }
@@ -53,14 +55,18 @@ fn repeat_for_all_nodes(steps: &[Step]) -> Vec<Step> {
     all
 }
 
+/// Does the work of [`blocks`] on the text of a page. A section ends at the next heading of the second level.
 fn blocks_of(text: &str, heading: &str, language: &str) -> Vec<String> {
     let section = text.lines().skip_while(|line| *line != heading).skip(1);
     let section: Vec<&str> = section.take_while(|line| !line.starts_with("## ")).collect();
     let section = section.join("\n");
+
+    // Every second part lies between two fences, and begins with its language.
     let blocks = section.split("```").skip(1).step_by(2);
     blocks.filter_map(|block| Some(block.strip_prefix(language)?.strip_prefix('\n')?.to_owned())).collect()
 }
 
+/// Parses a console block. A line `HOST$ COMMAND` begins a step, and the other lines are its output.
 fn steps_of(block: &str) -> Vec<Step> {
     let mut steps: Vec<Step> = Vec::new();
     for line in block.lines() {
@@ -68,9 +74,14 @@ fn steps_of(block: &str) -> Vec<Step> {
             Some((host, command)) if host.chars().all(char::is_alphanumeric) => {
                 steps.push(Step { host: host.into(), command: command.into(), output: String::new() });
             }
-            _ => steps.last_mut().into_iter().for_each(|step| step.output += &format!("{line}\n")),
+            _ => {
+                if let Some(step) = steps.last_mut() {
+                    step.output += &format!("{line}\n");
+                }
+            }
         }
     }
+
     for step in &mut steps {
         let shown = step.output.split('…').next().unwrap_or_default().trim_end().to_owned();
         step.output = shown;
@@ -90,6 +101,8 @@ mod tests {
         assert!(blocks_of(page, "## Three", "sh").is_empty());
     }
 
+    /// The first two lines copy and install the folder of node 1, so they come three times. The two lines for
+    /// the bot come once.
     #[test]
     fn only_lines_of_node_are_repeated() {
         let page = "desk$ scp desk/node1 root@10.0.0.1:\nnode1$ install node1\ndesk$ scp bot root@10.0.0.1:\nnode1$ install bot\n";

@@ -40,16 +40,20 @@ pub(super) fn test(site: &Site) -> Result<()> {
 /// Ends with a folder in which the third node has a mistyped address.
 fn before_folder(site: &Site) -> Result<()> {
     let desk = &site.desk;
-    refused(desk, &format!("{ACCOUNT} --symbols BTCUSDT"), "tenure setup create")?;
-    refused(desk, &format!("{TENURE} init"), "context")?;
-    refused(desk, CREATE, "2 are named")?;
-    refused(desk, &format!("{CREATE} --node node3=10.0.0.2"), "both have the address 10.0.0.2")?;
-    refused(desk, &format!("{CREATE} --node node3=10.0.0.300"), "10.0.0.300")?;
-    refused(desk, &format!("{CREATE} --node node3=10.0.0.3 --notify slack=binance.key"), "receiver slack")?;
+    expect_refusal(desk, &format!("{ACCOUNT} --symbols BTCUSDT"), "tenure setup create")?;
+    expect_refusal(desk, &format!("{TENURE} init"), "context")?;
+    expect_refusal(desk, CREATE, "2 are named")?;
+    expect_refusal(desk, &format!("{CREATE} --node node3=10.0.0.2"), "both have the address 10.0.0.2")?;
+    expect_refusal(desk, &format!("{CREATE} --node node3=10.0.0.300"), "10.0.0.300")?;
+    expect_refusal(
+        desk,
+        &format!("{CREATE} --node node3=10.0.0.3 --notify slack=binance.key"),
+        "receiver slack",
+    )?;
 
     desk.run(&format!("{CREATE} --node node3=10.0.0.33 --notify slack=slack.url"))?;
-    refused(desk, &format!("{CREATE} --node node3=10.0.0.3"), "tenure setup move")?;
-    refused(desk, &format!("{ACCOUNT} --symbols BTCUSDT,NOSUCHUSDT"), "NOSUCHUSDT")?;
+    expect_refusal(desk, &format!("{CREATE} --node node3=10.0.0.3"), "tenure setup move")?;
+    expect_refusal(desk, &format!("{ACCOUNT} --symbols BTCUSDT,NOSUCHUSDT"), "NOSUCHUSDT")?;
     desk.run(&format!("{ACCOUNT} --symbols BTCUSDT"))?;
 
     // A second cluster with the same name and the same addresses is the hardest to tell apart.
@@ -65,20 +69,28 @@ fn before_nodes(site: &Site) -> Result<()> {
 
     let first = site.machine("node1")?;
     first.run(&format!("dpkg-deb --extract {} /srv/unpacked", site.package))?;
-    refused(first, "/srv/unpacked/usr/bin/tenure setup install node1", "the package is not installed")?;
+    expect_refusal(
+        first,
+        "/srv/unpacked/usr/bin/tenure setup install node1",
+        "the package is not installed",
+    )?;
     for name in NODES {
         site.machine(name)?.run(&format!("apt install ./{}", site.package))?;
     }
 
-    refused(first, "tenure setup install node2", "10.0.0.2, which is not an address of this machine")?;
-    refused(site.machine("node3")?, "tenure setup install node3", "10.0.0.33, which is not an address")?;
-    refused(&site.desk, "tenure setup install desk/node1", "not an address of this machine")?;
-    refused(&site.desk, "tenure setup install desk", "the whole set-up folder")?;
+    expect_refusal(first, "tenure setup install node2", "10.0.0.2, which is not an address of this machine")?;
+    expect_refusal(
+        site.machine("node3")?,
+        "tenure setup install node3",
+        "10.0.0.33, which is not an address",
+    )?;
+    expect_refusal(&site.desk, "tenure setup install desk/node1", "not an address of this machine")?;
+    expect_refusal(&site.desk, "tenure setup install desk", "the whole set-up folder")?;
 
     first.run("cp -r node1 /srv/half && rm /srv/half/tls/node.key")?;
-    refused(first, "tenure setup install /srv/half", "node.key is missing")?;
+    expect_refusal(first, "tenure setup install /srv/half", "node.key is missing")?;
     first.run("cp -r node1 /srv/mine && chown -R nobody /srv/mine")?;
-    refused(first, "runuser -u nobody -- tenure setup install /srv/mine", "root")?;
+    expect_refusal(first, "runuser -u nobody -- tenure setup install /srv/mine", "root")?;
 
     // The unit fails only after all files are in place.
     let drop_in = "/run/systemd/system/tenure.service.d";
@@ -102,10 +114,10 @@ fn before_nodes(site: &Site) -> Result<()> {
 /// Ends with an initialised cluster.
 fn before_init(site: &Site) -> Result<()> {
     let (desk, third) = (&site.desk, site.machine("node3")?);
-    refused(desk, &format!("{TENURE} init"), "10.0.0.33")?;
+    expect_refusal(desk, &format!("{TENURE} init"), "10.0.0.33")?;
 
     desk.run("tenure setup move desk --node node3=10.0.0.3 && tenure setup install desk/operator")?;
-    refused(desk, &format!("{TENURE} init"), "10.0.0.3:7101")?;
+    expect_refusal(desk, &format!("{TENURE} init"), "10.0.0.3:7101")?;
     desk.run("scp -r desk/node3 root@10.0.0.3:")?;
     third.run("tenure setup install node3")?;
 
@@ -113,33 +125,37 @@ fn before_init(site: &Site) -> Result<()> {
     for name in NODES {
         site.machine(name)?.expect(evidence::ROLE, "waiting for tenure init")?;
     }
-    refused(desk, &format!("{TENURE} desk apply desk/desk.toml --reason first"), "not initialized")?;
-    refused(desk, &format!("{TENURE} status"), "not initialized")?;
-    refused(desk, BOT, "not initialized")?;
+    expect_refusal(desk, &format!("{TENURE} desk apply desk/desk.toml --reason first"), "not initialized")?;
+    expect_refusal(desk, &format!("{TENURE} status"), "not initialized")?;
+    expect_refusal(desk, BOT, "not initialized")?;
     desk.run(&format!("{TENURE} init")).map(drop)
 }
 
+/// Ends with the desk file applied. Tries the folders of the second cluster and of another node, and an
+/// installation over an edited file.
 fn after_init(site: &Site) -> Result<()> {
     let (desk, first) = (&site.desk, site.machine("node1")?);
-    refused(desk, BOT, "desk apply")?;
+    expect_refusal(desk, BOT, "desk apply")?;
     desk.run(&format!("{TENURE} desk apply desk/desk.toml --reason first"))?;
 
-    refused(first, "tenure setup install stranger", "another cluster of the name desk")?;
-    refused(first, "tenure setup install node2", "this machine holds node1, not node2")?;
-    refused(desk, "tenure setup install other/desk/operator", "not from this folder")?;
+    expect_refusal(first, "tenure setup install stranger", "another cluster of the name desk")?;
+    expect_refusal(first, "tenure setup install node2", "this machine holds node1, not node2")?;
+    expect_refusal(desk, "tenure setup install other/desk/operator", "not from this folder")?;
     desk.run(&format!("cd other && cp ../binance.key . && {ACCOUNT} --symbols BTCUSDT"))?;
-    refused(desk, &format!("cd other && {BOT}"), "certificate")?;
-    refused(desk, "tenure setup replace desk --node node3=10.0.0.4 --yes", "node3 works as node 3")?;
+    expect_refusal(desk, &format!("cd other && {BOT}"), "certificate")?;
+    expect_refusal(desk, "tenure setup replace desk --node node3=10.0.0.4 --yes", "node3 works as node 3")?;
 
     first.run("echo '# by hand' >> /etc/tenure/node.toml")?;
-    refused(first, "tenure setup install node1", "edited on this machine")
+    expect_refusal(first, "tenure setup install node1", "edited on this machine")
 }
 
-fn refused(machine: &Machine, command: &str, cause: &str) -> Result<()> {
+/// Fails unless a command fails with a message that contains `cause`, and leaves its machine unchanged.
+fn expect_refusal(machine: &Machine, command: &str, cause: &str) -> Result<()> {
     unchanged(&[machine], command, || machine.expect_failure(command, cause))
 }
 
-/// Fails if an action changes a file or a unit of these machines.
+/// Runs an action and returns its result. Fails if it changes a file or a unit of these machines. `what`
+/// names it in that message.
 pub(super) fn unchanged<T>(
     machines: &[&Machine],
     what: &str,

@@ -10,6 +10,7 @@ use super::site::{NODES, Site};
 
 const MAIN_PID: &str = "systemctl show --property=MainPID --value tenure";
 
+/// Runs each operation on a site that has followed the install page, and whose bot trades.
 pub(super) fn test(site: &mut Site) -> Result<()> {
     let (_, token) = evidence::active_bot(site)?;
     let processes = node_processes(site)?;
@@ -32,6 +33,7 @@ pub(super) fn test(site: &mut Site) -> Result<()> {
     Ok(())
 }
 
+/// Returns the process id of each node. Equal ids at two times show that none was restarted.
 fn node_processes(site: &Site) -> Result<Vec<String>> {
     NODES.into_iter().map(|name| site.machine(name)?.run(MAIN_PID)).collect()
 }
@@ -45,6 +47,7 @@ fn add_account(site: &Site) -> Result<()> {
         let installed = site.machine(name)?.json(&format!("tenure --output json setup install {name}"))?;
         ensure!(installed["changed"] == true && installed["restart_needed"] == false, "{installed}");
     }
+
     site.desk.run(&format!("{TENURE} desk apply desk/desk.toml --reason 'second account'"))?;
     evidence::expect_health(site)?;
 
@@ -57,6 +60,7 @@ fn add_account(site: &Site) -> Result<()> {
     site.desk.wait(&format!("{submit} | grep --count FILLED"), "1")
 }
 
+/// Follows the manual, and waits until each node serves its new certificate.
 fn renew_certificates(site: &Site) -> Result<()> {
     let fingerprint = "openssl x509 -noout -fingerprint";
     let issued = |name: &str| site.desk.run(&format!("{fingerprint} -in desk/{name}/tls/node.crt"));
@@ -72,6 +76,7 @@ fn renew_certificates(site: &Site) -> Result<()> {
     Ok(())
 }
 
+/// Runs the restore drill by the manual and once more as its unit. The audit log must show both as passed.
 fn drill(site: &Site) -> Result<()> {
     follow(site, "## Backups")?;
     site.desk.expect("systemctl is-active tenure-drill@desk.timer", "active")?;
@@ -79,6 +84,7 @@ fn drill(site: &Site) -> Result<()> {
     site.desk.expect(&format!("{TENURE} audit list --action 'drill restore' | grep --count passed"), "2")
 }
 
+/// Destroys the machine of node 3, expects a notification, and replaces it by the manual.
 fn replace_machine(site: &mut Site) -> Result<()> {
     let earlier = evidence::notifications(site)?.len();
     site.destroy("node3");
@@ -96,6 +102,8 @@ fn replace_machine(site: &mut Site) -> Result<()> {
     site.desk.run("systemctl start tenure-backup@desk.service").map(drop)
 }
 
+/// Destroys all machines of the nodes, and restores the cluster on new ones from the operator's backups. Its
+/// bot must trade again.
 fn restore(site: &mut Site) -> Result<()> {
     let old = evidence::status(site)?;
     let earlier = evidence::notifications(site)?.len();
@@ -129,6 +137,7 @@ fn restore(site: &mut Site) -> Result<()> {
         .map(drop)
 }
 
+/// Runs the commands of a section of the install page, those of node 1 for every node.
 fn follow(site: &Site, heading: &str) -> Result<()> {
     manual::steps_for_all_nodes(INSTALL, heading)?.iter().try_for_each(|step| site.follow(step))
 }

@@ -31,20 +31,24 @@ pub(super) fn build() -> Result<PathBuf> {
         &root().join("deploy/build-requirements.txt"),
     )?;
     let programs = python.parent().context("a program has a directory")?.to_owned();
+
     let paths = source_paths()?;
     let remap = |flag| paths.iter().map(move |(path, name)| format!("{flag}={path}={name}"));
     // Debuggers find the debug information by the build id.
-    let rust: Vec<_> =
+    let rust_flags: Vec<_> =
         remap("--remap-path-prefix").chain(["-Clink-arg=-Wl,--build-id=sha1".into()]).collect();
-    let c: Vec<_> = remap("-ffile-prefix-map").collect();
+    let c_flags: Vec<_> = remap("-ffile-prefix-map").collect();
+
     let mut build = cargo();
     build.args(["zigbuild", "--locked", "--profile", "dist", "--package", "tenure"]);
     build.args(["--target", &format!("{TARGET}.{GLIBC}")]);
+
     // In the usual build directory, the profile would write into the directory of the results.
     let directory = target().join("dist-build");
     build.envs([tools::search_path("PATH", &[programs])?]).env("CARGO_TARGET_DIR", &directory);
-    build.env("CARGO_INCREMENTAL", "0").env("CARGO_ENCODED_RUSTFLAGS", rust.join("\u{1f}"));
-    build.env("CFLAGS", c.join(" ")).env("CXXFLAGS", c.join(" "));
+    build.env("CARGO_INCREMENTAL", "0").env("CARGO_ENCODED_RUSTFLAGS", rust_flags.join("\u{1f}"));
+    build.env("CFLAGS", c_flags.join(" ")).env("CXXFLAGS", c_flags.join(" "));
+
     if !succeeds(&mut build)? {
         bail!("the build failed; see the errors above");
     }
@@ -56,6 +60,7 @@ fn source_paths() -> Result<[(String, String); 3]> {
     let cargo_home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
     let cargo_home = cargo_home.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".cargo")));
     let cargo_home = cargo_home.context("set HOME or CARGO_HOME")?;
+
     let rustc = |argument| output(Command::new("rustc").current_dir(root()).arg(argument));
     let (sysroot, version) = (rustc("--print=sysroot")?, rustc("-vV")?);
     let commit = version.lines().find_map(|line| line.strip_prefix("commit-hash: "));
@@ -73,12 +78,15 @@ pub(super) fn split(binary: &Path, release: &Release) -> Result<PathBuf> {
     let program = stripped();
     let directory = program.parent().context("a program has a directory")?;
     std::fs::create_dir_all(directory)?;
+
     let debug = directory.join("tenure.debug");
     quietly(Command::new("objcopy").arg("--only-keep-debug").arg(binary).arg(&debug))?;
     std::fs::set_permissions(&debug, Permissions::from_mode(0o644))?;
+
     // The link names the file, so that debuggers find it beside the program.
     let strip = ["--strip-all", "--remove-section=.comment", "--add-gnu-debuglink=tenure.debug"];
     quietly(Command::new("objcopy").current_dir(directory).args(strip).arg(binary).arg(&program))?;
+
     let packed = results().join(format!("tenure-{}.debug.zst", release.version));
     quietly(
         Command::new("zstd").args(["--quiet", "--force", "-10", "-T0"]).arg(&debug).arg("-o").arg(packed),

@@ -54,7 +54,8 @@ impl Site {
         Ok(site)
     }
 
-    /// Starts the exchange and the receiver, and writes the operator's files for them.
+    /// Starts the world outside the cluster on the operator's machine: the exchange, with a certificate for
+    /// Binance's names, and the receiver of notifications. Writes the operator's files for them.
     fn start_outside(&self) -> Result<()> {
         let names = EXCHANGE_HOSTS.map(|host| format!("DNS:{host}")).join(",");
         let certify = "openssl req -x509 -newkey ed25519 -noenc -days 7";
@@ -71,16 +72,16 @@ impl Site {
              systemd-run --unit=outside --same-dir python3 outside.py",
             self.package
         ))?;
-        self.lead_outside(&self.desk)?;
+        self.redirect_exchange(&self.desk)?;
 
         let ping = format!("https://{}/api/v3/ping", EXCHANGE_HOSTS[0]);
-        self.desk.wait(&get(&ping), "{}")?;
+        self.desk.wait(&get_command(&ping), "{}")?;
         self.desk.write("slack.url", &format!("http://{DESK_ADDRESS}:8000/{WEBHOOK_SECRET}\n"))?;
         self.desk.write("binance.key", &self.api_key("main")?)
     }
 
     /// Makes a machine find and trust the simulated exchange.
-    fn lead_outside(&self, machine: &Machine) -> Result<()> {
+    fn redirect_exchange(&self, machine: &Machine) -> Result<()> {
         let authority = self.desk.run("cat /srv/outside/outside.crt")?;
         machine.write("/usr/local/share/ca-certificates/outside.crt", &authority)?;
         machine.run(&format!(
@@ -98,7 +99,7 @@ impl Site {
         machine.run("mkdir --parents --mode=700 .ssh")?;
         machine.write(".ssh/authorized_keys", &self.desk.run("cat .ssh/id_ed25519.pub")?)?;
         machine.write("/opt/grid.py", include_str!("grid.py"))?;
-        self.lead_outside(&machine)?;
+        self.redirect_exchange(&machine)?;
         self.others.insert(address.to_owned(), machine);
         Ok(())
     }
@@ -140,12 +141,12 @@ impl Site {
 
     /// Returns a document of the exchange's control port, such as `ledger`.
     pub(super) fn exchange(&self, document: &str) -> Result<Value> {
-        self.desk.json(&get(&format!("http://127.0.0.1:7901/{document}")))
+        self.desk.json(&get_command(&format!("http://127.0.0.1:7901/{document}")))
     }
 }
 
 /// Returns a command that prints the document at a URL. The machines have no curl.
-fn get(url: &str) -> String {
+fn get_command(url: &str) -> String {
     format!(
         "python3 -c 'import sys, urllib.request as web; print(web.urlopen(sys.argv[1]).read().decode())' {url}"
     )

@@ -19,6 +19,7 @@ const PROGRAMS: [&str; 3] = ["apt", "scp", "tenure"];
 /// Characters with which a line could run several commands, write a file, or set a variable for later ones.
 const SHELL_SYNTAX: [char; 8] = [';', '&', '|', '<', '>', '$', '`', '\\'];
 
+/// Installs a cluster by the page and checks it. Then it runs every command again, which must change nothing.
 pub(super) fn test(site: &Site) -> Result<()> {
     let steps = manual::steps_for_all_nodes(INSTALL, HEADING)?;
     let commands = different_commands(&steps)?;
@@ -54,6 +55,7 @@ fn is_init(step: &Step) -> bool {
     step.command.ends_with(" init")
 }
 
+/// Fails unless the nodes wait for `tenure init`, and already refuse anonymous callers.
 fn expect_waiting(site: &Site) -> Result<()> {
     evidence::expect_closed(site)?;
     for name in NODES {
@@ -86,6 +88,7 @@ fn different_commands(steps: &[Step]) -> Result<BTreeSet<String>> {
 mod tests {
     use super::*;
 
+    /// Returns the number of different commands among these lines.
     fn count(commands: &[String]) -> Result<usize> {
         let step =
             |command: &String| Step { host: "desk".into(), command: command.clone(), output: String::new() };

@@ -28,6 +28,7 @@ pub(crate) enum Part {
     Scripts,
 }
 
+/// Runs the parts in `only`, or all if it is empty. The first failure ends the run with an error.
 pub(crate) fn test(only: &[Part]) -> Result<bool> {
     let package = result(".deb")?;
     let parts = if only.is_empty() { Part::value_variants() } else { only };

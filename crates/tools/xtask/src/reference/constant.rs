@@ -37,6 +37,7 @@ pub(super) fn evaluate(source: &Source, expression: &Expr) -> Result<u64> {
             ("Duration::from_secs", Some(count)) => Ok(1000 * evaluate(source, count)?),
             (function, _) => bail!("the call of {function} is not understood"),
         },
+        // A constant of this file, or one such as `domain::limits::KEYS_MAX`.
         _ => match path(expression).as_slice() {
             [name] => value_of(source, name),
             [crate_name, module, name] if module == "limits" => value_of(&limits_of(crate_name)?, name),
@@ -61,6 +62,8 @@ pub(super) fn time(milliseconds: u64) -> (u64, &'static str) {
     in_largest_unit(milliseconds, &TIME_UNITS)
 }
 
+/// Returns the value in the first of the `units` that divides it. They are sorted from the largest to the
+/// smallest.
 fn in_largest_unit(value: u64, units: &[(&'static str, u64)]) -> (u64, &'static str) {
     let (unit, factor) =
         units.iter().find(|(_, factor)| value.is_multiple_of(*factor)).expect("the last factor is 1");

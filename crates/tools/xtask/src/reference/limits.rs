@@ -75,6 +75,7 @@ const TABLES: [(&str, &str, &str); 12] = [
     ),
 ];
 
+/// Returns the generated tables, each under the name of its marker in the page.
 pub(super) fn blocks() -> Result<Vec<Block>> {
     let mut blocks = Vec::new();
     for (marker, crate_name, names) in TABLES {
@@ -88,7 +89,7 @@ pub(super) fn blocks() -> Result<Vec<Block>> {
     Ok(blocks)
 }
 
-/// Returns the rows of these constants. Neighbours that share a doc comment share a row.
+/// Returns name, value and meaning of these constants. Neighbours that share a doc comment share a row.
 fn rows(source: &Source, names: &str) -> Result<Vec<[String; 3]>> {
     let mut rows: Vec<[String; 3]> = Vec::new();
     for name in names.split_whitespace() {
@@ -174,6 +175,7 @@ mod tests {
         );
     }
 
+    /// `GONE` does not exist, and the generator cannot compute the division in `HALF`.
     #[test]
     fn unreadable_constant_is_named() {
         assert_eq!(rows_of("GONE").unwrap_err().to_string(), "limits.rs: GONE is missing");

@@ -43,6 +43,7 @@ pub(super) fn table<const N: usize>(head: [&str; N], rows: &[[String; N]]) -> St
     table
 }
 
+/// Replaces each run of whitespace, line breaks included, by one space.
 pub(super) fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -60,6 +61,7 @@ pub(super) fn link_pages(text: &str, read: impl Fn(&str) -> Result<String>) -> R
     let mut linked = String::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("docs/") {
+        // A full stop at the end belongs to the sentence, not to the path.
         let is_part = |letter: char| letter.is_alphanumeric() || "-_./#".contains(letter);
         let length = after.find(|letter| !is_part(letter)).unwrap_or(after.len());
         let target = after[..length].trim_end_matches('.');
@@ -76,6 +78,7 @@ pub(super) fn link_pages(text: &str, read: impl Fn(&str) -> Result<String>) -> R
     Ok(linked + rest)
 }
 
+/// Returns the text of the heading that has this anchor.
 fn heading(page: &str, wanted: &str) -> Option<String> {
     let line = page.lines().find(|line| line.starts_with('#') && anchor(line) == wanted)?;
     Some(line.trim_start_matches('#').trim().to_owned())
@@ -89,6 +92,8 @@ pub(super) fn without_item_links(text: &str) -> String {
         && let Some((name, after)) = link.split_once("`]")
     {
         plain += &format!("{before}`{name}`");
+
+        // A target in parentheses right after the link goes with it.
         rest = match after.split_once(')') {
             Some((_, after_target)) if after.starts_with('(') => after_target,
             _ => after,

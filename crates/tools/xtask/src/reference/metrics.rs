@@ -1,6 +1,6 @@
 //! The tables of `docs/metrics.md`: one for each list in the node's `CATALOGUE`, below the doc comment of that list.
 //!
-//! An entry of a list is `gauge(NAME, HELP, READER)`, or the same with `counter` or `histogram`. It does not declare its labels, so
+//! An entry of a list is `gauge(NAME, HELP, READER)`, or the same with `counter` or `histogram`. The *reader* is the closure that produces its samples. An entry does not declare its labels, so
 //! they are taken from the code of the reader.
 
 use std::collections::BTreeSet;
@@ -26,6 +26,7 @@ pub(super) fn blocks() -> Result<Vec<Block>> {
     blocks_of(&Source::read_folder(FOLDER)?)
 }
 
+/// Returns a block for each list that `CATALOGUE` names, in its order.
 fn blocks_of(sources: &[Source]) -> Result<Vec<Block>> {
     let (source, catalogue) = find_list(sources, "CATALOGUE")?;
     let mut blocks = Vec::new();
@@ -36,6 +37,7 @@ fn blocks_of(sources: &[Source]) -> Result<Vec<Block>> {
     Ok(blocks)
 }
 
+/// Returns the block of one list of metrics: its doc comment and its table.
 fn block(sources: &[Source], name: &str) -> Result<Block> {
     let (source, list) = find_list(sources, name)?;
     let mut rows = Vec::new();
@@ -47,11 +49,13 @@ fn block(sources: &[Source], name: &str) -> Result<Block> {
     Ok(Block { name: name.to_lowercase(), text: format!("{}\n\n{table}", doc(&list.attrs)) })
 }
 
+/// Returns the constant with this name, and the file that has it.
 fn find_list<'a>(sources: &'a [Source], name: &str) -> Result<(&'a Source, &'a ItemConst)> {
     let found = sources.iter().find_map(|source| Some((source, source.constant(name)?)));
     found.with_context(|| format!("{FOLDER}: {name} is missing"))
 }
 
+/// Returns the expressions of a constant of the form `&[…]`.
 fn elements<'a>(source: &Source, list: &'a ItemConst) -> Result<impl Iterator<Item = &'a Expr> + use<'a>> {
     if let Expr::Reference(reference) = &*list.expr
         && let Expr::Array(array) = &*reference.expr
@@ -61,6 +65,7 @@ fn elements<'a>(source: &Source, list: &'a ItemConst) -> Result<impl Iterator<It
     bail!(source.at(format!("{} must have the form &[…]", list.ident)))
 }
 
+/// Returns name, type, labels and help text of an entry such as `gauge(NAME, HELP, READER)`.
 fn row(sources: &[Source], entry: &Expr) -> Result<[String; 4]> {
     let Expr::Call(call) = entry else { bail!("it must be a call of one of {TYPES:?}") };
     let kind = path(&call.func).join("::");
@@ -95,10 +100,14 @@ fn labels(sources: &[Source], reader: &Expr) -> Option<BTreeSet<String>> {
 #[derive(Default)]
 struct LabelSearch<'a> {
     sources: &'a [Source],
+    /// Functions whose bodies were visited. None is visited twice, so a recursion ends.
     followed: BTreeSet<String>,
+    /// Whether a function of [`WITH_LABEL`] or [`WITHOUT_LABEL`] is called.
     calls_constructor: bool,
+    /// Whether the name of a label is no string literal, and so cannot be read here.
     has_computed_label: bool,
     labels: BTreeSet<String>,
+    /// String literals at the start of tuples.
     pair_keys: BTreeSet<String>,
 }
 
@@ -137,6 +146,7 @@ impl<'a> Visit<'a> for LabelSearch<'a> {
 mod tests {
     use super::*;
 
+    /// Returns the generated block for a catalogue with this one entry.
     fn text_of(entry: &str) -> Result<String> {
         let code = format!(
             r#"const CATALOGUE: L = &[desk::ORDERS];

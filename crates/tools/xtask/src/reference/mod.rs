@@ -52,6 +52,7 @@ pub(crate) fn fix() -> Result<bool> {
     Ok(true)
 }
 
+/// Returns the page as it should be: its text by hand, with newly generated blocks between the markers.
 fn current_text(page: &str, generator: Generator) -> Result<String> {
     let mut blocks = generator()?;
     for block in &mut blocks {

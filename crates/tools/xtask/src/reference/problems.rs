@@ -1,4 +1,7 @@
 //! The tables of `docs/problems.md`: one for each group of the diagnosis's codes, and one for each enum whose notes become problems.
+//!
+//! A *note* is a problem that another crate reports and documents: the risk checks of the API, or the
+//! leader's controller.
 
 use anyhow::{Context, Result, ensure};
 use syn::parse::ParseStream;
@@ -25,6 +28,7 @@ struct Code {
     doc: String,
 }
 
+/// Returns the tables of the diagnosis's own codes, and then those of the notes.
 pub(super) fn blocks() -> Result<Vec<Block>> {
     let risk = Source::read(RISK_CODES)?;
     let leader = Source::read(LEADER_NOTES)?;
@@ -54,6 +58,7 @@ fn diagnosis_blocks(source: &Source, notes: &[Block]) -> Result<Vec<Block>> {
     Ok(blocks)
 }
 
+/// Returns the table of one group. A code whose doc comment names no severity is a warning.
 fn block(source: &Source, group: &Group) -> Result<Block> {
     let mut rows = Vec::new();
     for Code { name, doc } in &group.codes {
@@ -63,7 +68,8 @@ fn block(source: &Source, group: &Group) -> Result<Block> {
     Ok(Block { name: group.name.clone(), text: table(["code", "severity", "meaning", "next step"], &rows) })
 }
 
-/// Returns the variants of an enum, under the codes that `method` returns for them.
+/// Returns the variants of an enum, under the codes that `method` returns for them. `marker` names their
+/// table in the page.
 fn enum_group(source: &Source, enumeration: &str, method: &str, marker: &str) -> Result<Group> {
     let item =
         source.enumeration(enumeration).with_context(|| source.at(format!("{enumeration} is missing")))?;

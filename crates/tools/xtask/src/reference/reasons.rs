@@ -39,6 +39,8 @@ pub(super) fn blocks() -> Result<Vec<Block>> {
     Ok(vec![Block { name: "reasons".into(), text }])
 }
 
+/// Returns a row for each reason, from the three files that define it and map it to an HTTP status and to an
+/// exit code.
 fn rows(reasons: &Source, http: &Source, command_line: &Source) -> Result<Vec<[String; 6]>> {
     let mut rows = Vec::new();
     for Reason { doc, variant, name, grpc_code } in reasons.macro_entries("reasons", parse_reason)? {
@@ -61,6 +63,7 @@ fn parse_reason(input: ParseStream) -> syn::Result<Reason> {
     Ok(Reason { doc, variant, name, grpc_code })
 }
 
+/// Returns the status that the HTTP API gives a reason. `reason` is the name of its variant.
 fn http_status(http: &Source, reason: &str) -> Result<u16> {
     let status = member(http.arm("status_and_next", "Reason", reason)?, "StatusCode");
     let known = HTTP_STATUSES.iter().find(|(name, _)| Some(*name) == status.as_deref());
@@ -69,6 +72,8 @@ fn http_status(http: &Source, reason: &str) -> Result<u16> {
     Ok(*number)
 }
 
+/// Returns the exit code of the command line for a reason: the number of the variant of `Exit` that it is
+/// mapped to.
 fn exit_code(command_line: &Source, reason: &str) -> Result<u64> {
     let unknown = || command_line.at(format!("the exit code of {reason} is no numbered variant of Exit"));
     let exit = member(command_line.arm("from_status", "Reason", reason)?, "Exit").with_context(unknown)?;
@@ -95,6 +100,7 @@ fn upper_snake_case(name: &str) -> String {
 mod tests {
     use super::*;
 
+    /// Returns the rows for one entry of `reasons!`. Only `Fenced` has both an HTTP status and an exit code.
     fn rows_of(entry: &str) -> Result<Vec<[String; 6]>> {
         let http = "fn status_and_next() { match reason {
             Reason::Limit => StatusCode::TOO_MANY_REQUESTS,

@@ -27,6 +27,7 @@ pub(super) fn blocks() -> Result<Vec<Block>> {
     Ok(vec![Block { name: "settings".into(), text: sections(&Source::read_folder(FOLDER)?)? }])
 }
 
+/// Returns the Markdown of all sections, beginning with the fields of the struct `Config`.
 fn sections(sources: &[Source]) -> Result<String> {
     let mut page = Page { sources, text: String::new(), first_use: BTreeMap::new() };
     let (source, config) =
@@ -35,6 +36,7 @@ fn sections(sources: &[Source]) -> Result<String> {
     Ok(page.text)
 }
 
+/// The text that is being written, and the files in which types are looked up.
 struct Page<'a> {
     sources: &'a [Source],
     text: String,
@@ -58,6 +60,7 @@ impl<'a> Page<'a> {
 
             let (wrapper, inner) = type_names(&field.ty);
             if let Some(section) = self.structure(&inner) {
+                // A map is a section for each name that the user chooses.
                 let key = if wrapper == "BTreeMap" { format!("{key}.NAME") } else { key };
                 sections.push((key, comment, section));
             } else {
@@ -65,6 +68,7 @@ impl<'a> Page<'a> {
                 values += &self.enumeration(&inner).map(explained_values).unwrap_or_default();
             }
         }
+
         if !rows.is_empty() {
             self.text += &format!("\n{}", table(["setting", "type", "default", "meaning"], &rows));
         }
@@ -72,6 +76,7 @@ impl<'a> Page<'a> {
             self.text += &format!("\n{values}");
         }
 
+        // A struct that several sections share is listed only in the first.
         for (key, comment, (source, section)) in sections {
             self.text += &format!("\n## `[{key}]`\n\n{comment}\n");
             if let Some(first) = self.first_use.get(&section.ident.to_string()) {
@@ -84,6 +89,7 @@ impl<'a> Page<'a> {
         Ok(())
     }
 
+    /// Returns name, type, default and meaning of one setting of the struct `owner`.
     fn row(&self, source: &Source, owner: &ItemStruct, field: &Field) -> Result<[String; 4]> {
         let comment = one_line(&doc(&field.attrs));
         let (meaning, default) = match comment.split_once(" Default: ") {
@@ -93,6 +99,7 @@ impl<'a> Page<'a> {
         Ok([code_list([name(field)]), self.shown_type(field)?, default, meaning.to_owned()])
     }
 
+    /// Returns the type of a setting in the words of the manual, or the values of an enum.
     fn shown_type(&self, field: &Field) -> Result<String> {
         let (wrapper, inner) = type_names(&field.ty);
         let shown = match (wrapper.as_str(), inner.as_str()) {
@@ -117,6 +124,7 @@ impl<'a> Page<'a> {
 
     /// Returns the value that `serde` gives a setting that the file lacks.
     fn default(&self, source: &Source, owner: &ItemStruct, field: &Field) -> Result<String> {
+        // With `#[serde(default)]` on the struct, every missing setting comes from its `impl Default`.
         if has_serde_default(&owner.attrs)? {
             let value = field_of_default(source, owner, field).context("`impl Default` does not set it")?;
             return shown_value(source, value);
@@ -129,6 +137,7 @@ impl<'a> Page<'a> {
             ("Vec", _) | ("", "String") => Ok(NONE.into()),
             ("", "bool") => Ok("`false`".into()),
             _ => {
+                // Only an enum with a variant `#[default]` is understood.
                 let mut variants = self.enumeration(&inner).into_iter().flat_map(|choice| &choice.variants);
                 let is_default = |attribute: &Attribute| attribute.path().is_ident("default");
                 let variant = variants.find(|variant| variant.attrs.iter().any(is_default));
@@ -181,8 +190,8 @@ fn explained_values(choice: &ItemEnum) -> String {
 }
 
 /// Returns the names of a type's wrapper and of its content: `("Option", "String")`, or `("", "bool")`.
-fn type_names(of: &Type) -> (String, String) {
-    let Type::Path(named) = of else { return Default::default() };
+fn type_names(field_type: &Type) -> (String, String) {
+    let Type::Path(named) = field_type else { return Default::default() };
     let Some(last) = named.path.segments.last() else { return Default::default() };
     if let PathArguments::AngleBracketed(generics) = &last.arguments
         && let Some(GenericArgument::Type(inner)) = generics.args.last()
@@ -205,6 +214,8 @@ fn serde_options(attributes: &[Attribute]) -> Result<Vec<Meta>> {
     Ok(options)
 }
 
+/// Whether there is a plain `#[serde(default)]`. Fails for `default = "function"`, whose value cannot be read
+/// here.
 fn has_serde_default(attributes: &[Attribute]) -> Result<bool> {
     match serde_options(attributes)?.iter().find(|option| option.path().is_ident("default")) {
         None => Ok(false),
@@ -234,12 +245,14 @@ fn field_of_default<'a>(source: &'a Source, owner: &ItemStruct, field: &Field) -
 fn shown_value(source: &Source, value: &Expr) -> Result<String> {
     let written = match (value, path(value).as_slice()) {
         (_, [name]) if name == "None" => return Ok(NONE.into()),
+        // `Mode::Off`
         (_, [owner, variant]) if source.enumeration(owner).is_some() => spelled(variant),
         (Expr::Call(call), _) if path(&call.func) == ["Vec", "new"] => return Ok(NONE.into()),
         (Expr::Call(call), _) if path(&call.func) == ["Size"] && call.args.len() == 1 => {
             let (number, unit) = size(evaluate(source, &call.args[0])?);
             format!("{number}{unit}")
         }
+        // `"text".into()`
         (Expr::MethodCall(call), _) if call.method == "into" => {
             string(&call.receiver).context("its default is not understood")?
         }
@@ -252,6 +265,8 @@ fn shown_value(source: &Source, value: &Expr) -> Result<String> {
 mod tests {
     use super::*;
 
+    /// Returns the page for a config file whose only sections, `[logs.NAME]`, have the struct `Log` of this
+    /// source text.
     fn text_of(section: &str) -> Result<String> {
         let code = format!(
             "struct Config {{
@@ -292,6 +307,8 @@ mod tests {
         assert!(text_of(section).unwrap().ends_with("| `segment` | size | `64MiB` | Segment. |\n"));
     }
 
+    /// The fields lack a doc comment, have an unknown type, are renamed, and take their default from a
+    /// function.
     #[test]
     fn unreadable_setting_is_named() {
         for field in [

@@ -132,6 +132,7 @@ pub(super) struct CodeDoc {
 }
 
 impl CodeDoc {
+    /// Splits a doc comment into its parts. Fails if it lacks `* Next: …`, or has another list item.
     pub(super) fn parse(doc: &str) -> Result<Self> {
         let (rest, next) =
             doc.split_once("\n* Next: ").context("the doc comment needs a meaning and `* Next: …`")?;
@@ -162,7 +163,7 @@ pub(super) fn path(expression: &Expr) -> Vec<String> {
     }
 }
 
-/// Returns `Y` of the only path `owner::Y` in an expression.
+/// Returns `Y` of the only path `owner::Y` in an expression, or `None` if there is none or more than one.
 pub(super) fn member(expression: &Expr, owner: &str) -> Option<String> {
     let mut members = Members { owner, names: Vec::new() };
     members.visit_expr(expression);

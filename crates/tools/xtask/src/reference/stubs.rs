@@ -73,6 +73,7 @@ fn generate() -> Result<Option<Stubs>> {
     read(&output.path().join("tenure/v1")).map(Some)
 }
 
+/// Returns a Python that has the pinned generator, which is installed unless it is present.
 fn install() -> Result<PathBuf> {
     let is_installed = |name: &&str| quietly(Command::new(name).arg("--version")).is_ok();
     let interpreter = INTERPRETERS.into_iter().find(is_installed);
@@ -83,6 +84,7 @@ fn install() -> Result<PathBuf> {
     libraries::environment_of(interpreter, &target().join("tools/stubs-venv"), &wanted)
 }
 
+/// Reads the generated files of a directory.
 fn read(directory: &Path) -> Result<Stubs> {
     let mut stubs = Stubs::new();
     for entry in fs::read_dir(directory).with_context(|| directory.display().to_string())? {

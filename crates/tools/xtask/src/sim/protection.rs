@@ -30,6 +30,7 @@ pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option
     let started = Instant::now();
     let runs = run_all(program, &flags, &Vec::from_iter(first..first + count))?;
 
+    // The same seed must give the same run, or no failure could be repeated.
     let again = super::run(program, &flags, first, None)?;
     let is_deterministic = runs.iter().all(|run| run.seed != first || run.summary == again.summary);
     if !is_deterministic {
@@ -45,6 +46,7 @@ pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option
     }
     print_findings(&runs);
 
+    // The simulation exits with 3 if too little happened for a verdict.
     let conclusive = runs.iter().filter(|run| run.code != Some(3)).count();
     let seconds = started.elapsed().as_secs();
     println!(
@@ -59,11 +61,13 @@ pub(crate) fn one(program: &Path, seed: u64, level: Option<u32>) -> Result<bool>
     succeeds(Command::new(program).args(flags(level)).args(["--seed", &seed.to_string()]))
 }
 
+/// Returns the flags of the simulation for a run of protection, at this feature level or at the newest.
 fn flags(level: Option<u32>) -> Vec<String> {
     let level = level.into_iter().flat_map(|level| ["--level".to_owned(), level.to_string()]);
     [FLAG.to_owned()].into_iter().chain(level).collect()
 }
 
+/// Prints the sums over the summaries of all runs, and for each kind of harm the first seed that shows it.
 fn print_findings(runs: &[Run]) {
     println!("{}", serde_json::json!(sums(runs, "counts")));
     println!("pairs of action and fault that no seed has reached: {}", unreached(runs, "pairs"));
