@@ -1,5 +1,5 @@
-//! Shows that the limits stop endless scripts, and measures how long a run takes. In a program built with
-//! `panic = "abort"`, the first script that exceeds a limit would abort the process instead.
+//! Shows that the limits stop endless scripts, and measures how long a run takes. A Luau that threw C++
+//! exceptions would abort a release build at the first limit instead.
 //!
 //!     cargo run --release -p lua --example limits
 

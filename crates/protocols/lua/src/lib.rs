@@ -51,9 +51,11 @@
 //! `machine` and `prelude.lua` (the environment of a script); `dialect` and `wording` (differences between Lua 5.1 and
 //! Luau); `convert`, `number`, `arguments`; `library`, `json`, `structs`, `msgpack`, `bits`, `random` (libraries).
 //!
-//! Luau raises errors as C++ exceptions, which cross Rust frames. A program with this engine must therefore be built with
-//! unwinding: with `panic = "abort"` the first script that exceeds a limit aborts the process. To check a build, run
-//! `cargo run --release -p lua --example limits`.
+//! Luau raises errors with `longjmp`, which skips destructors. mlua raises an error of a Rust function only after that has
+//! returned, so the code here must call Luau through mlua alone.
+
+// Links Luau.
+use luau_sys as _;
 
 mod arguments;
 mod bits;

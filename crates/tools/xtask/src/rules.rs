@@ -33,7 +33,8 @@ const OURS: [(&str, &[&str]); 39] = [
     // It takes only the connections from `venue`.
     ("tenure-notify", &["diagnosis", "domain", "text", "venue", "wire"]),
     // Pure mechanism: it knows no other crate.
-    ("lua", &[]),
+    ("luau-sys", &[]),
+    ("lua", &["luau-sys"]),
     ("tls", &["text"]),
     // Simulates another party's system: it knows no other crate.
     ("venue-sim", &[]),

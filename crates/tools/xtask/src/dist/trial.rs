@@ -49,7 +49,7 @@ pub(crate) fn test(only: &[Part]) -> Result<bool> {
             Part::Mistakes => mistakes::test(&Site::boot(&package)?)?,
             Part::Ansible => ansible::test(&Site::boot(&package)?)?,
             Part::Scripts => {
-                // Another linker and another C++ library than in all other tests: errors of scripts are C++ exceptions.
+                // Another linker and another C++ library than in all other tests: Luau is C++, and jumps across Rust frames.
                 let scripts = ["parallel::redis::scripts::"];
                 ensure!(
                     crate::test::with_program(&program::stripped(), &scripts, Vec::new())?,
