@@ -233,7 +233,7 @@ impl Bot {
 /// Checks the format of a desk file. The cluster checks its values.
 fn check_desk(path: PathBuf) -> Result<PathBuf, String> {
     let text = text::file::read(&path).map_err(|error| format!("desk {path:?} cannot be read: {error}"))?;
-    let desk = toml::from_str::<tenure_json::desk::Desk>(&text)
+    let desk = tenure_json::desk::Desk::from_toml(&text)
         .map_err(|error| format!("desk {path:?}: {}", error.to_string().trim_end()))?;
 
     // The measurements would net LONG against SHORT, and take stops and amendments for mismatches and duplicates.

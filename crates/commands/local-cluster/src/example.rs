@@ -33,12 +33,12 @@ pub async fn add_futures_example(client: &Client) -> Result<()> {
 }
 
 pub fn example() -> Desk {
-    toml::from_str(EXAMPLE).expect("a test parses it")
+    Desk::from_toml(EXAMPLE).expect("a test parses it")
 }
 
 /// Returns the desk with the records of the futures example that it lacks; `None` if it has the account.
 fn with_futures(mut desk: v1::Configuration) -> Option<v1::Configuration> {
-    let futures: Desk = toml::from_str(FUTURES_EXAMPLE).expect("a test parses it");
+    let futures = Desk::from_toml(FUTURES_EXAMPLE).expect("a test parses it");
     let v1::Configuration { mut venues, mut accounts, mut strategies, .. } = futures.into();
 
     accounts.retain(|new| desk.accounts.iter().all(|account| account.id != new.id));

@@ -175,7 +175,7 @@ pub(crate) fn plan(folder: &Folder, hosts: &Hosts) -> Result<Vec<NodeSettings>> 
 pub(crate) fn planned_config(folder: &Folder, node: &NodeSettings) -> Result<Config> {
     let mut document = folder.node_file(&node.name)?;
     node_file::assign(&mut document, &folder.node_config(&node.name)?, node);
-    Ok(toml::from_str(&document.to_string())?)
+    Ok(Config::from_toml(&document.to_string())?)
 }
 
 /// Gives the nodes these ids and hosts, with certificates to match, and all other folders the new endpoints.

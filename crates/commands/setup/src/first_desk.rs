@@ -27,5 +27,5 @@ pub fn first_desk(
     for bot in bots {
         file.add_bot(bot, account)?;
     }
-    Ok(toml::from_str::<Desk>(file.text())?.into())
+    Ok(Desk::from_toml(file.text())?.into())
 }

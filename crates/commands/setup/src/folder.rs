@@ -180,7 +180,7 @@ impl Folder {
         let relative = Path::new(name).join(NODE_FILE);
 
         // After a parse error the node's own loader reads the file again, since it has the better messages.
-        match toml::from_str(&self.require(&relative)?) {
+        match Config::from_toml(&self.require(&relative)?) {
             Ok(config) => Ok(config),
             Err(_) => Ok(Config::load_unresolved(&self.path(relative))?),
         }

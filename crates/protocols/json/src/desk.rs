@@ -29,6 +29,14 @@ pub struct Desk {
     strategies: RecordsByName<Strategy>,
 }
 
+impl Desk {
+    /// Parses a desk file. Each crate that called `toml::from_str` itself would compile its own copy of the parser.
+    #[inline(never)]
+    pub fn from_toml(text: &str) -> Result<Self, toml::de::Error> {
+        toml::from_str(text)
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct Venue {

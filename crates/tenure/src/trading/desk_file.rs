@@ -35,7 +35,7 @@ impl DeskFile {
             (file.display().to_string(), text::file::read(file))
         };
         let text = text.map_err(|error| wrong(format!("{name}: cannot be read: {error}")))?;
-        let desk = toml::from_str(&text)
+        let desk = Desk::from_toml(&text)
             .map_err(|error| wrong(format!("{name}: {}", error.to_string().trim_end())))?;
         Ok(Self { name, text, desk })
     }

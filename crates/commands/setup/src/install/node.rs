@@ -147,7 +147,7 @@ fn check_occupant(
         _ => {}
     }
 
-    let old = installed.and_then(|text| toml::from_str::<Config>(text).ok());
+    let old = installed.and_then(|text| Config::from_toml(text).ok());
     if let Some(old) = old.as_ref().filter(|old| is_running && old.node.id != id) {
         let message =
             format!("node {} runs here, and this folder is for node {id}; nothing was changed", old.node.id);
@@ -350,7 +350,7 @@ fn restart_cause(
         return Some(format!("[{section}] has changed"));
     }
 
-    if let (Ok(old), Ok(new)) = (toml::from_str(old_text), toml::from_str(new_text))
+    if let (Ok(old), Ok(new)) = (Config::from_toml(old_text), Config::from_toml(new_text))
         && let Some(edit) = exchanges::needs_restart(&old, &new).into_iter().next()
     {
         return Some(edit);

@@ -314,9 +314,16 @@ impl Config {
 
     /// Parses and checks the file, except for host names: whether they resolve can change while the file does not.
     fn parse_unresolved(text: &str) -> Result<Self, String> {
-        let config: Self = toml::from_str(text).map_err(|error| exchange::without_secret(text, &error))?;
+        let config = Self::from_toml(text).map_err(|error| exchange::without_secret(text, &error))?;
         config.check()?;
         Ok(config)
+    }
+
+    /// Parses the file, and checks nothing. Each crate that called `toml::from_str` itself would compile its own copy of the
+    /// parser.
+    #[inline(never)]
+    pub fn from_toml(text: &str) -> Result<Self, toml::de::Error> {
+        toml::from_str(text)
     }
 
     /// Checks the values and how they relate to each other.
