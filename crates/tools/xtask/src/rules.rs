@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 39] = [
+const OURS: [(&str, &[&str]); 40] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),

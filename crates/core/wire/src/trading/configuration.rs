@@ -56,7 +56,7 @@ impl TryFrom<log::Configuration> for Draft {
     }
 }
 
-fn all<T: TryFrom<L, Error = DecodeError>, L>(rows: Vec<L>) -> Result<Vec<T>, DecodeError> {
+fn decode_all<T: TryFrom<L, Error = DecodeError>, L>(rows: Vec<L>) -> Result<Vec<T>, DecodeError> {
     rows.into_iter().map(TryInto::try_into).collect()
 }
 
