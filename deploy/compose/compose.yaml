@@ -60,7 +60,7 @@ services:
       - secrets3:/etc/tenure/secrets:ro
       - data3:/var/lib/tenure
 
-  # Creates the authority and the Redis password once. Each run issues new certificates for the nodes.
+  # Creates the CA and the Redis password once. Each run issues new certificates for the nodes.
   setup:
     <<: *container
     profiles: [setup]

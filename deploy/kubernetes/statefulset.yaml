@@ -79,7 +79,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
-          # No processor limit: a throttled leader misses its heartbeats.
+          # No CPU limit: a throttled leader misses its heartbeats.
           resources:
             requests: { cpu: "1", memory: 1Gi }
           securityContext:

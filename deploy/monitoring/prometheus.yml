@@ -23,5 +23,5 @@ scrape_configs:
     # scheme: https
     # tls_config: { ca_file: /etc/prometheus/tenure-authority.crt }
 
-    # Under enforced rights, positions, profit and use of limits need the token of a viewer with all accounts:
+    # Under enforced permissions, positions, profit and use of limits need the token of a viewer with all accounts:
     # authorization: { credentials_file: /etc/prometheus/tenure.token }

@@ -68,7 +68,7 @@ test("unknown outcome is settled by asking again", async () => {
   // The cluster executes the request, and its answer is lost.
   await page.route("**/engage", (route) => route.fetch().then(() => route.abort()), { times: 1 });
   assert.match(await confirm(page, "Stop trading", "lost answer"), /^Outcome unknown/);
-  await page.getByRole("button", { name: "Ask again" }).click();
+  await page.getByRole("button", { name: "Retry" }).click();
   // A new request would find it engaged already.
   await page.getByText("The kill switch of all is engaged.").waitFor();
   await page.keyboard.press("Escape");

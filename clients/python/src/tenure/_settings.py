@@ -81,7 +81,7 @@ def credentials(tls: Tls | None) -> grpc.ChannelCredentials | None:
         raise ValueError("the TLS certificate and its key need each other")
     if not authority:
         if tls or certificate:
-            raise ValueError("TLS needs the authority: set `Tls.authority` or TENURE_TLS_AUTHORITY")
+            raise ValueError("TLS needs the CA: set `Tls.authority` or TENURE_TLS_AUTHORITY")
         return None
 
     return grpc.ssl_channel_credentials(

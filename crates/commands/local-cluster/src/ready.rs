@@ -46,7 +46,9 @@ pub async fn found<'a>(
 
         if Instant::now() > deadline {
             if login::is_required(&answers) {
-                bail!("rights are enforced in this data; set TENURE_TOKEN to the access token of an admin");
+                bail!(
+                    "permissions are enforced in this data; set TENURE_TOKEN to the access token of an admin"
+                );
             }
             let missing = if leader.is_some() { "exchange" } else { "active leader" };
             bail!("no {missing} after {READY_WITHIN:?}; see the logs");

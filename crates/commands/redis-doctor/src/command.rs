@@ -111,7 +111,7 @@ pub(crate) fn unreachable(address: &str, server_error: ServerError) -> Failure {
             Failure::new(Exit::NoQuorum, "UNREACHABLE", format!("{address}: {error}"), next)
         }
         ServerError::Tls(error) => {
-            let next = "check the authority, and that the certificate covers the host; if the server speaks no TLS, leave out \
+            let next = "check the CA, and that the certificate covers the host; if the server speaks no TLS, leave out \
                         --tls-authority and unset TENURE_TLS_AUTHORITY";
             Failure::new(Exit::NoQuorum, "UNREACHABLE", format!("{address}: TLS: {error}"), next)
         }

@@ -53,13 +53,13 @@ pub(crate) fn renew(renew: &Renew) -> Result<Report> {
 
     let end = SystemTime::now() + DAY * renew.days;
     notes.push(format!(
-        "the new certificates end at {}; no key has changed",
+        "the new certificates expire at {}; no key has changed",
         humantime::format_rfc3339_seconds(end)
     ));
     let authorities = CertificateInfo::read(&folder.path(AUTHORITY).join(AUTHORITY_CERTIFICATE))?;
     if let Some(early) = authorities.first().filter(|authority| authority.ends_at < end) {
         let early = humantime::format_rfc3339_seconds(early.ends_at);
-        notes.push(format!("the CA ends earlier, at {early}; replace it before then: docs/tls.md"));
+        notes.push(format!("the CA expires earlier, at {early}; replace it before then: docs/tls.md"));
     }
 
     let mut next = folder.install_commands_of_all()?;

@@ -93,7 +93,7 @@ fn first_token(folder: &Folder, file: &str, holders: &[&str]) -> Result<String> 
         // A new token would not match the hash that the nodes have.
         None if is_in_use => {
             let message = format!(
-                "{} is lost, and the nodes' files know only its hash",
+                "{} is lost, and the nodes' config files know only its hash",
                 folder.path(&copies[0]).display()
             );
             let next = "write a token of that user into it; on a node, `tenure token issue USER --endpoints unix:/run/tenure/admin.sock` makes one";

@@ -65,7 +65,7 @@ pub enum Error {
     #[error("the data directory cannot be used")]
     Store(#[from] store::Error),
     #[error(
-        "the data directory belongs to node {found}, but this node's file says node {configured}: use the directory of node {configured}, or correct `node.id`"
+        "the data directory belongs to node {found}, but this node's config file says node {configured}: use the directory of node {configured}, or correct `node.id`"
     )]
     ForeignNode { found: NodeId, configured: NodeId },
     #[error(

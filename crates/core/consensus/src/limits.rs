@@ -64,7 +64,7 @@ pub const OUTCOME_WAIT: Duration = Duration::from_millis(domain::limits::VALID_M
 /// How long a member may take to describe itself. After that it counts as silent, and no change relies on it.
 pub const DESCRIBE_WAIT: Duration = Duration::from_secs(1);
 
-/// How long an empty node refuses to found a cluster after another one has called it as a member. Every member calls once in
+/// How long an empty node refuses to initialise a cluster after another one has called it as a member. Every member calls once in
 /// [`SURVEY_INTERVAL`].
 pub const CLAIM_TIMEOUT: Duration = SURVEY_INTERVAL.saturating_mul(2);
 
@@ -147,7 +147,7 @@ pub const BACKUP_PIECE_BYTES: usize = 256 * 1024;
 /// Bytes of log entries in one message to a backup. A single entry can be longer.
 pub const BACKUP_LOG_BYTES: usize = 1024 * 1024;
 
-/// How long a restored cluster may take to elect its first leader. Only the nodes that found it are needed.
+/// How long a restored cluster may take to elect its first leader. Only its initial members are needed.
 pub const RESTORE_ELECTION_WAIT: Duration = Duration::from_secs(10);
 
 /// Pause between two attempts to fetch missing history files, doubled while no peer gives any.
@@ -196,8 +196,8 @@ pub const STATE_REBUILD_INTERVAL: Duration = Duration::from_secs(60);
 /// Assumed speed of such a write: half of that which was measured for [`STATE_ROWS_PER_WRITE_MAX`].
 pub const STATE_REBUILD_ROWS_PER_SECOND: u64 = 32_768;
 
-/// Rows above which a node that stops does not write its whole state: that would take more than a second of a
-/// processor, which may be scarce.
+/// Rows above which a node that stops does not write its whole state: that would take more than a second of CPU
+/// time, which may be scarce.
 pub const STATE_ROWS_LAST_MAX: usize = domain::limits::TOUCHED_ROWS_MAX;
 
 /// How long a node that stops waits for its state store. After that the store stays behind, and the next start applies

@@ -28,7 +28,7 @@ pub struct Options {
     pub newest_level: FeatureLevel,
     /// Process id, shown in the status.
     pub pid: u32,
-    /// The admins of a cluster that this node founds. If there are any, the node is closed until it is a member.
+    /// The admins of a cluster that this node initialises. If there are any, the node is closed until it is a member.
     pub first_admins: FirstAdmins,
 }
 

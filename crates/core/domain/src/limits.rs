@@ -453,7 +453,7 @@ pub const UNRESOLVED_COUNT_MAX: usize = 1_000;
 pub const USERS_MAX: usize = 1024;
 pub const ACCESS_TOKENS_MAX: usize = 4096;
 
-/// Maximum total size of users, their rights and their tokens. They are written as one row at each change, and its parts must be
+/// Maximum total size of users, their permissions and their tokens. They are written as one row at each change, and its parts must be
 /// fewer than the store deletes (`wire/src/long_rows.rs`).
 pub const ACCESS_BYTES_MAX: usize = 2 * 1024 * 1024;
 
@@ -494,7 +494,7 @@ pub const INCOME_KEPT: usize = 2 * INSTRUMENTS_MAX;
 /// Time for which a stop that has failed at its trigger is a problem, even if it protected no position.
 pub const FAILED_STOP_SHOWN_MS: u64 = 15 * 60 * 1000;
 
-/// Rounds of closing orders for one position. The remainder is reported as a rest.
+/// Rounds of closing orders for one position. The remainder is reported as a residual position.
 pub const FLATTEN_ROUNDS_MAX: u32 = 5;
 
 /// Attempts to place a stop again that a flatten has canceled. With their backoff they outlast a fault of ten minutes.

@@ -1,6 +1,6 @@
 //! Limits of logins, each with its reason. None can be configured.
 
-/// Cost of a password hash: 19 MiB and two passes, as OWASP recommends for argon2id. About 20 ms of one processor.
+/// Cost of a password hash: 19 MiB and two passes, as OWASP recommends for argon2id. About 20 ms of CPU time.
 pub const HASH_MEMORY_KIB: u32 = 19 * 1024;
 pub const HASH_PASSES: u32 = 2;
 

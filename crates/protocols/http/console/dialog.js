@@ -59,7 +59,7 @@ export function confirm(change) {
   form.onsubmit = async (event) => {
     event.preventDefault();
     if (unsettled && Date.now() - unsettled.sentMs > REPEATABLE_MS) {
-      return show("warn", "Outcome unknown. It is too late to ask again: look at the state before you repeat the action.", null);
+      return show("warn", "Outcome unknown. It is too late to retry: look at the state before you repeat the action.", null);
     }
     const request = unsettled ?? build(change, values());
     for (const control of [inputs, submit]) control.toggleAttribute("disabled", true);
@@ -74,7 +74,7 @@ export function confirm(change) {
     if (isUnknown || unsettled) {
       unsettled = request;
       const next = change.isOnce ? "Look at the state before you repeat the action." : "Asking again is safe: it runs at most once.";
-      return show("warn", `Outcome unknown: it may have been executed (${printable(failure.message)}). ${next}`, change.isOnce ? null : "Ask again");
+      return show("warn", `Outcome unknown: it may have been executed (${printable(failure.message)}). ${next}`, change.isOnce ? null : "Retry");
     }
     inputs.toggleAttribute("disabled", false);
     show("bad", `Refused, nothing was changed: ${printable(failure.message)}.`, change.verb);

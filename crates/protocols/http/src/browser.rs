@@ -37,8 +37,7 @@ pub(crate) async fn refuse_foreign_host(
         if !is_own(&host, &guard.hosts) {
             let message =
                 format!("a browser has requested the host {host:?}, which is not a name of this node");
-            let next =
-                "use the node's IP address, or add the name to access.browser_hosts in the node's file";
+            let next = "use the node's IP address, or add the name to access.browser_hosts in the node's config file";
             return Refusal::new(StatusCode::FORBIDDEN, Reason::AccessDenied.name(), message, next)
                 .into_response();
         }

@@ -214,7 +214,7 @@ type Errors = [(u16, &'static str)];
 /// Errors that every route can return.
 const ADMISSION_ERRORS: &Errors = &[
     (401, "The request needs a login."),
-    (403, "The user lacks the role or the right, or the strategy lacks the permission."),
+    (403, "The user lacks the role or the permission, or the strategy may not place this order."),
     (504, "Timeout. With `OUTCOME_UNKNOWN` the request may have been executed."),
 ];
 

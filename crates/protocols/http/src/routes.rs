@@ -266,7 +266,7 @@ fn refusal(refused: &Refused, row: Row) -> Refusal {
     match row {
         Row::Method(_) | Row::Document | Row::Console => refusal,
         Row::Endpoint(_) => refusal.with_next(
-            "send the header `authorization: Bearer TOKEN`, or add the endpoint to access.without_login in the node's file",
+            "send the header `authorization: Bearer TOKEN`, or add the endpoint to access.without_login in the node's config file",
         ),
     }
 }

@@ -36,7 +36,7 @@ pub(crate) async fn check(
 /// from the node's config file.
 fn refusal(refused: Status) -> Refusal {
     let next = match reason_of(&refused) {
-        Some(Reason::UnknownName) => "correct the name, or the node's file",
+        Some(Reason::UnknownName) => "correct the name, or the node's config file",
         Some(Reason::Refused) => "POST /api/v1/venues/check",
         Some(Reason::BreakerOpen) => "wait until the pause has passed; GET /api/v1/breakers",
         _ => return refused.into(),

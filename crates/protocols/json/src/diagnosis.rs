@@ -117,7 +117,7 @@ pub struct NodeKeyFault {
     fault: String,
 }
 
-/// The way of a node to an exchange.
+/// The route of a node to an exchange.
 #[derive(Serialize, ToSchema)]
 pub struct NodeWay {
     node: String,

@@ -10,7 +10,7 @@ use crate::user::User;
 #[derive(Serialize, ToSchema)]
 #[schema(as = Login)]
 pub struct View {
-    /// Whether this node enforces rights.
+    /// Whether this node enforces permissions.
     pub enforced: bool,
     /// The user as whom the caller is logged in, and how. Null without a login.
     pub user: Option<User>,

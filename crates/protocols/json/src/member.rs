@@ -49,13 +49,13 @@ pub struct MemberChange {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InitCluster {
-    /// All founding members, with the ids 1 to N. The node that answers must be among them.
+    /// All initial members, with the ids 1 to N. The node that answers must be among them.
     pub members: Vec<Founder>,
     /// Makes all fencing tokens greater than this one: the greatest token of a lost cluster that this one replaces.
     pub tokens_above: Option<u64>,
 }
 
-/// A founding member. An address is HOST:PORT, as others reach it.
+/// An initial member. An address is HOST:PORT, as others reach it.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Founder {

@@ -108,7 +108,7 @@ record! {
     }
 }
 
-/// The way of this node to one exchange.
+/// The route of this node to one exchange.
 #[derive(Serialize, ToSchema)]
 struct Way {
     venue: String,
@@ -130,7 +130,7 @@ record! {
 }
 
 record! {
-    /// A TLS certificate that the node uses: its own, or that of an authority.
+    /// A TLS certificate that the node uses: its own, or that of a CA.
     #[derive(Serialize, ToSchema)]
     pub struct Certificate from v1::Certificate {
         file: String,

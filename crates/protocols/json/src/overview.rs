@@ -42,7 +42,7 @@ record! {
         strategy: String,
         accounts: Vec<String>,
         standbys_min: u32,
-        /// Null if the caller has no right to the lease.
+        /// Null if the caller has no permission for the lease.
         lease: Option<lease::View> = optional(lease),
         figures: Vec<Figures> = list(figures),
         limits: Vec<LimitUse> = list(limits),

@@ -37,7 +37,7 @@ pub struct Done<'a> {
 #[derive(Serialize, ToSchema)]
 pub struct ChangedRights {
     pub user: String,
-    /// False if the user had these rights already.
+    /// False if the user had these permissions already.
     pub changed: bool,
 }
 

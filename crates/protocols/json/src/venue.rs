@@ -17,7 +17,7 @@ pub struct SymbolSelection {
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct VenueSelection {
-    /// Default: all venues in the node's file.
+    /// Default: all venues in the node's config file.
     pub venue: Option<String>,
 }
 
@@ -38,7 +38,7 @@ pub struct VenueCheck {
     node: String,
     /// `way`, `clock`, `key`, `events` or `settings`.
     check: String,
-    /// The venue of a way or a clock; the account of the others.
+    /// The venue of a route (`way`) or a clock; the account of the others.
     subject: String,
     /// `ok`; `warning`; `critical` if the node cannot trade, or the check could not be made.
     status: String,

@@ -31,7 +31,7 @@ impl Default for Limits {
 /// limit; it repeats slow scripts with this one, one at a time.
 pub const TIME: Duration = Duration::from_millis(100);
 
-/// Maximum number of loop iterations and function calls in one run. No processor reaches it within [`TIME`]. It stops
+/// Maximum number of loop iterations and function calls in one run. No CPU reaches it within [`TIME`]. It stops
 /// scripts only when the clock stands still, as a simulated one does.
 pub const STEPS_MAX: u64 = 20_000_000;
 

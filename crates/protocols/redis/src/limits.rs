@@ -59,7 +59,7 @@ pub const QUEUE_BYTES_MAX: usize = 512 * 1024;
 /// Time limit of a script in the quick lane. A lock script takes some microseconds.
 pub const QUICK_SCRIPT_TIME: Duration = Duration::from_millis(5);
 
-/// Scripts that run at the same time in the quick and in the slow lane. Slow scripts share one remaining processor,
+/// Scripts that run at the same time in the quick and in the slow lane. Slow scripts share one remaining CPU,
 /// so a flood of them costs other clients at most that one.
 pub const QUICK_SCRIPTS_MAX: usize = 4;
 pub const SLOW_SCRIPTS_MAX: usize = 1;

@@ -35,9 +35,9 @@ pub struct Request<'a> {
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("the authority's certificate or key cannot be used")]
+    #[error("the CA's certificate or key cannot be used")]
     Authority(#[source] rcgen::Error),
-    #[error("the authority's key does not belong to its certificate")]
+    #[error("the CA's key does not belong to its certificate")]
     Mismatch,
     #[error("the key cannot be used")]
     Key(#[source] rcgen::Error),

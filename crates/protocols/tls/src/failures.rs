@@ -52,7 +52,7 @@ pub(crate) fn reason(error: &io::Error) -> String {
         }
         Error::NoCertificatesPresented => "the other end has shown no certificate".into(),
         Error::AlertReceived(AlertDescription::UnknownCA) => {
-            "the other end does not know the authority of this node's certificate".into()
+            "the other end does not know the CA of this node's certificate".into()
         }
         Error::AlertReceived(AlertDescription::CertificateExpired) => {
             "the other end says that this node's certificate has expired".into()
@@ -61,7 +61,7 @@ pub(crate) fn reason(error: &io::Error) -> String {
             alert @ (AlertDescription::UnsupportedCertificate | AlertDescription::DecryptError),
         ) => {
             format!(
-                "the other end refuses this node's certificate ({alert:?}); check its key usage and its authority"
+                "the other end refuses this node's certificate ({alert:?}); check its key usage and its CA"
             )
         }
         Error::InvalidCertificate(why) => certificate_reason(why),
@@ -79,7 +79,7 @@ fn certificate_reason(why: &CertificateError) -> String {
             "the certificate of the other end is not valid yet; compare the clocks".into()
         }
         CertificateError::UnknownIssuer => {
-            "the certificate of the other end is not signed by an authority in tls.authority".into()
+            "the certificate of the other end is not signed by a CA in tls.authority".into()
         }
         // For example `CaUsedAsEndEntity`: a self-signed certificate is usually that of a CA.
         CertificateError::Other(why) => format!("the certificate of the other end cannot be used: {why}"),

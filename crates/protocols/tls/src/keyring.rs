@@ -130,7 +130,7 @@ fn server_config(
 ) -> ServerConfig {
     let verifier = WebPkiClientVerifier::builder_with_provider(authorities.clone(), provider());
     let verifier = if is_optional { verifier.allow_unauthenticated() } else { verifier };
-    let verifier = verifier.build().expect("there is an authority, and no revocation list");
+    let verifier = verifier.build().expect("there is a CA, and no revocation list");
 
     let config = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let config = config.expect("ring supports the default versions").with_client_cert_verifier(verifier);

@@ -58,7 +58,7 @@ impl Purpose {
             // A node that dials a peer shows the same certificate as a client. Both checks can find the same fault.
             let verifier =
                 WebPkiClientVerifier::builder_with_provider(Arc::clone(&credentials.authorities), provider());
-            let verifier = verifier.build().expect("there is an authority, and no revocation list");
+            let verifier = verifier.build().expect("there is a CA, and no revocation list");
             if let Err(error) = verifier.verify_client_cert(own, intermediates, now) {
                 faults.push(cause(&error, "client"));
             }
@@ -136,8 +136,7 @@ fn cause(error: &Error, usage: &str) -> String {
         Error::InvalidCertificate(Expired | ExpiredContext { .. }) => EXPIRED.into(),
         Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. }) => NOT_YET_VALID.into(),
         Error::InvalidCertificate(UnknownIssuer | BadSignature) => {
-            "it is not signed by an authority in tls.authority, or its file lacks an intermediate certificate"
-                .into()
+            "it is not signed by a CA in tls.authority, or its file lacks an intermediate certificate".into()
         }
         Error::InvalidCertificate(InvalidPurpose | InvalidPurposeContext { .. }) => {
             format!("it lacks the extended key usage {usage}Auth")

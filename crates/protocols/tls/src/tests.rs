@@ -120,7 +120,7 @@ async fn wrong_certificate_is_refused_with_reason() {
     let self_signed = authority::create("node-4", SystemTime::now(), DAY).unwrap();
     let self_signed = ours.write("self-signed", &self_signed, &ours.pair.certificate);
     let foreign = other.issue(Owner::Node(2));
-    let unknown = "the certificate of the other end is not signed by an authority in tls.authority";
+    let unknown = "the certificate of the other end is not signed by a CA in tls.authority";
 
     // Each row: the client's certificate, and the owner that the server finds or the reason of its refusal.
     for protocol in Protocol::ALL {
@@ -152,7 +152,7 @@ async fn node_accepts_only_the_node_it_dials() {
         (ours.issue(Owner::Node(2)), None),
         (ours.issue(Owner::Node(3)), Some("not valid for")),
         (ours.issue_at(Owner::Node(2), two_days_ago), Some("has expired")),
-        (other.issue(Owner::Node(2)), Some("not signed by an authority")),
+        (other.issue(Owner::Node(2)), Some("not signed by a CA")),
     ] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -298,8 +298,8 @@ fn renewal_that_others_refuse_is_refused() {
     let nameless = Request { owner: &Owner::Node(1), hosts: &[], now, valid_for: DAY };
     let nameless = ours.write("nameless", &authority::issue(&ours.pair, &nameless).unwrap(), "");
     for (new, cause) in [
-        (other.issue(Owner::Node(1)), "not signed by an authority"),
-        (namesake.issue(Owner::Node(1)), "not signed by an authority"),
+        (other.issue(Owner::Node(1)), "not signed by a CA"),
+        (namesake.issue(Owner::Node(1)), "not signed by a CA"),
         (ours.issue(Owner::Node(2)), "belongs to node 2, not to node 1"),
         (ours.issue(user()), "lacks the extended key usage serverAuth"),
         (ours.issue_at(Owner::Node(1), now + DAY), "not valid yet"),

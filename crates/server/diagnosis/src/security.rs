@@ -40,8 +40,8 @@ fn expiring_certificate(node: &str, certificate: &v1::Certificate, now_ms: i64) 
     let v1::Certificate { file, subject, ends_unix_ms } = certificate;
     let days = days_left(*ends_unix_ms, now_ms);
     let what = match days {
-        0 => format!("a certificate of {node} has ended or ends today: {subject}, {file}"),
-        _ => format!("a certificate of {node} ends in {days} days: {subject}, {file}"),
+        0 => format!("a certificate of {node} has expired or expires today: {subject}, {file}"),
+        _ => format!("a certificate of {node} expires in {days} days: {subject}, {file}"),
     };
     let problem =
         Code::CertificateExpiring.problem(severity(days)?, what, "tenure cert issue; see docs/tls.md");
@@ -56,5 +56,5 @@ fn optional_tls(node: &v1::DiagnosedNode) -> Option<Problem> {
     }
 
     let what = format!("{} also serves clients without TLS: {listeners}", name(node));
-    Some(about(name(node), Code::TlsOptional.warning(what, "set tls.mode = \"required\" in its file")))
+    Some(about(name(node), Code::TlsOptional.warning(what, "set tls.mode = \"required\" in its config file")))
 }

@@ -279,9 +279,9 @@ fn broken_routes(node: &v1::DiagnosedNode, causes: &Causes<'_>) -> Vec<Problem> 
     for route in &node.ways {
         let Some(fault) = &route.fault else { continue };
 
-        let what = format!("{} has no way to {}: {fault}", name(node), route.venue);
+        let what = format!("{} cannot reach {}: {fault}", name(node), route.venue);
         let problem =
-            Code::ExchangeUnreachable.warning(what, "see \"Ways to the exchange\" in docs/exchanges.md");
+            Code::ExchangeUnreachable.warning(what, "see \"Routes to the exchange\" in docs/exchanges.md");
         problems.push(caused_by(causes.exchange_down(&route.venue), about(name(node), problem)));
     }
     problems

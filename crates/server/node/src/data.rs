@@ -25,7 +25,7 @@ pub(crate) async fn recover(config: &Config, dialer: Dialer) -> Result<Replica> 
 
     if !config.access.first_admins.is_empty() && !replica.access().borrow().enforced {
         tracing::warn!(
-            "rights are not enforced: access.first_admins counts only for a new cluster; see `tenure user enforce`"
+            "permissions are not enforced: access.first_admins counts only for a new cluster; see `tenure user enforce`"
         );
     }
     Ok(replica)

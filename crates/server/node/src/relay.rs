@@ -42,7 +42,7 @@ fn refusal(account: &AccountId, error: RelayError) -> Status {
             "this node does not lead, or has not reached the exchange yet; the endpoints must name all nodes",
         ),
         RelayError::UnknownAccount => Reason::UnknownName.status(format!(
-            "{account} must be a gateway account of the desk, with a key in the leader's file"
+            "{account} must be a gateway account of the desk, with a key in the leader's config file"
         )),
         RelayError::Unlisted(read) => Reason::Invalid.status(read.to_string()),
         RelayError::Paused(why) => Reason::BreakerOpen.status(why),

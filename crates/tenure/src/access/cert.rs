@@ -145,7 +145,7 @@ pub async fn reload(client: &Client, format: Format) -> Result<()> {
 pub fn init(directory: &Path, name: &str, now: SystemTime) -> Result<()> {
     let [certificate, key] = AUTHORITY.map(|file| directory.join(file));
     if certificate.exists() || key.exists() {
-        bail!("{directory:?} already has an authority; a second one needs another directory");
+        bail!("{directory:?} already has a CA; a second one needs another directory");
     }
     fs::create_dir_all(directory).with_context(|| format!("{directory:?} cannot be created"))?;
     write_pair(&authority::create(name, now, DAY * AUTHORITY_DAYS)?, &certificate, &key)
@@ -161,8 +161,7 @@ pub fn issue(
 ) -> Result<(PathBuf, PathBuf)> {
     let [certificate, key] = AUTHORITY.map(|file| {
         let file = directory.join(file);
-        text::file::read(&file)
-            .with_context(|| format!("{file:?}: create the authority with `tenure cert init`"))
+        text::file::read(&file).with_context(|| format!("{file:?}: create the CA with `tenure cert init`"))
     });
     let authority = Pair { certificate: certificate?, key: key? };
     let pair = authority::issue(&authority, &Request { owner, hosts, now, valid_for: DAY * days })?;
@@ -215,7 +214,7 @@ fn show(format: Format, issued: Issued) -> Result<()> {
         table.row(["owner", &issued.owner]);
         table.row(["certificate", &issued.certificate.display().to_string()]);
         table.row(["key", &issued.key.display().to_string()]);
-        table.row(["ends at", &issued.ends_at]);
+        table.row(["expires at", &issued.ends_at]);
         table
     })?)
 }

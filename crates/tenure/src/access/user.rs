@@ -1,4 +1,4 @@
-//! `tenure user`: shows and changes users and their rights, and enforces them.
+//! `tenure user`: shows and changes users and their permissions, and enforces them.
 //!
 //! A password is hashed here, so that it never leaves this process. `enforce` asks every member of the cluster, and returns when
 //! all that can be reached have applied the change.
@@ -357,7 +357,7 @@ async fn enforce(client: &Client, enforced: bool, reason: String, format: Format
     let enforced = Enforced { enforced, changed, nodes, unreachable };
     Ok(format.one(&enforced, |outcome| {
         let state = if outcome.enforced { "enforced" } else { "not enforced" };
-        let mut text = format!("rights are {state} on {}", outcome.nodes.join(", "));
+        let mut text = format!("permissions are {state} on {}", outcome.nodes.join(", "));
         if !outcome.unreachable.is_empty() {
             text += &format!(
                 "\nno answer from {}: it applies this before it serves clients",

@@ -187,7 +187,7 @@ async fn cert(client: &Client) -> Answer {
                 Some(Severity::Warning) => Level::Warning,
                 Some(_) => Level::Critical,
             };
-            (level, format!("{} of {} ends in {} days", first.file, first.node, first.days_left))
+            (level, format!("{} of {} expires in {} days", first.file, first.node, first.days_left))
         }
     });
 

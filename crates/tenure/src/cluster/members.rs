@@ -169,7 +169,7 @@ pub async fn init(client: &Client, tokens_above: Option<u64>, format: Format) ->
     print_as(
         format,
         &Done { done: "founded, nodes", node: count },
-        format!("cluster founded with {count} nodes"),
+        format!("cluster initialised with {count} nodes"),
     )
 }
 

@@ -85,7 +85,7 @@ fn check_certificates(config: &Config) -> Result<()> {
 /// Returns the failure for a valid file with which a node would not start here.
 fn fault_of_machine(file: &Path, error: &anyhow::Error) -> anyhow::Error {
     let next = format!(
-        "correct it; for the file of another machine: tenure node check {} --file-only",
+        "correct it; for the config file of another machine: tenure node check {} --file-only",
         file.display()
     );
     Failure::new(Exit::Error, "ERROR", format!("{error:#}"), &next).into()
@@ -122,7 +122,7 @@ pub async fn run_with_peers(file: &Path, target: &Target, format: Format) -> Res
 
 fn check_certificate(name: &str, certificate: &CertificateInfo) -> CheckResult {
     let days = days_left(certificate.ends_at, SystemTime::now());
-    let message = format!("{}: {} ends in {days} days", certificate.file.display(), certificate.subject);
+    let message = format!("{}: {} expires in {days} days", certificate.file.display(), certificate.subject);
     let renew = "renew it: tenure cert issue";
     let (level, next) = match diagnosis::security::severity(days) {
         None => (Level::Ok, ""),

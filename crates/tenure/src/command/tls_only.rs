@@ -37,8 +37,7 @@ pub fn explain(error: Error, endpoints: &[String]) -> Error {
         return error;
     }
     let message = format!("{address} accepts only connections with TLS ({})", failure.message);
-    let next =
-        "set TENURE_TLS_AUTHORITY to the path of authority.crt, the certificate of the cluster's authority";
+    let next = "set TENURE_TLS_AUTHORITY to the path of authority.crt, the certificate of the cluster's CA";
     Failure { message, next: next.into(), ..failure.clone() }.into()
 }
 

@@ -20,7 +20,7 @@ pub async fn remind<'a>(mut client: &'a Client, sockets: Option<&'a Client>) -> 
         // A majority makes the cluster ready, so any one node may still be starting.
         let endpoints: Vec<&str> = client.channels().map(|(address, _)| address.as_str()).collect();
         say(
-            "rights are enforced: these commands need the access token of a user in TENURE_TOKEN. To issue one:",
+            "permissions are enforced: these commands need the access token of a user in TENURE_TOKEN. To issue one:",
         );
         say(&format!(
             "  {}tenure token issue NAME --endpoints {}",

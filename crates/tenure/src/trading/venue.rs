@@ -1,4 +1,4 @@
-//! `tenure venue check`: lets each node at the endpoints try its exchanges, or tries them from a node's file. It places no order.
+//! `tenure venue check`: lets each node at the endpoints try its exchanges, or tries them from a node's config file. It places no order.
 //!
 //! A critical result ends the command with exit code 1.
 
@@ -98,14 +98,14 @@ fn failure(status: Status) -> Failure {
     with_remedy(Failure::from_status(status))
 }
 
-/// Corrects the remedy for a refusal of `VenueService`, whose names come from a node's file and not from the desk.
+/// Corrects the remedy for a refusal of `VenueService`, whose names come from a node's config file and not from the desk.
 pub fn with_remedy(failure: Failure) -> Failure {
     match failure.reason.as_str() {
-        "UNKNOWN_NAME" => Failure { next: "correct the name, or the node's file".into(), ..failure },
+        "UNKNOWN_NAME" => Failure { next: "correct the name, or the node's config file".into(), ..failure },
         "REFUSED" => Failure { next: "tenure venue check".into(), ..failure },
         "UNIMPLEMENTED" => {
             let message = "the node runs a version before 0.3.0".into();
-            Failure { message, next: "upgrade it, or pass its file with --config".into(), ..failure }
+            Failure { message, next: "upgrade it, or pass its config file with --config".into(), ..failure }
         }
         _ => failure,
     }

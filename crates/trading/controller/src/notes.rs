@@ -297,7 +297,7 @@ impl Controller {
                     }
                 };
 
-                // Several strategies can have a rest in one symbol, and no two notes may have the same subject.
+                // Several strategies can have a residual position in one symbol, and no two notes may have the same subject.
                 let subject = format!("{subject} {account} {symbol} {position_side}");
                 if let Some(earlier) = notes.iter_mut().find(|note| note.subject == subject) {
                     earlier.what += &format!("; and {quantity}: {cause}");

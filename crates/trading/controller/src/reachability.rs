@@ -341,7 +341,7 @@ impl Reachability {
 
         match &outage {
             Some(outage) if outage.is_loss() && !was_lost => {
-                tracing::error!(%venue, error = %outage.error, "this node has no way to the exchange")
+                tracing::error!(%venue, error = %outage.error, "this node cannot reach the exchange")
             }
             None if was_lost => tracing::info!(%venue, "this node reaches the exchange again"),
             _ => {}

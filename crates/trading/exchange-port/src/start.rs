@@ -134,8 +134,10 @@ impl Settings {
         let desk_account = desk.accounts.iter().find(|listed| listed.id == *account);
 
         let mismatch = match (desk_strategy, desk_account) {
-            (None, _) => format!("the desk has no strategy {strategy:?}, or the user has no right to it"),
-            (_, None) => format!("the desk has no account {account:?}, or the user has no right to it"),
+            (None, _) => {
+                format!("the desk has no strategy {strategy:?}, or the user has no permission for it")
+            }
+            (_, None) => format!("the desk has no account {account:?}, or the user has no permission for it"),
             (Some(listed), _) if !listed.accounts.contains(account) => {
                 format!("strategy {strategy} trades on {}, not on {account}", listed.accounts.join(", "))
             }

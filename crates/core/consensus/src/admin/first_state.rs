@@ -84,7 +84,7 @@ impl Admin {
         cause: &Audit,
     ) -> Result<Vec<UserName>, AdminError> {
         if level < first_admins::LEVEL_MIN {
-            let why = "a founder does not answer, or its version does not know access.first_admins; start or upgrade it, and repeat the command";
+            let why = "an initial member does not answer, or its version does not know access.first_admins; start or upgrade it, and repeat the command";
             return Err(AdminError::Refused(why.into()));
         }
 

@@ -95,7 +95,7 @@ impl Admin {
         if let Some(begin_epoch) = &begin_epoch
             && self.level_of(founders).await < wire::required_level(begin_epoch)
         {
-            return refuse("a founder runs a version that cannot begin with greater tokens".into());
+            return refuse("an initial member runs a version that cannot begin with greater tokens".into());
         }
 
         // From here on the cluster exists, and the command cannot be repeated.
@@ -109,8 +109,8 @@ impl Admin {
         match self.record(begin_epoch).await {
             Ok(Answer::Changed(true)) => Ok(()),
             outcome => refuse(format!(
-                "the cluster was founded, but its tokens may not be greater ({outcome:?}): stop the nodes, empty their data \
-                 directories, and found it again"
+                "the cluster was initialised, but its tokens may not be greater ({outcome:?}): stop the nodes, empty their data \
+                 directories, and initialise it again"
             )),
         }
     }
@@ -155,11 +155,11 @@ impl Admin {
         let refuse = |why: String| Err(AdminError::Refused(why));
         let me = self.shared.node;
         if !founders.iter().any(|founder| founder.id == me) {
-            return refuse(format!("node {me} must be one of the founders to run init"));
+            return refuse(format!("node {me} must be one of the initial members to run init"));
         }
         let ids: BTreeSet<u64> = founders.iter().map(|founder| founder.id.0).collect();
         if ids != (1..=founders.len() as u64).collect() {
-            return refuse(format!("founders must be numbered from 1 without gaps, not {ids:?}"));
+            return refuse(format!("initial members must be numbered from 1 without gaps, not {ids:?}"));
         }
         Ok(())
     }

@@ -85,7 +85,7 @@ impl Admin {
         let cluster_id = self.founding_id(Some(restoration.cluster_id))?;
         if cluster_id != restoration.cluster_id {
             return refuse(
-                "this node belongs to a cluster that was never founded: empty its data directory".into(),
+                "this node belongs to a cluster that was never initialised: empty its data directory".into(),
             );
         }
 
@@ -94,7 +94,7 @@ impl Admin {
         let level = self.level_of(&founders).await;
         if level < image.level {
             return refuse(format!(
-                "the backup has feature level {}, which a founder cannot read",
+                "the backup has feature level {}, which an initial member cannot read",
                 image.level
             ));
         }

@@ -83,7 +83,7 @@ impl<S> Guarded<S> {
             }
 
             if gate.is_valid(&caller) {
-                Reason::AccessDenied.status("the right to this stream was revoked")
+                Reason::AccessDenied.status("the permission for this stream was revoked")
             } else {
                 status_of(&Refused::LoginEnded)
             }

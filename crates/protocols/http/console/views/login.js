@@ -16,7 +16,7 @@ export function loginForm() {
     "form.panel.login",
     { onsubmit },
     h("h2", {}, "Log in"),
-    !enforced && h("p", {}, "Rights are not enforced. A login puts your name into the audit history."),
+    !enforced && h("p", {}, "Permissions are not enforced. A login puts your name into the audit history."),
     h("label", {}, "Access token", secret),
     token() && h("p.outcome.bad", { role: "alert" }, "This token is unknown, revoked or expired."),
     !isSecureContext && h("p.outcome.warn", {}, "This connection has no TLS, so others on the network can read the token."),

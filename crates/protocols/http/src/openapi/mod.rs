@@ -17,7 +17,7 @@ use self::schemas::Schemas;
 
 const ABOUT: &str = "Leases, orders and the administration of a Tenure cluster. Any node answers any request. Decimals are strings, \
                      times are RFC 3339 in UTC, and unknown values are null. `x-role` is the least role for a request while \
-                     rights are enforced. `x-grpc-method` is the method with the same permission.";
+                     permissions are enforced. `x-grpc-method` is the method with the same permission.";
 
 /// Collects the descriptions of routes.
 #[derive(Default)]

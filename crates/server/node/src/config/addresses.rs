@@ -92,7 +92,7 @@ impl Config {
                 (self.sentinel.password_file.is_some() || needs_certificate, "sentinel.password_file")
             }
             Listener::Api | Listener::Peer | Listener::Http => {
-                (is_encrypted, "TLS: see `tenure cert init`, and [tls] in the annotated file")
+                (is_encrypted, "TLS: see `tenure cert init`, and [tls] in the annotated config file")
             }
         };
         if is_guarded { Ok(()) } else { Err(guard) }

@@ -164,8 +164,10 @@ impl Check<'_> {
         let venue = &self.visit.venue;
         let has = if account.futures.is_some() { "has a" } else { "has no" };
         Err(critical(
-            format!("the account {has} position_mode in the desk, and the node's file has {venue} as {kind}"),
-            "correct the desk file, or set kind in the node's file and restart the node",
+            format!(
+                "the account {has} position_mode in the desk, and the node's config file has {venue} as {kind}"
+            ),
+            "correct the desk file, or set kind in the node's config file and restart the node",
         ))
     }
 
@@ -214,7 +216,7 @@ impl Check<'_> {
         let settings = self.inspector.exchanges.account_settings(id).filter(|account| account.venue == venue);
         match settings.as_ref().map(exchanges::key) {
             None => critical(
-                format!("the node's file has no [accounts.{id}] at {venue}"),
+                format!("the node's config file has no [accounts.{id}] at {venue}"),
                 "add it and send SIGHUP",
             ),
             Some(Err(error)) => critical(format!("the key cannot be read: {error}"), REPLACE_KEY),

@@ -74,7 +74,9 @@ impl LocalVenues for Inspector {
         let venues = venue.map_or_else(|| self.venues(), |venue| [venue].into());
         if venues.is_empty() {
             let node = &self.node;
-            return Err(Reason::UnknownName.status(format!("the file of {node} has no table [venues.NAME]")));
+            return Err(
+                Reason::UnknownName.status(format!("the config file of {node} has no table [venues.NAME]"))
+            );
         }
         self.inspect(async move |inspector| {
             let checks = venues.into_iter().map(|venue| check::venue(&inspector, venue, &*accounts));

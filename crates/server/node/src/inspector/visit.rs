@@ -39,7 +39,7 @@ impl Visit {
     pub(super) fn begin(inspector: &Inspector, venue: VenueId) -> Result<Self, Status> {
         let Inspector { node, exchanges, replica, .. } = inspector;
         let settings = exchanges.venue_settings(&venue).ok_or_else(|| {
-            Reason::UnknownName.status(format!("the file of {node} has no table [venues.{venue}]"))
+            Reason::UnknownName.status(format!("the config file of {node} has no table [venues.{venue}]"))
         })?;
         let endpoints = settings.endpoints().map_err(Status::internal)?;
         let of_node = exchanges.breaker(&venue);

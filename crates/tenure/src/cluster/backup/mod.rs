@@ -253,7 +253,7 @@ pub fn failure(error: Error) -> Failure {
             (Exit::NotFound, "NOT_IN_BACKUP", "tenure backup list DIR")
         }
         Error::NoEpochLeft => {
-            (Exit::Refused, "REFUSED", "found a cluster at new exchange accounts: tenure init")
+            (Exit::Refused, "REFUSED", "initialise a cluster at new exchange accounts: tenure init")
         }
         Error::NoSpace { .. } => {
             (Exit::Refused, "DISK_LOW", "free some space: tenure backup prune DIR --keep-for 30d")

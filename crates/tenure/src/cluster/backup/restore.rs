@@ -213,7 +213,7 @@ fn table(restored: &Restored) -> Table {
     if !restored.logins.is_empty() || restored.rights_enforced {
         let state = if restored.rights_enforced { "enforced" } else { "not enforced" };
         table.row([format!(
-            "rights are {state}; these logins work, also if they were revoked after the last backup:"
+            "permissions are {state}; these logins work, also if they were revoked after the last backup:"
         )]);
     }
     for Login { user, role, has_password, tokens } in &restored.logins {

@@ -193,7 +193,7 @@ async fn check_rights(client: &Client, kind: Kind) -> Result<(), Failure> {
         return Ok(());
     }
 
-    let message = format!("user {} lacks rights that this drill needs: {missing}", user.name);
+    let message = format!("user {} lacks permissions that this drill needs: {missing}", user.name);
     let next = format!("tenure user grant {} {missing}", user.name);
     Err(Failure::new(Exit::NotPermitted, "ACCESS_DENIED", message, &next))
 }

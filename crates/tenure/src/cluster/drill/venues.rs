@@ -77,7 +77,10 @@ pub fn judge(steps: &mut Steps, cluster: &Diagnosis, nodes: &[&Node], answers: V
                 steps.add(&name, Level::Critical, status.message(), "tenure venue check");
             }
             Err(status) if api::reason_of(&status) == Some(Reason::UnknownName) => {
-                steps.judge(&name, Ok("its file has no venue, and the desk has no gateway account".into()));
+                steps.judge(
+                    &name,
+                    Ok("its config file has no venue, and the desk has no gateway account".into()),
+                );
             }
             Err(status) => {
                 steps.add(

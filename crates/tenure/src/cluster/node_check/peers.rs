@@ -122,15 +122,17 @@ async fn check_node(
             // An answer from such an address proves nothing: it came from this machine.
             _ if leads_here(address, endpoint) => {
                 let message = format!("{address} is the address of this machine, not of that node");
-                let next =
-                    format!("set advertise.{} in its file to an address that others reach", listener.name());
+                let next = format!(
+                    "set advertise.{} in its config file to an address that others reach",
+                    listener.name()
+                );
                 CheckResult::new(name, listener.name(), Level::Critical, message, next)
             }
             Ok(()) => match tls_error.as_ref().filter(|_| listener == Listener::Peer) {
                 None => CheckResult::ok(name, listener.name(), address.as_str()),
                 Some(why) => {
                     let message = format!("{address}: connected without TLS, because TLS fails: {why}");
-                    let next = "correct [tls] in the files of both nodes before you require TLS";
+                    let next = "correct [tls] in the config files of both nodes before you require TLS";
                     CheckResult::new(name, listener.name(), Level::Warning, message, next)
                 }
             },
@@ -226,8 +228,8 @@ async fn try_redis(
     let differs = |text| Err(io::Error::new(io::ErrorKind::PermissionDenied, text));
     let asks_for_password = line.starts_with("-NOAUTH");
     match (asks_for_password, has_password) {
-        (true, false) => differs("it asks for a password, and this machine's file sets none"),
-        (false, true) => differs("it asks for no password, and this machine's file sets one"),
+        (true, false) => differs("it asks for a password, and this machine's config file sets none"),
+        (false, true) => differs("it asks for no password, and this machine's config file sets one"),
         _ => Ok(()),
     }
 }
@@ -350,12 +352,14 @@ fn compare(config: &Config, peers: &[Peer]) -> Vec<CheckResult> {
 fn unreachable(node: &str, listener: Listener, address: &str, why: &io::Error) -> CheckResult {
     let name = listener.name();
     let next = match why.kind() {
-        io::ErrorKind::ConnectionRefused => format!("start the node, or correct listen.{name} in its file"),
+        io::ErrorKind::ConnectionRefused => {
+            format!("start the node, or correct listen.{name} in its config file")
+        }
         io::ErrorKind::PermissionDenied => "use the same password_file on all nodes".into(),
         io::ErrorKind::TimedOut => {
-            format!("open the port in the firewall, or correct advertise.{name} in its file")
+            format!("open the port in the firewall, or correct advertise.{name} in its config file")
         }
-        _ => format!("correct advertise.{name} in its file"),
+        _ => format!("correct advertise.{name} in its config file"),
     };
     let address = if address.is_empty() { "no address" } else { address };
     CheckResult::new(node, name, Level::Critical, format!("{address}: {why}"), next)

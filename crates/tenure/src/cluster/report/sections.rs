@@ -38,7 +38,7 @@ pub(super) fn explanation(cause: &str) -> &str {
 
 pub(super) fn introduction(document: &mut Document, report: &Reliability) {
     let Reliability { cluster_id, from, to, gaps, .. } = report;
-    let cluster = if cluster_id.is_empty() { "not founded yet" } else { cluster_id };
+    let cluster = if cluster_id.is_empty() { "not initialised yet" } else { cluster_id };
     document.text(format!("Cluster {cluster}, from {from} to {to}."));
     for gap in gaps {
         document.text(gap.clone());

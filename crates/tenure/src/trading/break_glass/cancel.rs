@@ -1,4 +1,4 @@
-//! `tenure venue cancel-all --break-glass`: cancels the cluster's orders at the exchanges in one node's file, without a cluster.
+//! `tenure venue cancel-all --break-glass`: cancels the cluster's orders at the exchanges in one node's config file, without a cluster.
 //!
 //! It knows them by the cluster's tag in their client order ids, so orders that were placed by hand, or by another cluster, stay.
 //! So do the stops that protect a futures position, unless the operator asks for them too, and with `--keep-stops` all stops on Spot.

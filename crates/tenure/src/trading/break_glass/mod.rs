@@ -1,4 +1,4 @@
-//! Commands with `--break-glass`: they talk to the exchanges in one node's file, without a cluster, and write nothing to the log.
+//! Commands with `--break-glass`: they talk to the exchanges in one node's config file, without a cluster, and write nothing to the log.
 //!
 //! [`show`] lists what the accounts hold, and [`cancel`] cancels the cluster's orders.
 
@@ -52,7 +52,7 @@ impl NodeFile {
         let name = self.account.map_or_else(|| "NAME".to_owned(), |id| id.to_string());
         ensure!(
             !accounts.is_empty(),
-            Failure::usage(format!("the file of {} has no table [accounts.{name}]", config.name()))
+            Failure::usage(format!("the config file of {} has no table [accounts.{name}]", config.name()))
         );
         Ok((config, accounts.into_iter().map(|(id, account)| (id, account.exchange)).collect()))
     }

@@ -49,11 +49,11 @@ pub(super) fn test(package: &Path) -> Result<()> {
     println!("ok: the nodes serve only clients with TLS, and a renewed certificate without a restart");
     cluster.back_up_first()?;
     cluster.enforce_permissions()?;
-    println!("ok: rights are enforced as the documents say");
+    println!("ok: permissions are enforced as the documents say");
     cluster.back_up_with_token()?;
-    println!("ok: backups are made before and after rights are enforced");
+    println!("ok: backups are made before and after permissions are enforced");
     cluster.drill()?;
-    println!("ok: the unit of the restore drill passes with TLS and enforced rights");
+    println!("ok: the unit of the restore drill passes with TLS and enforced permissions");
     cluster.restart_nodes()?;
     println!("ok: a bot keeps its lease while the nodes restart one by one");
     cluster.lose_quorum()
@@ -149,10 +149,10 @@ impl Cluster<'_> {
         Ok(manual::blocks(BACKUPS, SHARE, "sh")?.concat())
     }
 
-    /// Runs the commands of "Enforce rights" in one shell, and keeps the admin's token in `admin.token`. Then
+    /// Runs the commands of "Enforce permissions" in one shell, and keeps the admin's token in `admin.token`. Then
     /// a lease must need a login, and the bot's token must work only for its prefix.
     fn enforce_permissions(&self) -> Result<()> {
-        let steps = manual::steps(ACCESS, "## Enforce rights")?;
+        let steps = manual::steps(ACCESS, "## Enforce permissions")?;
         let commands: Vec<String> = steps.into_iter().map(|step| step.command).collect();
         let keep = "printf %s \"$TENURE_TOKEN\" > admin.token";
         let printed = self.on_desk(&format!("{}\n{keep}", commands.join("\n")))?;
@@ -168,7 +168,7 @@ impl Cluster<'_> {
         ensure!(printed.contains("none of the user's lease prefixes"), "{printed}");
 
         // The way back for an operator who has lost every token.
-        let commands = manual::blocks(ACCESS, "## Enforce rights", "sh")?.concat();
+        let commands = manual::blocks(ACCESS, "## Enforce permissions", "sh")?.concat();
         let token = self.nodes[1].run(&format!("{}{commands}", self.shell))?;
         self.on_desk(&format!("export TENURE_TOKEN={}\ntenure user list", token.trim())).map(drop)
     }
@@ -178,7 +178,10 @@ impl Cluster<'_> {
         let (node, back_up) = (self.nodes[1], self.prepare_backups(1)?);
         // Beside the recent backup of the first machine it would do nothing.
         node.run("rm -r /srv/backup/tenure")?;
-        ensure!(node.run(&back_up).is_err(), "a backup without access token was made under enforced rights");
+        ensure!(
+            node.run(&back_up).is_err(),
+            "a backup without access token was made under enforced permissions"
+        );
         self.as_admin("tenure user add backup --role admin")?;
         node.run(
             "install -m 640 /dev/null /etc/tenure/backup.token

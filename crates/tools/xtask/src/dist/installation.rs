@@ -126,7 +126,8 @@ pub(super) fn take_over(package: &Path) -> Result<()> {
     machine.write("/etc/tenure/node.toml", NODE)?;
     machine.write("/etc/systemd/system/tenure.service", OLD_UNIT)?;
     machine.run("systemctl daemon-reload && systemctl start tenure")?;
-    machine.wait("tenure init --endpoints 127.0.0.1:7101 2>&1 || true", "cluster founded with 1 nodes")?;
+    machine
+        .wait("tenure init --endpoints 127.0.0.1:7101 2>&1 || true", "cluster initialised with 1 nodes")?;
 
     // The lease is the data that must survive. Its remaining time is cut off, because it changes.
     machine.wait(

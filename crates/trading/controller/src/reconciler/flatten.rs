@@ -168,7 +168,7 @@ impl Reconciler<'_> {
         }
         match waits_for {
             Some(reason) => reason,
-            None if timers.has_ended => "its rests are retried".into(),
+            None if timers.has_ended => "its residual positions are retried".into(),
             None => self.end_flatten(subject, rests).await,
         }
     }

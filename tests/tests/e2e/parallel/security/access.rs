@@ -353,7 +353,7 @@ fn closed_endpoints_need_a_login() {
             )
         };
 
-        ensure!(metrics("").await? == 200 && health("").await? == "ok", "rights are not enforced");
+        ensure!(metrics("").await? == 200 && health("").await? == "ok", "permissions are not enforced");
         let rows = json_as(&cluster, &tokens[3], &["user", "enforce", "--dry-run"]).await?.to_string();
         ensure!(rows.contains("GET /metrics") && rows.contains("grpc.health.v1.Health"), "{rows}");
 

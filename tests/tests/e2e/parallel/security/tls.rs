@@ -372,7 +372,7 @@ fn certificate_check_reports_silent_node() {
 const WRONG: [(&str, &str); 5] = [
     ("expired", "the certificate of the other end has expired"),
     ("self-signed", "the certificate of the other end cannot be used"),
-    ("foreign", "the certificate of the other end is not signed by an authority in tls.authority"),
+    ("foreign", "the certificate of the other end is not signed by a CA in tls.authority"),
     ("none", "the other end has shown no certificate"),
     ("user", "the certificate belongs to user alice, not to a node"),
 ];

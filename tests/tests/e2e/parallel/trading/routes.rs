@@ -59,7 +59,7 @@ fn proxy_and_fallback_reach_exchange() {
         let cli = cluster.cli();
         wait::until(PROBED, "three nodes without a route", || async {
             let problems = cli.json(&["status"]).await?["problems"].to_string();
-            Ok((problems.matches("has no way to sim").count() == 3 && problems.contains("is open"))
+            Ok((problems.matches("cannot reach sim").count() == 3 && problems.contains("is open"))
                 .then_some(()))
         })
         .await?;
