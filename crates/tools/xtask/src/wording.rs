@@ -6,6 +6,18 @@
 /// Words that stand for a role without naming it. Write the role: caller, client, operator, holder, leader.
 const VAGUE: [&str; 2] = ["whoever", "somebody"];
 
+/// Words for which the field has a term of its own, each with that term.
+const UNUSUAL: [(&str, &str); 8] = [
+    ("hindrance", "reason"),
+    ("hindrances", "reasons"),
+    ("mend", "fix"),
+    ("mended", "fixed"),
+    ("mending", "fixing"),
+    ("mends", "fixes"),
+    ("patience", "wait time or deadline"),
+    ("shelf", "copy-on-write slab"),
+];
+
 /// Words with which a doc comment must not begin: it makes no sense without the line below.
 const FRAGMENTS: [&str; 7] = ["What", "Who", "Whoever", "Of", "By", "Under", "…"];
 
@@ -24,9 +36,16 @@ pub(crate) fn unclear(name: &str, text: &str) -> Vec<String> {
     let mut findings = Vec::new();
     for (number, line) in text.lines().enumerate() {
         let at = format!("{name}:{}", number + 1);
-        for word in words(&line.to_lowercase()).filter(|word| VAGUE.contains(word)) {
-            findings.push(format!("{at}: `{word}` names nobody; write the role, such as caller or operator"));
+        for word in words(&line.to_lowercase()) {
+            if VAGUE.contains(&word) {
+                findings
+                    .push(format!("{at}: `{word}` names nobody; write the role, such as caller or operator"));
+            }
+            if let Some((_, term)) = UNUSUAL.iter().find(|(unusual, _)| *unusual == word) {
+                findings.push(format!("{at}: `{word}` is no term of the field; write {term}"));
+            }
         }
+
         let begins_comment =
             text.lines().nth(number.wrapping_sub(1)).is_none_or(|before| doc(before).is_none());
         let first = doc(line).and_then(|comment| comment.split_whitespace().next());
@@ -55,6 +74,14 @@ mod tests {
     fn vague_word_is_found() {
         assert_eq!(unclear("docs/x.md", "Whoever holds it, and somebody else.\n").len(), 2);
         assert_eq!(unclear("docs/x.json", "whoever\n").len(), 0);
+    }
+
+    #[test]
+    fn unusual_word_is_found_with_its_term() {
+        assert_eq!(
+            unclear("docs/x.md", "Mend it, or amend it.\n"),
+            ["docs/x.md:1: `mend` is no term of the field; write fix"]
+        );
     }
 
     #[test]
