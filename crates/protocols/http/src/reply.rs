@@ -2,12 +2,12 @@
 //!
 //! Handlers return these types, so that their signatures name the body for the OpenAPI document.
 
-use std::fmt::Write;
 use std::marker::PhantomData;
 
 use axum::Json;
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
@@ -16,6 +16,9 @@ use wire::v1;
 use crate::openapi::{Describe, Operation};
 
 pub(crate) const JSON: &str = "application/json";
+
+/// All characters except those that RFC 3986 calls unreserved.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The answer of a service, with the body `T`. It is serialised at once, so `T` can borrow from the request.
 pub(crate) struct Reply<T>(Response, PhantomData<fn(T)>);
@@ -130,19 +133,9 @@ pub(crate) fn next_link<'a>(
     path: &str,
     parameters: impl IntoIterator<Item = (&'a str, String)>,
 ) -> HeaderValue {
-    let pairs = parameters.into_iter().map(|(name, value)| format!("{name}={}", percent_encode(&value)));
+    let pairs = parameters
+        .into_iter()
+        .map(|(name, value)| format!("{name}={}", utf8_percent_encode(&value, RESERVED)));
     let query = pairs.collect::<Vec<_>>().join("&");
     HeaderValue::try_from(format!("<{path}?{query}>; rel=\"next\"")).expect("everything unusual was encoded")
-}
-
-/// Encodes every byte but the unreserved characters of RFC 3986.
-fn percent_encode(text: &str) -> String {
-    let mut encoded = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => encoded.push(byte.into()),
-            _ => write!(encoded, "%{byte:02X}").expect("a string takes everything"),
-        }
-    }
-    encoded
 }
