@@ -5,10 +5,10 @@
 
 use std::fmt::Display;
 use std::io::{self, Write};
-use std::time::Duration;
 
 use clap::ValueEnum;
 use serde::Serialize;
+pub use text::rfc3339_clamped as rfc3339;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Format {
@@ -118,15 +118,6 @@ impl Display for Table {
 /// Returns the cell, or `-` if there is no value.
 pub fn or_dash<T: ToString>(cell: Option<T>) -> String {
     cell.map_or_else(|| "-".into(), |cell| cell.to_string())
-}
-
-/// The last time that RFC 3339 can express: the end of the year 9999.
-const UNIX_MS_MAX: i64 = 253_402_300_799_999;
-
-/// Formats a wall-clock time in UTC, to the millisecond. A time before 1970 or after 9999 is clamped.
-pub fn rfc3339(unix_ms: i64) -> String {
-    let since = Duration::from_millis(unix_ms.clamp(0, UNIX_MS_MAX).unsigned_abs());
-    humantime::format_rfc3339_millis(std::time::UNIX_EPOCH + since).to_string()
 }
 
 /// Prints a warning to standard error.

@@ -1,7 +1,7 @@
 //! Text as people write and read it. Every edge uses these functions, so that the same text means the same everywhere.
 //!
 //! Input: [`file`](mod@file) (byte order marks), [`parse_time`], [`any_case!`] (words of closed lists), [`nearest`] (typing errors).
-//! Output: [`printable`] (control characters), [`csv_cell`] (formulas).
+//! Output: [`printable`] (control characters), [`csv_cell`] (formulas), [`rfc3339`] (times).
 
 pub mod closed_list;
 mod escape;
@@ -11,4 +11,4 @@ mod time;
 
 pub use escape::{csv_cell, printable};
 pub use names::nearest;
-pub use time::parse_time;
+pub use time::{parse_time, rfc3339, rfc3339_clamped};

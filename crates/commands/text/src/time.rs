@@ -1,8 +1,22 @@
-//! Parses times as people write them.
+//! Parses times as people write them, and formats them as RFC 3339.
 
 use std::time::{Duration, SystemTime};
 
 const DATE_BYTES: usize = "2026-12-01".len();
+
+/// The last time that RFC 3339 can express, the end of the year 9999, in milliseconds since 1970.
+const UNIX_MS_MAX: i64 = 253_402_300_799_999;
+
+/// Formats a time in UTC, to the millisecond. Returns `None` for one before 1970 or after 9999.
+pub fn rfc3339(unix_ms: i64) -> Option<String> {
+    (0..=UNIX_MS_MAX).contains(&unix_ms).then(|| rfc3339_clamped(unix_ms))
+}
+
+/// Formats a time in UTC, to the millisecond. One before 1970 or after 9999 is clamped.
+pub fn rfc3339_clamped(unix_ms: i64) -> String {
+    let since = Duration::from_millis(unix_ms.clamp(0, UNIX_MS_MAX).unsigned_abs());
+    humantime::format_rfc3339_millis(SystemTime::UNIX_EPOCH + since).to_string()
+}
 
 /// Parses a date, or a date and a time with an optional offset: `2026-12-01T08:00:00+02:00`. Seconds are optional, and the default
 /// offset is UTC.
@@ -44,6 +58,15 @@ fn parse_offset(text: &str) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn time_is_formatted_as_rfc3339() {
+        assert_eq!(rfc3339(1_790_000_000_123).as_deref(), Some("2026-09-21T14:13:20.123Z"));
+        assert_eq!(rfc3339(UNIX_MS_MAX).as_deref(), Some("9999-12-31T23:59:59.999Z"));
+        for beyond in [-1, UNIX_MS_MAX + 1, i64::MIN, i64::MAX] {
+            assert_eq!(rfc3339(beyond), None);
+        }
+    }
 
     #[test]
     fn spellings_name_the_same_instant() {

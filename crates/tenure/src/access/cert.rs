@@ -14,6 +14,7 @@ use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use cli_common::failure::Failure;
 use cli_common::output::{Format, Table};
+use humantime::format_rfc3339_seconds;
 use node::config::Config;
 use serde::Serialize;
 use setup::certificates::{AUTHORITY_DAYS, DAY, DAYS, hosts_of};
@@ -222,7 +223,7 @@ fn show(format: Format, issued: Issued) -> Result<()> {
 fn view(info: CertificateInfo, now: SystemTime) -> CertificateView {
     let CertificateInfo { file, subject, ends_at } = info;
     let days_left = days_left(ends_at, now);
-    CertificateView { file, subject, ends_at: rfc3339(ends_at), days_left }
+    CertificateView { file, subject, ends_at: format_rfc3339_seconds(ends_at).to_string(), days_left }
 }
 
 /// Returns the whole days until a certificate expires; 0 if it has.
@@ -239,9 +240,5 @@ fn table(certificates: &[CertificateView]) -> Table {
 }
 
 fn end(now: SystemTime, days: u32) -> String {
-    rfc3339(now + DAY * days)
-}
-
-fn rfc3339(at: SystemTime) -> String {
-    humantime::format_rfc3339_seconds(at).to_string()
+    format_rfc3339_seconds(now + DAY * days).to_string()
 }
