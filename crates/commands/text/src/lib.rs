@@ -11,4 +11,4 @@ mod time;
 
 pub use escape::{csv_cell, printable};
 pub use names::nearest;
-pub use time::{parse_time, rfc3339, rfc3339_clamped};
+pub use time::{parse_time, rfc3339, rfc3339_clamped, unix_ms};

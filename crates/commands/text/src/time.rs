@@ -7,6 +7,12 @@ const DATE_BYTES: usize = "2026-12-01".len();
 /// The last time that RFC 3339 can express, the end of the year 9999, in milliseconds since 1970.
 const UNIX_MS_MAX: i64 = 253_402_300_799_999;
 
+/// Returns the milliseconds since 1970; 0 for an earlier time.
+pub fn unix_ms(time: SystemTime) -> i64 {
+    let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
+}
+
 /// Formats a time in UTC, to the millisecond. Returns `None` for one before 1970 or after 9999.
 pub fn rfc3339(unix_ms: i64) -> Option<String> {
     (0..=UNIX_MS_MAX).contains(&unix_ms).then(|| rfc3339_clamped(unix_ms))

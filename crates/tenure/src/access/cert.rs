@@ -14,11 +14,13 @@ use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use cli_common::failure::Failure;
 use cli_common::output::{Format, Table};
+use diagnosis::security::days_left;
 use humantime::format_rfc3339_seconds;
 use node::config::Config;
 use serde::Serialize;
 use setup::certificates::{AUTHORITY_DAYS, DAY, DAYS, hosts_of};
 use tenure_client::Client;
+use text::unix_ms;
 use tls::authority::{self, Pair, Request};
 use tls::{CertificateInfo, Owner};
 use wire::v1;
@@ -222,13 +224,8 @@ fn show(format: Format, issued: Issued) -> Result<()> {
 
 fn view(info: CertificateInfo, now: SystemTime) -> CertificateView {
     let CertificateInfo { file, subject, ends_at } = info;
-    let days_left = days_left(ends_at, now);
+    let days_left = days_left(unix_ms(ends_at), unix_ms(now));
     CertificateView { file, subject, ends_at: format_rfc3339_seconds(ends_at).to_string(), days_left }
-}
-
-/// Returns the whole days until a certificate expires; 0 if it has.
-pub fn days_left(ends_at: SystemTime, now: SystemTime) -> u64 {
-    ends_at.duration_since(now).unwrap_or_default().as_secs() / DAY.as_secs()
 }
 
 fn table(certificates: &[CertificateView]) -> Table {

@@ -16,13 +16,14 @@ use anyhow::{Result, ensure};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{self, Format};
 use cli_common::target::Target;
+use diagnosis::security::{days_left, severity};
 use node::config::{ClientCertificates, Config, ConfigError};
 use node::preflight;
 use node::security::Security;
+use text::unix_ms;
 use tls::CertificateInfo;
 use wire::v1::Severity;
 
-use crate::access::cert::days_left;
 use crate::command::check_result::{self, CheckResult, Level};
 use crate::trading::desk_file::DeskFile;
 
@@ -121,10 +122,10 @@ pub async fn run_with_peers(file: &Path, target: &Target, format: Format) -> Res
 }
 
 fn check_certificate(name: &str, certificate: &CertificateInfo) -> CheckResult {
-    let days = days_left(certificate.ends_at, SystemTime::now());
+    let days = days_left(unix_ms(certificate.ends_at), unix_ms(SystemTime::now()));
     let message = format!("{}: {} expires in {days} days", certificate.file.display(), certificate.subject);
     let renew = "renew it: tenure cert issue";
-    let (level, next) = match diagnosis::security::severity(days) {
+    let (level, next) = match severity(days) {
         None => (Level::Ok, ""),
         Some(Severity::Warning) => (Level::Warning, renew),
         Some(_) => (Level::Critical, renew),

@@ -14,6 +14,7 @@ use futures_util::future::join_all;
 use node::config::{Config, Listener, host_ip};
 use node::security::Security;
 use tenure_client::{Channel, Client, ConnectOptions};
+use text::unix_ms;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::time::{sleep, timeout};
 use tonic::Status;
@@ -280,11 +281,6 @@ async fn read_date(stream: &mut BufReader<tls::Stream>, address: &str) -> io::Re
             date = httpdate::parse_http_date(value.trim()).ok();
         }
     }
-}
-
-fn unix_ms(time: SystemTime) -> i64 {
-    let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
 fn compare_clock(name: &str, ahead_ms: i64) -> CheckResult {
