@@ -4,8 +4,6 @@
 //! follows. The command ends only if the server cannot be reached, refuses the login, or does not answer when the test's keys are
 //! deleted.
 
-use std::fmt::Write as _;
-
 use serde::Serialize;
 use sha1::{Digest, Sha1};
 
@@ -184,11 +182,7 @@ fn fits(want: &Want, value: &Value, names: &Names) -> bool {
 
 /// Returns the SHA-1 digest that `EVALSHA` needs.
 fn sha(source: &str) -> String {
-    let mut text = String::new();
-    for byte in Sha1::digest(source.as_bytes()) {
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
+    hex::encode(Sha1::digest(source.as_bytes()))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ const PREFIX: &str = "tenure_";
 
 /// Returns the token for 32 random bytes.
 pub fn text_of(random: [u8; 32]) -> String {
-    random.iter().fold(PREFIX.to_owned(), |text, byte| text + &format!("{byte:02x}"))
+    format!("{PREFIX}{}", hex::encode(random))
 }
 
 pub fn hash_of(token: &str) -> TokenHash {
@@ -17,17 +17,14 @@ pub fn hash_of(token: &str) -> TokenHash {
 
 /// Returns the hash of a token as `access.first_admins` has it, and as `sha256sum` prints it.
 pub fn hex_hash_of(token: &str) -> String {
-    hash_of(token).0.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(hash_of(token).0)
 }
 
 /// Parses a hash of 64 hexadecimal digits.
 pub fn parse_hex_hash(text: &str) -> Option<TokenHash> {
-    let digits: Vec<u32> = text.chars().map(|digit| digit.to_digit(16)).collect::<Option<_>>()?;
-
-    // Two digits make a byte, and none may be left over.
-    let (pairs, []) = digits.as_chunks() else { return None };
-    let bytes: Vec<u8> = pairs.iter().map(|[high, low]| (high * 16 + low) as u8).collect();
-    bytes.try_into().ok().map(TokenHash)
+    let mut hash = [0; 32];
+    hex::decode_to_slice(text, &mut hash).ok()?;
+    Some(TokenHash(hash))
 }
 
 /// Returns the token in the value of an `authorization` header, or `None` for another scheme.

@@ -12,7 +12,7 @@ use tonic::{Request, Response, Status, Streaming};
 use wire::StateDecoder;
 use wire::v1::{self, backup_service_server::BackupService, restore_request::Part};
 
-use crate::call::{cluster_id, hex};
+use crate::call::cluster_id;
 use crate::cluster::{WallClock, member_from_wire, member_to_wire};
 use crate::limits::HISTORY_FILE_BYTES_MAX;
 use crate::refusal::{Reason, from_admin};
@@ -129,7 +129,7 @@ impl BackupService for Backups {
             point: point.map(point_to_wire),
             first_log_index: self.replica.first_log_index(),
             snapshot: snapshot.map(|(term, index)| v1::SnapshotId { term, index }),
-            replaced: self.replica.replaced_clusters().iter().copied().map(hex).collect(),
+            replaced: self.replica.replaced_clusters().iter().map(hex::encode).collect(),
             leads: status.leader == Some(status.node),
             out_of_service: status.out_of_service,
             members: status.members.iter().map(member_to_wire).collect(),

@@ -85,11 +85,7 @@ pub(crate) fn leader_wall_ms(state: &State, node: NodeId, wall_ms: i64) -> i64 {
 }
 
 pub(crate) fn cluster_id(replica: &Replica) -> String {
-    replica.cluster_id().map(hex).unwrap_or_default()
-}
-
-pub(crate) fn hex(id: [u8; 16]) -> String {
-    format!("{:032x}", u128::from_be_bytes(id))
+    replica.cluster_id().map(hex::encode).unwrap_or_default()
 }
 
 /// Proposes an action on the desk, and returns its answer.

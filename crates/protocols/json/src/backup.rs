@@ -74,7 +74,7 @@ impl From<v1::BackupPoint> for BackupPoint {
             level,
             history_files,
         } = reply;
-        let digest = digest.iter().map(|byte| format!("{byte:02x}")).collect();
+        let digest = hex::encode(digest);
         // Nanoseconds exceed 2^53 after 104 days, and JavaScript would round them.
         let log_time_ms = log_time_ns / 1_000_000;
         Self { term, index, serial, log_time_ms, at: rfc3339(wall_ms), digest, epoch, level, history_files }

@@ -59,7 +59,7 @@ impl Script {
 
 /// Returns the SHA-1 of the bytes in lower-case hexadecimal.
 pub fn sha_of(bytes: &[u8]) -> String {
-    Sha1::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha1::digest(bytes))
 }
 
 /// Parses the first line if it begins with `#!`. Returns its flags and the offset of its newline; without

@@ -38,7 +38,7 @@ impl Connection {
         let query = format!("{parameters}&timestamp={}", wall_ms(SystemTime::now()));
         let signature =
             Hmac::<Sha256>::new_from_slice(secret.as_bytes())?.chain_update(&query).finalize().into_bytes();
-        let signature = String::from_iter(signature.iter().map(|byte| format!("{byte:02x}")));
+        let signature = hex::encode(signature);
         let request = format!(
             "{method} /api/v3/{path}?{query}&signature={signature} HTTP/1.1\r\nx-mbx-apikey: {api_key}\r\n\r\n"
         );

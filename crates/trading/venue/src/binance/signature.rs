@@ -81,7 +81,7 @@ impl ApiKey {
                 let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes());
                 let mut mac = mac.expect("HMAC takes keys of any length");
                 mac.update(text.as_bytes());
-                mac.finalize().into_bytes().iter().map(|byte| format!("{byte:02x}")).collect()
+                hex::encode(mac.finalize().into_bytes())
             }
             Secret::Ed25519(key) => STANDARD.encode(key.sign(text.as_bytes()).to_bytes()),
         }

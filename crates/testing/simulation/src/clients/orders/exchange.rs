@@ -58,7 +58,7 @@ pub(super) async fn ask(
     // Binance signs the query string with HMAC-SHA256.
     let mut mac = Hmac::<Sha256>::new_from_slice(SECRET.as_bytes()).expect("a key may have any length");
     mac.update(query.as_bytes());
-    let signature: String = mac.finalize().into_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
+    let signature = hex::encode(mac.finalize().into_bytes());
     let target = format!("{path}?{query}&signature={signature}");
 
     // Only a 4xx with the exchange's own error is a refusal. After anything else the request may have been
