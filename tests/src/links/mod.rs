@@ -55,7 +55,7 @@ impl Links {
 
     /// Sets the flow of the bytes from `node` to `other`, and of those back.
     pub fn set_between(&self, node: u64, other: u64, out: Flow, back: Flow) {
-        // Each of the two opens connections to the other, so each direction passes two relays.
+        // Each of the two opens connections to the other, so two relays carry bytes in each direction.
         self.between_nodes[&(node, other)].set(out, back);
         self.between_nodes[&(other, node)].set(back, out);
     }

@@ -321,7 +321,8 @@ impl Keyspace {
         keys: &[Key],
         holder: Option<&[u8]>,
     ) -> Result<Answer, Refusal> {
-        // Check all keys first: one of another type refuses the command, which must then change nothing.
+        // Check all keys first: with `holder`, one that is no string refuses the command, which must then
+        // change nothing.
         let mut held = Vec::new();
         for key in keys {
             if let Some(entry) = self.entries.get(key)

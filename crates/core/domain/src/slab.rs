@@ -141,7 +141,7 @@ mod tests {
         };
         assert_eq!(sorted(&snapshot), (700..1000).collect::<Vec<_>>());
         assert_eq!(sorted(&slab.snapshot()), (1000..1200).collect::<Vec<_>>());
-        assert_eq!(*slab.get(places[999]), 999, "removed, but its board is not empty");
+        assert_eq!(*slab.get(places[999]), 999, "removed, but its chunk is not empty");
     }
 
     #[test]

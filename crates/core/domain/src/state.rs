@@ -160,14 +160,14 @@ impl State {
             return fresh_outcome(self.run(at, action));
         };
 
-        // A retry gets the outcome of the first run, also after its deadline.
+        // A retry gets the outcome of the first run for as long as its entry is stored.
         if let Some(stored) = self.outcomes.get(once.id) {
             if !stored.is_of_other_request(once.fingerprint) {
                 return self.repeat(stored, &action);
             }
 
-            // Another request uses the id. A lasting entry never expires, but it only keeps out copies of its
-            // own request: for any other the id is free after `until`.
+            // Another request uses the id. A lasting entry outlives `until`, but only to keep out copies of
+            // its own request: for any other the id is free from then on.
             if !stored.is_lasting || self.now < stored.until {
                 return fresh_outcome(Answer::Refused(Refusal::ReusedId));
             }

@@ -2,7 +2,7 @@
 //!
 //! An *image* is the state as flat data. `digest.rs` applies each of [`CHANGES`] to the full image, and
 //! asserts that all digests differ. The numbers in the records are arbitrary. A function that takes the image
-//! returns the record to change, and creates it if the image has none.
+//! returns the record to change; some create it if the image has none.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

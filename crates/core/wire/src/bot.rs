@@ -1,4 +1,6 @@
-//! Conversions of the state of leases, and of the commands that let a standby take over. Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//! Conversions of the state of leases, and of the commands that let a standby take over.
+//!
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 //!
 //! The *state of a lease* is a set of named values that outlive its grants, so that a standby continues where
 //! its predecessor has ended.

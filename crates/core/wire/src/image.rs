@@ -388,8 +388,7 @@ pub(crate) fn epoch_of(what: &'static str, epoch: u32) -> Result<Epoch, DecodeEr
     known.ok_or_else(|| DecodeError::new(what, format!("{epoch} exceeds the greatest epoch")))
 }
 
-/// Returns the position of a row's kind in a snapshot. The kinds of long rows share one, and [`LongDecoder`]
-/// checks the order among them.
+/// Returns the position of a row's kind in a snapshot. The kinds of long rows share one.
 fn rank(row: &Row) -> u8 {
     match row {
         Row::Head(_) => 0,

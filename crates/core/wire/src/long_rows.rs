@@ -106,7 +106,7 @@ impl LongDecoder {
 
         // A part must continue the incomplete row, or be the first one of a new row.
         let expected = self.next_part.unwrap_or(PartHeader { part: 0, ..header });
-        // The kinds come in the order of their numbers. There are many orders, but only one row of each other kind.
+        // A kind must have a greater number than the last one. Orders are exempt, because there are many of them.
         let is_kind_in_order = self.last_kind < Some(kind) || kind == LongRowKind::Order;
         if header != expected || part >= parts || !is_kind_in_order {
             return Err(DecodeError::new("LongRow", "a part is missing, repeated or out of order"));

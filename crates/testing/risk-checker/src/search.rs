@@ -83,6 +83,7 @@ fn print_coverage(findings: &Findings) -> bool {
     }
     idle.is_empty()
 }
+
 /// Runs the Spot desk with each seed, and the futures desk if the feature level has futures.
 fn run_seeds(options: &Options) -> Findings {
     let mut findings =

@@ -256,7 +256,7 @@ impl Runner for Script {
     }
 }
 
-/// Prints an event for the script's output. Events of the market maker's account `house` are left out.
+/// Prints an event for the script's output. The order reports and balances of the market maker's account `house` are left out.
 fn write_event(out: &mut String, event: &Event) -> Result<()> {
     match event {
         Event::Report(report) if report.order.account == "house" => Ok(()),

@@ -1,7 +1,7 @@
 //! Finds foreign programs for the tests, the benchmarks and `cargo xtask dist`, and installs the missing ones.
 //!
 //! A program on `PATH` is used as it is. Root installs Debian packages with apt; another user can only unpack some of them below
-//! `target/tools`. Libraries for Python and Node.js are always there ([`crate::libraries`]). Only apt may write outside `target`.
+//! `target/tools`. Libraries for Python and Node.js are always there ([`crate::libraries`]). Only apt installs outside `target`.
 //! [`crate::test_tools`] knows which test needs which program.
 
 use std::ffi::OsString;

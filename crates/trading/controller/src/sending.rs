@@ -363,7 +363,7 @@ pub(crate) fn queried_ref(state: &State, order: &Order) -> OrderRef {
     names(state, order, !order.flags().forgotten || order.venue.venue_ms.is_some())
 }
 
-/// Returns the ids by which a request names an order. `trusts_venue_id` is false if the exchange may have given its id to another order.
+/// Returns the ids by which a request names an order. Without `trusts_venue_id`, the exchange's id of the order is used only if it has no client order id.
 fn names(state: &State, order: &Order, trusts_venue_id: bool) -> OrderRef {
     let client_order_id = state.client_order_id(order);
     let symbol = order.symbol().clone();

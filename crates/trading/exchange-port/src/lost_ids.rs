@@ -69,7 +69,7 @@ impl Port {
             Err(error) => return Err(error.into()),
         }
 
-        // The watch of the strategy's orders does not deliver this one, so it is polled.
+        // On Spot the watch of the strategy's orders does not deliver this one, so it is polled.
         let poll = async {
             loop {
                 sleep(RESTORED_POLL_INTERVAL).await;
@@ -100,7 +100,7 @@ impl Restored {
 
 /// Returns an ordinary order as the stop that may have triggered it. A stop on futures that has triggered
 /// before the restore is found only as its order, and the bot still asks for the stop. The log lacks the
-/// trigger price, so the order's price takes its place.
+/// trigger price, so the average price of its fills takes its place, or else its limit price.
 fn as_triggered_stop(order: v1::Order) -> v1::Order {
     let kind = if order.price.is_some() { OrderType::StopLossLimit } else { OrderType::StopLoss };
     let stop_price = order.average_price.clone().or(order.price.clone());

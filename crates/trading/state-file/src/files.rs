@@ -98,7 +98,6 @@ impl StateFiles {
                 return Err(Error::Usage(format!("{}: {why}", file.path.display())));
             }
 
-            // The contents that were not chosen stay on this machine under another name.
             match (choice, stored.contents()) {
                 (Choice::Local, Ok(contents)) => {
                     let aside = file.keep_aside(contents)?;

@@ -39,7 +39,7 @@ pub(crate) struct Marker {
     pub(crate) lease: String,
     /// As in the head of the version that the file continues.
     pub(crate) lineage: String,
-    /// The fencing token of the last grant on this machine.
+    /// The fencing token of the last grant on this machine; after an operator's choice, that of the cluster's version.
     pub(crate) token: u64,
     /// An operator has decided that the bot may start without the file.
     pub(crate) may_be_absent: bool,

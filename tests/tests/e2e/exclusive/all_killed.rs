@@ -13,7 +13,7 @@ use tests::load::{Load, Options};
 use tests::resp::{Connection, Value};
 use tests::{figures, suite, wait};
 
-/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes a ninth of them.
+/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes three.
 const KILLS: usize = 20;
 
 #[test]

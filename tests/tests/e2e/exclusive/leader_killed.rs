@@ -13,7 +13,7 @@ use tests::resp::Connection;
 use tests::{figures, goal, suite};
 use tokio::task::JoinSet;
 
-/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes a ninth of them.
+/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes three.
 const KILLS: usize = 20;
 
 /// Least number of requests without a reply at the moment of a kill.

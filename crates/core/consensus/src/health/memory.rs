@@ -138,7 +138,7 @@ impl Limits {
     }
 
     /// Returns whether a command is accepted although the memory is full: it adds no data, or it protects a position and its bot has
-    /// not used up its part of the reserve.
+    /// not used up its part of the reserve. A bot without room for an exit cannot cancel a stop that its position needs.
     fn passes_while_full(&self, state: &State, action: &Action) -> bool {
         // No part limits a command that comes from no bot of the desk, or while only commands in flight fill the memory.
         let room = match self.exit_reserve.as_ref().zip(state.desk_lease_behind(action)) {

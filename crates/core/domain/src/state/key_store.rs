@@ -3,7 +3,8 @@
 //! It must never accept a key that was used before. It advances with each timestamp, and checks each order with an unknown key.
 //!
 //! The key is the order's idempotency key. A *tombstone* remembers it after the order has left the memory. A
-//! full store evicts the keys with the oldest timestamps, and a strategy's *watermark* is the newest timestamp among its evicted keys. A key without a timestamp is never evicted. The *reserves* let each
+//! full store evicts the keys with the oldest timestamps, and a strategy's *watermark* is the newest
+//! timestamp among its evicted keys. A key without a timestamp is never evicted. The *reserves* let each
 //! strategy add some orders to a full store.
 
 use super::State;
@@ -90,7 +91,6 @@ impl State {
         self.archive_settled(at);
         self.orders.tombstones.remove_expired(self.now);
 
-        // Only with the first command of an entry.
         if at.offset == 0 {
             self.orders.tombstones.remove_expired_watermarks(self.now);
         }

@@ -87,8 +87,8 @@ impl State {
         forced.into_iter().chain(automatic)
     }
 
-    /// Returns the logged block of a whole account, or else that the leader of `term` has yet to reconcile
-    /// it.
+    /// Returns the block of a whole account, from the configuration or the log, or else that the leader of
+    /// `term` has yet to reconcile it.
     fn account_block(&self, account: &Account, term: u64) -> Option<TradingBlock> {
         let is_unreconciled = account.reconciliation && !self.trading.reconciled.is_in(&account.id, term);
         let take_over = is_unreconciled.then(|| TradingBlock::new(BlockCause::TakeOver, ""));

@@ -33,7 +33,7 @@ impl State {
     /// Looks up the idempotency key of an order, in memory and among the tombstones of archived orders.
     ///
     /// Returns `None` if the key is free, `Some(Ok(id))` for a retry of that order, and `Some(Err(_))` if the
-    /// key belongs to an order with other terms.
+    /// key belongs to an order with another payload: other terms or other labels.
     pub(super) fn known(&self, intent: &Intent) -> Option<Result<OrderId, Reason>> {
         let key = intent.strategy_key();
         let (order, payload) = match (self.orders.by_key(&key), self.orders.tombstone(&key)) {

@@ -64,8 +64,8 @@ impl State {
             self.drop_future_trades(report);
         }
         for ((key, fill), (_, kept)) in report.trades().iter().zip(screened.trades()) {
-            // No price is taken from a trade that the venue has annulled, a corrected one, or an untrusted
-            // bot's.
+            // No price is taken from a bust, from a fill whose price was screened out, or from an untrusted
+            // bot's report.
             if fill.is_bust || fill.price != kept.price || weight == Weight::Hint {
                 continue;
             }

@@ -90,8 +90,8 @@ impl State {
 
     /// Adds a report to its order. Returns whether anything in it was new.
     fn add_evidence(&mut self, mut order: Order, report: &Report) -> bool {
-        // Any report shows that the new holder of the lease follows an orphaned order. The new revision
-        // records that.
+        // A bot's report, even one without news, shows that the new holder of the lease follows an orphaned
+        // order. The new revision records that.
         let adopts = self.is_dated(report) && self.is_orphaned(&order) && self.has_holder(&order);
         let is_news = order.report(report, self.weight_of_bots(&order), self.serial, self.now, self.level);
         if adopts {

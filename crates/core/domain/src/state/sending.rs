@@ -53,7 +53,7 @@ impl State {
         let can_be_logged = (self.level >= level::UNICODE_NAMES || report.has_ascii_names())
             && (self.level >= level::EXTERNAL_ORIGINS || !matches!(report.fact, Fact::Listed(_)));
 
-        // A report about an order that is not in memory is always news.
+        // A report about an order that is not in memory is news, if the log can hold it.
         can_be_logged && self.find_reported(report).is_none_or(|order| order.is_news(report, self.level))
     }
 }

@@ -200,7 +200,6 @@ impl TradingBlocks {
         before != block
     }
 
-    /// Adds all blocks to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         hasher.u64(self.account.is_some().into()).u64(self.symbols.len() as u64);
         if let Some(block) = &self.account {

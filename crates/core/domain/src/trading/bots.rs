@@ -110,7 +110,6 @@ impl Grants {
         }
     }
 
-    /// Adds every field to the digest, the hash by which nodes compare their states.
     fn feed(&self, hasher: &mut Hasher) {
         let Self { present, ended_at, failures, looping_until } = self;
         hasher

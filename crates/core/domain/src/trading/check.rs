@@ -47,8 +47,8 @@ impl DeskView<'_> {
         self.check_order(intent, Overlap::None, request)
     }
 
-    /// Checks one leg of a new OCO list: two orders of which one cancels the other. `other` is the second
-    /// leg.
+    /// Checks one leg of a new OCO list: two orders of which one cancels the other. `other` is the remaining
+    /// one.
     pub(crate) fn submit_leg(&self, leg: &Intent, other: &Intent, request: &CheckContext<'_>) -> Checked {
         self.check_order(leg, Overlap::Leg { other_terms: other.terms() }, request)
     }

@@ -131,7 +131,7 @@ impl TradingAction {
         }
     }
 
-    /// Returns whether the command is an operator's: it sets or releases a kill switch, a mode or a breaker.
+    /// Returns whether an operator sets or releases a kill switch, a mode or a breaker with the command.
     pub(crate) fn sets_switch(&self) -> bool {
         matches!(
             self,

@@ -119,12 +119,10 @@ fn line(fields: &Fields) -> String {
 /// Value of a field that is not set. The line of an added or removed record leaves such a field out.
 const NONE: &str = "none";
 
-/// Returns the value as a text, or [`NONE`].
 fn or_none(value: Option<impl fmt::Display>) -> String {
     value.map_or(NONE.to_owned(), |value| value.to_string())
 }
 
-/// Returns the names with spaces between them.
 fn names(names: impl IntoIterator<Item = impl fmt::Display>) -> String {
     names.into_iter().map(|name| name.to_string()).collect::<Vec<_>>().join(" ")
 }

@@ -1,8 +1,8 @@
 //! Flatten: the progress of a kill switch that also closes the positions of its scope, after it has canceled their orders.
 //!
 //! The Raft leader closes each position in *rounds* of market orders, and ends each account with its *rests*: the residual
-//! positions that it could not close. The log has the rounds, so the next leader goes on from there. A closing order must never reverse a position: on futures
-//! the venue enforces that, and on a spot market `apply` does.
+//! positions that it could not close. The log has the rounds, so the next leader goes on from there. A closing order must never
+//! reverse a position: on futures the venue enforces that, and on a spot market `apply` does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,7 +99,7 @@ impl Flatten {
                     .bytes(cause.as_str().as_bytes());
                 quantity.feed(hasher);
 
-                // Earlier feature levels have only this kind, and their digests must stay the same.
+                // Earlier feature levels have only `Final`, and their digests must stay the same.
                 if *kind != RestKind::Final {
                     hasher.bytes(b"kind").u64(*kind as u64);
                 }
@@ -129,7 +129,6 @@ impl Rest {
 }
 
 impl LiftedStop {
-    /// Adds every field to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { position, cancel, attempts } = self;
         hasher.option(cancel.map(|cancel| cancel.0));

@@ -195,7 +195,8 @@ impl Trading {
         self.newest_price(&self.configuration.account(account)?.venue, symbol, reported, wall_ms)
     }
 
-    /// Returns the price at which an account's positions are valued. Returns `None` rather than a configured price, which may be months old.
+    /// Returns the price at which an account's positions are valued. Returns `None` rather than a configured
+    /// price, which may be months old.
     pub fn market_price(&self, account: &AccountId, symbol: &Symbol, wall_ms: i64) -> Option<Decimal> {
         let reference = self.account_price(account, symbol, wall_ms)?;
         (reference.source != PriceSource::Configuration).then_some(reference.price)

@@ -97,7 +97,6 @@ impl Watch {
         Self { side, ended_stop: None, uncovered_since: None, acknowledged: None, failed_exits: None }
     }
 
-    /// Adds every field to the digest, the hash by which nodes compare their states.
     fn feed(&self, hasher: &mut Hasher) {
         let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits } = self;
         hasher.u64(*side as u64).option(uncovered_since.map(LogTime::as_ns));

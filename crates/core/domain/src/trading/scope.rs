@@ -218,7 +218,6 @@ impl LimitKey {
         }
     }
 
-    /// Adds the key to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let owner = match &self.owner {
             Owner::Account(id) => id.as_str(),

@@ -1,4 +1,6 @@
-//! Conversions of the records about bots: their grants, their unsaved orders, and hand-overs. Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//! Conversions of the records about bots: their grants, their unsaved orders, and hand-overs.
+//!
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 //!
 //! An *unsaved* order is one that the saved files of its bot may lack, so that a successor would not know it.
 

@@ -1,4 +1,6 @@
-//! Conversions of incidents, reserves and the timers of lost leases, for snapshots. Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//! Conversions of incidents, reserves and the timers of lost leases, for snapshots.
+//!
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 //!
 //! An *incident* is an event about a position that an operator must hear of; a position keeps the last one of
 //! each kind. *Reserves* are room for orders and keys beyond the limits of a full store, with a share for

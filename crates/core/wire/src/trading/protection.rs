@@ -1,4 +1,6 @@
-//! Conversions of the records that protect positions, and of the acknowledgement of a lost stop. Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//! Conversions of the records that protect positions, and of the acknowledgement of a lost stop.
+//!
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 //!
 //! A *watch* is the recent history of the stop orders and exits of one open position. The *covered* part of a
 //! position is the one that confirmed stop-loss orders would close.

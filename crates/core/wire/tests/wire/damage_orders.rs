@@ -62,8 +62,7 @@ proptest! {
 pub(crate) const INVALID_NAME: &str = "a b";
 /// A stored decimal has no exponent.
 pub(crate) const INVALID_NUMBER: &str = "1e3";
-/// A number that no protobuf enumeration has. The error then names the field; for 0, `Unspecified`, it names
-/// the enumeration.
+/// A number that no protobuf enumeration has.
 pub(crate) const UNKNOWN_VARIANT: i32 = 99;
 
 /// Applies `change` to a copy of a valid message, decodes it as `D`, and returns the field that the error

@@ -1,6 +1,6 @@
 //! Fixtures: one small example of each type of orders and trading.
 //!
-//! The golden files contain their encodings, so no value here must change. The values are arbitrary, and need
+//! The golden files contain their encodings, so the values here must not change. They are arbitrary, and need
 //! not make sense together.
 
 use std::collections::BTreeMap;
@@ -140,7 +140,7 @@ pub(crate) fn evidence() -> Evidence {
     }
 }
 
-/// Returns an authorised order of a bot, with every kind of evidence from the venue.
+/// Returns an authorised order of a bot, with every kind of evidence from the venue that format 3 has.
 pub(crate) fn order() -> Order {
     Order {
         id: OrderId(Serial(3)),

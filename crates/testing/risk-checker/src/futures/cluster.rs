@@ -1,6 +1,6 @@
 //! State machine under test, and the translation of the events of a futures run into its commands.
 //!
-//! The checker names an order or an amendment by a *label*, and the state machine by an id. A *finding* is a difference from the exchange, or a forced trade, that an operator must accept.
+//! The checker names an order or an amendment by a *label*, and the state machine by an id. A *finding* is a difference from the exchange, a liquidation or auto-deleveraging, or a loss of trades. An operator must accept it.
 
 use std::collections::BTreeMap;
 

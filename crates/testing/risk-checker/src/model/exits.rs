@@ -100,7 +100,7 @@ impl Model {
         }
     }
 
-    /// Returns the quantity that orders on a side would close, without the fills that only an untrusted bot vouches for. It is below zero if such orders would enlarge the position.
+    /// Returns the quantity that orders on a side would close, without the fills that an untrusted bot reports beyond the authorised quantity of an entry. It is below zero if such orders would enlarge the position.
     fn certain(&self, place: Place, side: Side) -> Amount {
         -side.sign() * self.books.held(place) - self.unauthorized(place, side)
     }

@@ -47,7 +47,7 @@ impl Model {
     pub(crate) fn defect_of(&self, report: &Report) -> Option<Defect> {
         let account = self.orders[report.order].place.account;
 
-        // A fee above a tenth of the fill is taken for a mistake in the asset or the amount.
+        // An untrusted bot's fee in the base asset above a tenth of the fill is taken for a mistake in the asset or the amount.
         let has_absurd_fee =
             matches!(report.fact, Fact::Trade(trade) if 10 * trade.fee_in(FeeAsset::Base) > trade.quantity);
 

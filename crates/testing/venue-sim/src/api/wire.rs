@@ -282,7 +282,7 @@ pub(crate) fn depth_message(change: &DepthChange<'_>, now_ms: i64) -> Value {
     })
 }
 
-/// Formats the event `executionReport`. For a cancel, `c` is the client id of the cancel and `C` that of the order. The fields of the last fill are zero in a report without one.
+/// Formats the event `executionReport`. For a cancel, `c` is the client id of the cancel and `C` that of the order. In a report without a fill, the amounts of the last fill are zero and the trade id is -1.
 fn execution_report(report: &Report, at_ms: i64) -> Value {
     let order = &report.order;
     let fill = report.fill.as_ref();

@@ -80,7 +80,7 @@ impl Engine {
         }
     }
 
-    /// Returns the highest id used so far, of any kind and on any market.
+    /// Returns the highest value of the id counters, on any market. The id of an algo order counts without `ALGO_IDS_BASE`.
     pub(crate) fn highest_id(&self) -> u64 {
         self.markets
             .values()

@@ -319,10 +319,9 @@ impl Reconciler<'_> {
             state.last_used = last_used;
             state.last_traded = last_traded;
 
-            // In the first case the log may well lack trades. In the second it is probably complete, and no order waits.
+            // A symbol whose log may well lack trades is read soon. One that is probably complete is read in the background, and
+            // no order waits for that.
             let is_in_use = in_use.contains_key(symbol);
-
-            // A symbol whose log may well lack trades is read soon. One that is probably complete is read in the background.
             if orders_differ || state.is_unread() || (holding == Verdict::Changed && trigger == Trigger::Gap)
             {
                 state.request_read(if is_in_use { Priority::Urgent } else { Priority::Routine });

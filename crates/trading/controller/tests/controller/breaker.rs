@@ -56,7 +56,7 @@ async fn breaker_stops_orders_until_recovery() {
     harness.call_simulator("DELETE", "/faults", json!(null)).await;
     harness.until_phase(Phase::HalfOpen).await;
     for _ in 0..3 {
-        let order = harness.place_resting().await;
+        harness.place_resting().await;
     }
     harness.until_phase(Phase::Closed).await;
 }
@@ -107,7 +107,7 @@ async fn no_node_sends_anything_during_a_ban() {
     assert_eq!(harness.requests_while_banned().await, 0);
 
     harness.until_reconciled().await;
-    let order = harness.place_resting().await;
+    harness.place_resting().await;
 }
 
 /// The exchange allows a tenth of its usual request weight. Through 200 orders and a failover, the leader's own queries must leave room: every cancel is prompt, and no request is refused.

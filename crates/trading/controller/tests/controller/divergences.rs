@@ -263,7 +263,7 @@ impl Run {
             return;
         }
 
-        // No order of the cluster rests, so a trader places one and has it filled.
+        // There is no order to fill, or the newest is not open. So a trader places one and has it filled.
         let (symbol, side) = self.symbol_and_side();
         let (side, price) = if side == Side::Buy { ("BUY", "98.37") } else { ("SELL", "102.41") };
         let order = json!({"symbol": symbol, "side": side, "type": "LIMIT", "timeInForce": "GTC", "quantity": quantity, "price": price});

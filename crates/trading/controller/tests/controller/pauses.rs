@@ -15,7 +15,7 @@ use venue_testing::Line;
 
 use crate::harness::{Harness, parse};
 
-/// The simulator's names for the two answers that begin a pause: 429 and 403.
+/// The simulator's names for the two answers that begin the phase `Throttled`: 429 and 403.
 const PAUSES: [&str; 2] = ["too_many_requests", "firewall"];
 
 /// Returns the fault by which the exchange refuses a request, and demands a pause of this length.

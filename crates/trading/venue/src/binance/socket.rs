@@ -24,7 +24,8 @@ use crate::routes::Route;
 
 pub(super) type Connection = WebSocketStream<Box<dyn Socket>>;
 
-/// Opens a WebSocket connection on the first route that accepts one, and returns it with that route.
+/// Opens a WebSocket on the first route that accepts a connection, and returns it with that route. A failed handshake is not
+/// repeated on another route.
 pub(super) async fn connect(transport: &Transport, path: &str) -> Result<(Route, Connection), ReadError> {
     let (route, socket) = transport.events.open().await.map_err(|error| stream_error(&error))?;
     let handshake = upgrade(transport, transport.events.endpoint(route), path, socket);

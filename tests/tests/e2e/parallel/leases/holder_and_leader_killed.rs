@@ -8,7 +8,7 @@ use tests::cluster::Cluster;
 use tests::resp::{Connection, Value};
 use tests::{figures, goal, suite};
 
-/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes a ninth of them.
+/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes two.
 const KILLS: usize = 10;
 
 /// A lease is never free before this part of its length has passed since the sending of its last renewal.

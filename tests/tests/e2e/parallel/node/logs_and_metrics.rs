@@ -17,7 +17,7 @@ const SHOWN_WITHIN: Duration = Duration::from_secs(30);
 const TRACE: &str = "5c1e7d0a9b2f4e6c8d3a1b0f7e9c2d4a";
 
 /// Orders, refusals and a kill switch must each leave exactly one log line in the whole cluster, although
-/// every node applies them, and again after a restart.
+/// every node applies them, and applies them again after a restart.
 #[test]
 fn each_change_has_one_line() {
     suite::parallel(async {

@@ -32,7 +32,9 @@ pub(crate) const SEED: &str = "TENURE_DIFFERENTIAL_SEED";
 #[test]
 fn replies_equal_redis() {
     let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
-    let steps = suite::rounds(suite::rounds(STEPS));
+
+    // A quick run makes no fewer steps than a standard one, because each important command must succeed once.
+    let steps = suite::rounds(suite::rounds(STEPS)).max(STEPS.div_ceil(9));
     suite::parallel(async move { run(Path::new(&cli), steps, SEED_OF_EVERY_RUN).await });
 }
 

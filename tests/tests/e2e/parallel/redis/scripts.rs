@@ -125,8 +125,8 @@ fn loaded_scripts_survive_until_flush() {
     });
 }
 
-/// Runs the loaded script as soon as the node answers, and returns its count. That must exceed `last`, but
-/// not by exactly one: a call without an answer may have counted too.
+/// Runs the loaded script as soon as the node answers, and returns its count. That must exceed `last`. It can
+/// do so by more than one, because a call without an answer may have counted too.
 async fn count_on(port: u16, sha: &str, last: i64) -> Result<i64> {
     let reply = wait::until(ANSWERS_WITHIN, "an answer", || async {
         let reply = Connection::open(port).await?.call(&["EVALSHA", sha, "1", "n"]).await?;

@@ -453,7 +453,7 @@ impl Floor {
         reply.await?.order.context("the answer has no order")
     }
 
-    /// Returns the first request that `is_it` accepts, once it is finished at the exchange.
+    /// Returns the first request that `is_wanted` accepts, once it is finished at the exchange.
     async fn request(&self, is_wanted: impl Fn(&Request) -> bool) -> Result<Request> {
         self.until("the request at the exchange", || async {
             let requests = self.cluster.exchange().ledger().await?.requests;

@@ -52,7 +52,7 @@ fn dev_prints_a_working_order_command() {
 
 #[test]
 fn orders_are_sent_once_despite_crashes() {
-    // Every run crashes a node at each step. Crashes lose orders, and only 5 % may be lost, which needs enough of them.
+    // Every run crashes a node at each step. A crash can lose orders, and at most 5 % may be lost, so a short run still needs many orders.
     let kills = suite::rounds(KILLS).max(STEPS.len());
     let orders = suite::rounds(ORDERS).max(ORDERS_MIN);
     suite::parallel(run(orders, kills));

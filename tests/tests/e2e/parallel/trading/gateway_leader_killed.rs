@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use tests::cluster::Cluster;
 use tests::{figures, gateway, goal, http, suite, wait};
 
-/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes a ninth of them.
+/// Number of kills in a whole run. A standard run applies [`suite::rounds`] twice, and makes three.
 const KILLS: usize = 20;
 
 const MEDIAN_MAX: Duration = Duration::from_secs(3);

@@ -75,7 +75,8 @@ impl IncomeLog {
     fn insert(&mut self, income: Income) {
         self.recent.insert(income.id.clone(), income);
 
-        // A row of that time that arrives later is ignored, and shows up as a difference of the wallet. One that counted twice would move limits.
+        // A row of that time that arrives later is ignored, and shows up as a difference of the wallet. One that
+        // counted twice would move limits.
         if self.recent.len() > INCOME_KEPT
             && let Some(oldest_ms) = self.recent.values().map(|income| income.venue_ms).min()
         {

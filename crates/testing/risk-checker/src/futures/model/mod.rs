@@ -5,7 +5,7 @@
 //! * Records: [`orders`], [`books`] (positions, wallet and the day).
 //! * Conclusions: [`verdict`] (controls against an order), [`stopping`] (cancels and flatten).
 //!
-//! A *finding* is a difference from the exchange, or a forced trade. It limits its symbol to reducing orders until an operator accepts it.
+//! A *finding* is a difference from the exchange, a liquidation or auto-deleveraging, or a loss of trades. It limits its symbol to reducing orders until an operator accepts it.
 
 mod books;
 pub(super) mod orders;
@@ -114,7 +114,7 @@ impl Model {
             self.place(Request { reduce_only: false, origin: Origin::External, ..report.order });
         }
 
-        // A report can arrive twice, so only a new trade or a new forced close has an effect.
+        // A report can arrive twice, so only a new trade is booked, and only a new liquidation or auto-deleveraging opens a finding.
         let order = &self.orders[&label];
         match report.fact {
             Fact::Trade(trade) if !order.trades.contains(&trade.id) => {

@@ -1,6 +1,6 @@
 //! Stopping in the futures model: the orders that the cluster cancels, the stops that it keeps, and the orders of a flatten.
 //!
-//! A mass cancel keeps the stops that can only reduce their position, until they are *given up*. A *flatten* also closes the positions, with one market order a *round* for each, and gives up the stops at its end.
+//! A mass cancel keeps the stops that can only reduce their position, until they are *given up*. A *flatten* also closes the positions, with one market order a *round* for each, and at its end gives up the stops, except those of a position that it has left open.
 
 use std::collections::{BTreeMap, BTreeSet};
 

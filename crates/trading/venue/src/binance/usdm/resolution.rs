@@ -76,7 +76,7 @@ impl Account {
     }
 
     /// Decides what a "not found" at `asked_ms` proves: nothing yet, that the order was never placed, or that
-    /// it is too old for a proof.
+    /// it is too old for a proof. The last search of the lists can still find the order.
     async fn judge_absence(&self, query: &OrderQuery, asked_ms: i64) -> Result<Resolution, ReadError> {
         // The exchange may have had the order, and have forgotten it.
         let memory_ms = UNFILLED_ORDER_MEMORY.as_millis() as i64;
