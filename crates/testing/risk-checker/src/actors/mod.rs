@@ -6,11 +6,11 @@
 //! The `Profile` of a seed decides which of them take part. The ranges and percentages in this folder are weights of random choices, and no rules of the product.
 
 pub(crate) mod bots;
-pub(crate) mod dice;
 mod exchange;
 mod leader;
 mod operator;
-mod temper;
+mod profile;
+pub(crate) mod rng;
 
 use std::collections::VecDeque;
 
@@ -19,9 +19,9 @@ use crate::model::Model;
 use crate::step::{Event, Step};
 use crate::terms::{DAY_MS, Label, Lease, MINUTE_MS};
 
-use dice::Rng;
 use exchange::Exchange;
-use temper::Profile;
+use profile::Profile;
+use rng::Rng;
 
 pub(crate) struct Actors {
     rng: Rng,

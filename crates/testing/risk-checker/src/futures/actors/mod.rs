@@ -14,7 +14,7 @@ use domain::trading::futures::settings::PositionMode;
 use super::cluster::Cluster;
 use super::model::Model;
 use super::step::{Event, Position};
-use crate::actors::dice::Rng;
+use crate::actors::rng::Rng;
 use crate::step::Step;
 use crate::terms::{Amount, LOT, Label, Lease, ONE, Symbol};
 

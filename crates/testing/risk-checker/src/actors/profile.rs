@@ -3,7 +3,7 @@
 //! Each seed leaves most of them out (swarm testing). With everything at once, kill switches and refusals would keep every run
 //! from the states that take many steps to reach.
 
-use super::dice::Rng;
+use super::rng::Rng;
 use crate::step::FeeAsset;
 use crate::terms::{Account, Place, Strategy, Symbol};
 
