@@ -4,44 +4,65 @@
 
 use anyhow::Result;
 
-use crate::profile::cargo_ci;
+use crate::profile::{self, cargo_ci};
 use crate::run::{cargo, succeeds};
 use crate::{compatibility, cycles, documents, fuzz, linters, reference, rules, tidy};
 
 /// `cargo fmt --all` does not reach the fuzz targets.
 const FORMAT_FUZZ: [&str; 3] = ["fmt", "--manifest-path", fuzz::MANIFEST];
 
+/// The name of a check, and whether it has passed.
+type Outcome = (&'static str, bool);
+
 /// Runs every check. Returns false if any of them failed.
 pub(crate) fn check() -> Result<bool> {
-    let mut wrong = Vec::new();
-    let mut step = |name: &'static str, is_right: bool| {
-        if !is_right {
-            wrong.push(name);
-        }
-    };
-    step("format", succeeds(cargo().args(["fmt", "--all", "--check"]))?);
-    step("format of the fuzz targets", succeeds(cargo().args(FORMAT_FUZZ).arg("--check"))?);
     let lints = ["--quiet", "--all-targets", "--", "--deny", "warnings"];
-    step("lints", succeeds(cargo_ci("clippy").args(lints))?);
     let documents = ["--quiet", "--no-deps", "--document-private-items"];
     // The module list in a crate's header also links to private modules.
     let flags = "--deny warnings --allow rustdoc::private-intra-doc-links";
-    step("documents", succeeds(cargo_ci("doc").args(documents).env("RUSTDOCFLAGS", flags))?);
-    step("Python", linters::python()?);
-    step("JavaScript", linters::javascript()?);
-    step("shell", linters::shell()?);
-    step("dependency rules", print_findings(rules::broken()?));
-    step("cycles of imports", print_findings(cycles::too_large()?));
-    step("tidiness", print_findings(tidy::untidy()?));
-    step("completeness of the documents", print_findings(documents::incomplete()?));
-    step("reference tables", print_findings(reference::stale()?));
-    step("compatibility page", compatibility::is_current()?);
-    if wrong.is_empty() {
+
+    let mut outcomes = vec![
+        ("lints", succeeds(cargo_ci("clippy").args(lints))?),
+        ("documents", succeeds(cargo_ci("doc").args(documents).env("RUSTDOCFLAGS", flags))?),
+    ];
+    outcomes.extend(check_files()?);
+    Ok(sum_up(&outcomes))
+}
+
+/// Runs the checks beside a test run, whose build of `targets` has run clippy already. It leaves out rustdoc, for which cargo
+/// would check every dependency once more.
+pub(crate) fn check_after_build(targets: &[&str]) -> Result<bool> {
+    let mut outcomes = vec![("lints", print_findings(profile::warnings(targets)?))];
+    outcomes.extend(check_files()?);
+    Ok(sum_up(&outcomes))
+}
+
+/// Runs the checks that compile no Rust.
+fn check_files() -> Result<Vec<Outcome>> {
+    Ok(vec![
+        ("format", succeeds(cargo().args(["fmt", "--all", "--check"]))?),
+        ("format of the fuzz targets", succeeds(cargo().args(FORMAT_FUZZ).arg("--check"))?),
+        ("Python", linters::python()?),
+        ("JavaScript", linters::javascript()?),
+        ("shell", linters::shell()?),
+        ("dependency rules", print_findings(rules::broken()?)),
+        ("cycles of imports", print_findings(cycles::too_large()?)),
+        ("tidiness", print_findings(tidy::untidy()?)),
+        ("completeness of the documents", print_findings(documents::incomplete()?)),
+        ("reference tables", print_findings(reference::stale()?)),
+        ("compatibility page", compatibility::is_current()?),
+    ])
+}
+
+fn sum_up(outcomes: &[Outcome]) -> bool {
+    let failed: Vec<&str> =
+        outcomes.iter().filter(|(_, has_passed)| !has_passed).map(|(name, _)| *name).collect();
+    if failed.is_empty() {
         println!("check: passed");
     } else {
-        println!("check: failed: {}", wrong.join(", "));
+        println!("check: failed: {}", failed.join(", "));
     }
-    Ok(wrong.is_empty())
+    failed.is_empty()
 }
 
 fn print_findings(findings: Vec<String>) -> bool {

@@ -1,11 +1,16 @@
 //! Cargo's profiles, and the builds of the program with them.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
+use serde_json::Value;
 
-use crate::run::{cargo, root, succeeds, target};
+use crate::run::{cargo, output, root, succeeds, target};
+
+/// Script that compiles the crates of the workspace in the profile `ci`.
+const WRAPPER: &str = "crates/tools/xtask/rustc-wrapper.sh";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Profile {
@@ -53,17 +58,66 @@ pub(crate) fn cargo_ci(command: &str) -> Command {
         "--features",
         "planted,foreign-tools",
     ]);
-    cargo.env("RUSTC_WORKSPACE_WRAPPER", root().join("crates/tools/xtask/unoptimised-tests.sh"));
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", root().join(WRAPPER));
     cargo
 }
 
-/// Builds these targets in the profile `ci`, and the program `bare_log` of the power cuts.
+/// Builds these targets in the profile `ci`, and the examples, such as `bare_log` for the power cuts.
 pub(crate) fn build(targets: &[&str]) -> Result<()> {
-    // With an example among the targets, the dependencies have the same features as in the tests.
-    built(cargo_ci("build").args(["--example", "bare_log"]).args(targets))
+    built(&mut build_command(targets))
+}
+
+/// Returns the warnings of compiler and clippy for these targets. Cargo repeats them for a target that is built already.
+pub(crate) fn warnings(targets: &[&str]) -> Result<Vec<String>> {
+    let messages = output(build_command(targets).args(["--quiet", "--message-format", "json"]))?;
+    warnings_in(&messages)
+}
+
+fn warnings_in(cargo_messages: &str) -> Result<Vec<String>> {
+    // A library is compiled with and without its tests, and each time reports the same.
+    let mut warnings = BTreeSet::new();
+    for line in cargo_messages.lines() {
+        let message: Value = serde_json::from_str(line)?;
+        if message["message"]["level"] == "warning" {
+            warnings.extend(message["message"]["rendered"].as_str().map(str::to_owned));
+        }
+    }
+    Ok(Vec::from_iter(warnings))
+}
+
+fn build_command(targets: &[&str]) -> Command {
+    // With examples among the targets, the dependencies have the same features as in the tests.
+    let mut build = cargo_ci("build");
+    build.arg("--examples").args(targets);
+    build
 }
 
 fn built(command: &mut Command) -> Result<()> {
     ensure!(succeeds(command)?, "the build failed; see the errors above");
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Builds a crate with a mistake that only clippy reports, in a function that no test calls.
+    #[test]
+    fn build_of_unit_tests_lints_the_library() {
+        let directory = tempfile::tempdir().unwrap();
+        let manifest = "[package]\nname = \"sample\"\nedition = \"2024\"\n[lib]\npath = \"lib.rs\"\n";
+        std::fs::write(directory.path().join("Cargo.toml"), manifest).unwrap();
+        std::fs::write(directory.path().join("lib.rs"), "pub fn one() -> u8 { return 1; }").unwrap();
+
+        let mut build = cargo();
+        build.current_dir(&directory).env_remove("CARGO_TARGET_DIR");
+        build.env("RUSTC_WORKSPACE_WRAPPER", root().join(WRAPPER));
+        build.args(["build", "--tests", "--quiet", "--message-format", "json"]);
+
+        // The second build compiles nothing.
+        for _ in 0..2 {
+            let warnings = warnings_in(&output(&mut build).unwrap()).unwrap();
+            assert!(warnings.iter().any(|warning| warning.contains("needless_return")), "{warnings:?}");
+        }
+    }
 }

@@ -2,7 +2,7 @@
 //!
 //! The run first announces its duration and the tools that it installs. One build follows, beside their
 //! installation. The tests of the crates and the end-to-end tests then run in the foreground. The simulation,
-//! the checker of the risk rules and the lints run at the lowest priority, in the CPU time that is left. A
+//! the checker of the risk rules and the other checks run at the lowest priority, in the CPU time that is left. A
 //! failure does not stop the others; a failed build does.
 
 use std::hash::{BuildHasher, RandomState};
@@ -33,8 +33,11 @@ const QUICK_MINUTES: u32 = 3;
 const STANDARD_MINUTES: u32 = 15;
 const WHOLE_MINUTES: u32 = 45;
 
-/// Number of power cuts under a cluster. The log alone gets five times as many.
-const POWER_CUTS: u64 = 10;
+/// The targets of the one build: all programs and tests, so that clippy sees all code.
+const TARGETS: [&str; 2] = ["--bins", "--tests"];
+
+/// Number of power cuts under a cluster: one at each kind of moment. The log alone gets five times as many.
+const POWER_CUTS: u64 = 5;
 
 /// Name prefix of each kind of end-to-end tests.
 const PARALLEL: &str = "parallel::";
@@ -42,7 +45,7 @@ const EXCLUSIVE: &str = "exclusive::";
 const LONG: &str = "long::";
 
 /// Number of end-to-end tests at a time. They mostly wait for timers.
-const PARALLEL_THREADS: usize = 4;
+const PARALLEL_THREADS: usize = 5;
 
 /// The end-to-end tests of a quick run, by a part of their names: a few for each interface.
 const QUICK_END_TO_END: [&str; 7] = [
@@ -74,7 +77,6 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result
     // A quick run has such a part only if the filter names it.
     let is_wanted = |part: &str| filter.map_or(extent != Extent::Quick, |filter| part.contains(filter));
 
-    // These two call cargo, which would wait for the lints.
     if filter.is_some() || extent != Extent::Quick {
         runner.run_doctests(filter.as_slice())?;
     }
@@ -92,7 +94,7 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result
             background.push(in_background(scope, "risk checker", risk::test));
         }
         if checks {
-            background.push(in_background(scope, "checks", || Ok(vec![check::check()?])));
+            background.push(in_background(scope, "checks", || Ok(vec![check::check_after_build(&TARGETS)?])));
         }
 
         run_tests(&mut runner, &mut parts, extent, filter)?;
@@ -152,7 +154,7 @@ fn expected_duration(extent: Extent, filter: Option<&str>) -> String {
 fn prepare(extent: Extent, needed: &[&Tool]) -> Result<(Runner, Vec<String>)> {
     let (program, Installed { mut environment, warnings }) = std::thread::scope(|scope| {
         let installed = scope.spawn(move || test_tools::install(needed));
-        profile::build(&["--bin", "tenure", "--bin", sim::PROGRAM, "--bin", risk::PROGRAM, "--tests"])?;
+        profile::build(&TARGETS)?;
 
         let profile = if extent == Extent::Whole { Profile::Release } else { Profile::Ci };
         anyhow::Ok((profile.program()?, join(installed)?))
