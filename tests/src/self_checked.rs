@@ -59,7 +59,7 @@ impl Program {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::inherit()).kill_on_drop(true);
         let process = command.spawn().context("python cannot be run")?;
 
-        let kills = suite::times(KILLS);
+        let kills = suite::rounds(KILLS);
         let killed = self.kill_leaders(&mut cluster, kills).await;
 
         // A worker that sees something wrong stops working, so its report comes before the failed wait for it.

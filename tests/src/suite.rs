@@ -174,11 +174,17 @@ pub fn times(full: usize) -> usize {
 /// Returns the number of rounds of a slow test: `full` in a whole run and when goals are checked, and
 /// otherwise a third of [`times`]. Each round makes all of the test's checks.
 pub fn rounds(full: usize) -> usize {
-    if env::var_os("TENURE_WHOLE").is_some() || crate::figures::checks_goals() {
-        full
-    } else {
-        times(full).div_ceil(3)
-    }
+    if is_whole() { full } else { times(full).div_ceil(3) }
+}
+
+/// Returns the number of rounds of a test whose rounds take the longest: `full` as for [`rounds`], and otherwise a ninth. A quick
+/// run makes no fewer, because some checks need several rounds.
+pub fn few_rounds(full: usize) -> usize {
+    if is_whole() { full } else { full.div_ceil(9) }
+}
+
+fn is_whole() -> bool {
+    env::var_os("TENURE_WHOLE").is_some() || crate::figures::checks_goals()
 }
 
 pub fn is_quick() -> bool {

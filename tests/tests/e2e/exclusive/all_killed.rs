@@ -22,7 +22,7 @@ fn data_survives_kill_of_all_nodes() {
         let mut cluster = Cluster::start().await?;
         let mut all_ledgers: Vec<ClientHistory> = Vec::new();
         let mut outages = Vec::new();
-        for round in 0..suite::rounds(suite::rounds(KILLS)) {
+        for round in 0..suite::few_rounds(KILLS) {
             cluster.wait_ready().await?;
             let pids = cluster.pids().await?;
             let name = format!("all{round}");

@@ -31,7 +31,7 @@ fn acknowledged_writes_survive_leader_kills() {
         let mut ready_again = Vec::new();
         let mut in_flight_min = usize::MAX;
         let mut all_ledgers: Vec<ClientHistory> = Vec::new();
-        for round in 0..suite::rounds(suite::rounds(KILLS)) {
+        for round in 0..suite::few_rounds(KILLS) {
             let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
             let pid = cluster.pid(leader).await?;
             let mut load = Load::start(&Options::full(format!("kill{round}"), cluster.redis_ports()));

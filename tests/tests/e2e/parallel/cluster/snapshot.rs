@@ -34,7 +34,7 @@ fn lagging_follower_returns_by_snapshot() {
             name: "away".into(),
             clients: 8,
             window: 16,
-            value_bytes: 1,
+            value_bytes: 1024,
             goes_on: false,
             ports,
         });

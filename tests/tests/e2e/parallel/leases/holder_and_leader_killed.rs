@@ -42,7 +42,7 @@ fn lease_expires_on_time_after_kills() {
         let mut cluster = Cluster::start().await?;
         let mut short = Vec::new();
         let mut long = Vec::new();
-        for round in 0..suite::rounds(suite::rounds(KILLS)) {
+        for round in 0..suite::few_rounds(KILLS) {
             // Every fifth round has both leases at once.
             let leases: &[&Lease] = if round % 5 == 0 { &[&SHORT, &LONG] } else { &[&SHORT] };
             for (lease, free_after) in leases.iter().zip(kill_both(&mut cluster, leases).await?) {

@@ -32,9 +32,7 @@ pub(crate) const SEED: &str = "TENURE_DIFFERENTIAL_SEED";
 #[test]
 fn replies_equal_redis() {
     let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
-
-    // A quick run makes no fewer steps than a standard one, because each important command must succeed once.
-    let steps = suite::rounds(suite::rounds(STEPS)).max(STEPS.div_ceil(9));
+    let steps = suite::few_rounds(STEPS);
     suite::parallel(async move { run(Path::new(&cli), steps, SEED_OF_EVERY_RUN).await });
 }
 

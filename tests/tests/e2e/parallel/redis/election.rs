@@ -30,9 +30,7 @@ fn documented_election_holds_with_redis_py() {
         // The last bytes of a UUID are random.
         let seed =
             u32::from_le_bytes(*uuid::Uuid::now_v7().as_bytes().last_chunk().context("sixteen bytes")?);
-
-        // A quick run makes no fewer turns than a standard one: after a single turn no stale token has to be refused.
-        let turns = suite::rounds(suite::rounds(TURNS)).max(TURNS.div_ceil(9));
+        let turns = suite::few_rounds(TURNS);
 
         let mut command = Command::new(python);
         command.arg(program).args(["sync", &ports, &turns.to_string(), &seed.to_string()]);

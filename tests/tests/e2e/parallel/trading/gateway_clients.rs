@@ -38,7 +38,7 @@ fn binance_client_sees_gateway_orders() {
     let Some(python) = suite::tool("TENURE_VENUE_PYTHON") else { return };
     suite::parallel(async {
         let mut seeds = Vec::new();
-        for seed in 0..suite::rounds(suite::rounds(SEEDS)) {
+        for seed in 0..suite::few_rounds(SEEDS) {
             seeds.push(trade(&python, seed as u64).await.with_context(|| format!("seed {seed}"))?);
         }
         figures::record("exchange_clients_gateway", &json!(seeds))

@@ -22,7 +22,7 @@ fn gateway_trades_soon_after_leader_kill() {
         let token = gateway::acquire(&cluster).await?;
         let mut outages = Vec::new();
 
-        for round in 0..suite::rounds(suite::rounds(KILLS)) {
+        for round in 0..suite::few_rounds(KILLS) {
             let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
             gateway::wait_settled(&cluster).await?;
             let survivors = cluster.followers().await?;
