@@ -15,7 +15,7 @@ use syn::{Attribute, ItemMod, ItemUse, UseTree, Visibility};
 use crate::run::{crate_directory, output, root};
 
 /// Maximum number of files in one cycle. It may only fall.
-const CYCLE_FILES_MAX: [(&str, usize); 2] = [("consensus", 3), ("domain", 10)];
+const CYCLE_FILES_MAX: [(&str, usize); 2] = [("consensus", 3), ("domain", 9)];
 
 /// Path of a module or an item, from the crate's root.
 type Segments = Vec<String>;

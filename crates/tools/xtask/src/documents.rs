@@ -13,6 +13,9 @@ const ROUTES_PAGE: &str = "docs/http-api.md";
 
 const PROSE_COLUMNS_MAX: usize = 100;
 
+/// Maximum width of a comment in Rust: that of the code.
+const COMMENT_COLUMNS_MAX: usize = 110;
+
 /// Pages that a program writes. Other pages have such parts between two markers.
 const GENERATED_PAGES: [&str; 2] = ["docs/commands.md", "docs/redis-compatibility.md"];
 
@@ -88,6 +91,24 @@ pub(crate) fn unwrapped(name: &str, text: &str) -> Vec<String> {
             && !line.trim_start().starts_with(['|', '#', '<']);
         if is_prose && line.chars().count() > PROSE_COLUMNS_MAX && can_be_wrapped(line) {
             findings.push(format!("{name}:{number}: wrap this line at {PROSE_COLUMNS_MAX} columns"));
+        }
+    }
+    findings
+}
+
+/// Returns the comment lines of a Rust file that are too long. Tables and code in comments cannot be wrapped.
+pub(crate) fn unwrapped_comments(name: &str, source: &str) -> Vec<String> {
+    let mut findings = Vec::new();
+    let mut is_code = false;
+    for (number, line) in (1..).zip(source.lines()) {
+        let Some(comment) = line.trim_start().strip_prefix("//") else { continue };
+        let comment = comment.trim_start_matches(['/', '!']);
+        is_code ^= comment.trim_start().starts_with("```");
+
+        let is_prose =
+            !is_code && !comment.starts_with("     ") && !comment.trim_start().starts_with(['|', '#']);
+        if is_prose && line.chars().count() > COMMENT_COLUMNS_MAX && can_be_wrapped(comment) {
+            findings.push(format!("{name}:{number}: wrap this comment at {COMMENT_COLUMNS_MAX} columns"));
         }
     }
     findings

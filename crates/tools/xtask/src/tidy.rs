@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-use crate::documents::{broken_links, unwrapped};
+use crate::documents::{broken_links, unwrapped, unwrapped_comments};
 use crate::run::{crate_directories, repository_files, root};
 use crate::wording::unclear;
 
@@ -51,6 +51,10 @@ fn look(name: &str, text: &str) -> Vec<String> {
     findings.extend(unclear(name, text));
     if name.ends_with(".rs") {
         findings.extend(look_at_source(name, text));
+    }
+    // Fixtures are recorded files, and never change.
+    if name.ends_with(".rs") && !name.starts_with("tests/fixtures/") {
+        findings.extend(unwrapped_comments(name, text));
     }
     if name.ends_with(".md") {
         findings.extend(broken_links(name, text));
@@ -123,6 +127,14 @@ mod tests {
         }
         assert_eq!(look("crates/x/src/lib.rs", "fn x() {}\n").len(), 1);
         assert_eq!(look("crates/x/src/lib.rs", &format!("//! X.\n{}", "\n".repeat(LINES_MAX))).len(), 1);
+    }
+
+    #[test]
+    fn comment_is_wrapped_at_its_limit() {
+        let header = |columns: usize| format!("//! a {}\n", "b".repeat(columns - 6));
+
+        assert_eq!(look("crates/x/src/lib.rs", &header(110)), Vec::<String>::new());
+        assert_eq!(look("crates/x/src/lib.rs", &header(111)).len(), 1);
     }
 
     #[test]
