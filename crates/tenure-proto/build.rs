@@ -1,6 +1,8 @@
-//! Generates the Rust code of `tenure.v1` without protoc: protox parses the files, tonic-prost-build writes the code.
+//! Generates the Rust code of `tenure.v1` without protoc: protox parses the files, tonic-prost-build writes
+//! the code.
 //!
-//! `proto/tenure/v1` is a link to the directory at the top of the repository. `cargo package` copies the files behind it.
+//! `proto/tenure/v1` is a link to the directory at the top of the repository. `cargo package` copies the
+//! files behind it.
 
 use std::error::Error;
 use std::fs;

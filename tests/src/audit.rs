@@ -16,7 +16,8 @@ use crate::wall_time::{submitted_ms, wall_ms};
 /// The orders on which log and ledger agree, as each of them has it.
 pub struct Audit {
     agreed: Vec<(Logged, Placed)>,
-    /// The greatest position, long or short, that the ledger's trades have made in a symbol. It assumes one account.
+    /// The greatest position, long or short, that the ledger's trades have made in a symbol. It assumes one
+    /// account.
     pub greatest_position: f64,
     /// Number of orders that were authorised, and that the exchange has not accepted.
     pub unplaced: usize,
@@ -109,7 +110,8 @@ impl Audit {
     fn next_accepted_of(&self, since: SystemTime, is_wanted: impl Fn(&Placed) -> bool) -> Result<Duration> {
         let since_ms = wall_ms(since);
 
-        // A key begins with the time of the order's submission. An order with another key, or with none, is left out.
+        // A key begins with the time of the order's submission. An order with another key, or with none, is
+        // left out.
         let is_submitted_later =
             |logged: &Logged| logged.key.as_deref().and_then(submitted_ms) > Some(since_ms);
         let wanted =
@@ -123,14 +125,15 @@ impl Audit {
 
 /// Pairs each authorised order of the log with its order at the exchange.
 ///
-/// Fails if an order was sent twice or without authorisation, if the log lacks an order of the exchange, or if an outcome
-/// differs. The log may still show an outcome as unknown.
+/// Fails if an order was sent twice or without authorisation, if the log lacks an order of the exchange, or
+/// if an outcome differs. The log may still show an outcome as unknown.
 pub fn compare(mut log: Vec<Logged>, ledger: &Ledger) -> Result<Vec<(Logged, Option<&Placed>)>> {
     // A denied order must not reach the exchange. Without it here, its request fails as never authorised.
     log.retain(|logged| logged.status != "DENIED");
     check_sent_once(&log, ledger)?;
 
-    // The cluster names its own orders. It knows the others by the exchange's id, which is unique within a symbol.
+    // The cluster names its own orders. It knows the others by the exchange's id, which is unique within a
+    // symbol.
     let mut by_client_order_id = BTreeMap::new();
     let mut by_exchange_id = BTreeMap::new();
     for (index, placed) in ledger.orders.iter().enumerate() {

@@ -1,4 +1,5 @@
-//! CA of a test, made by `tenure cert`: the certificates and TLS settings of its nodes, and clients that trust it.
+//! CA of a test, made by `tenure cert`: the certificates and TLS settings of its nodes, and clients that
+//! trust it.
 
 use std::path::PathBuf;
 

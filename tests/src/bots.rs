@@ -37,7 +37,8 @@ struct Supervisor {
 }
 
 impl Bots {
-    /// Starts `count` bots at the nodes and the exchange of a `tenure dev`. Their output goes to files in `directory`.
+    /// Starts `count` bots at the nodes and the exchange of a `tenure dev`. Their output goes to files in
+    /// `directory`.
     pub fn start(python: &OsStr, base_port: u16, count: usize, directory: &Path) -> Result<Self> {
         let last_words = LastWords::default();
         let mut supervisors = JoinSet::new();
@@ -88,8 +89,8 @@ impl Supervisor {
     fn launch(&self, number: usize) -> Result<Child> {
         let log = std::fs::File::create(self.log_of(number))?;
         let mut command = Command::new(&self.python);
-        // Unbuffered: otherwise the end of the output would be lost when a bot is killed, and the reason on stderr would not be
-        // the last line.
+        // Unbuffered: otherwise the end of the output would be lost when a bot is killed, and the reason on
+        // stderr would not be the last line.
         command.env("PYTHONUNBUFFERED", "1").arg(SCRIPT).arg(self.base_port.to_string());
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).kill_on_drop(true);
         command.spawn().with_context(|| format!("cannot run {command:?}"))

@@ -1,6 +1,7 @@
 //! Runs the operator's commands as a script does: no terminal, and the endpoints in the environment.
 //!
-//! JSON output and JSON errors are parsed and checked here. A command that takes longer than 40 s fails the test.
+//! JSON output and JSON errors are parsed and checked here. A command that takes longer than 40 s fails the
+//! test.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -140,8 +141,8 @@ impl CommandResult {
         serde_json::from_str(&self.stdout).with_context(|| format!("no JSON on standard output: {self:?}"))
     }
 
-    /// Parses the error on standard error and checks its fields: `code`, `reason`, `message` and `next`, also `reasons` if
-    /// there are several, and `retry_after_ms` if known.
+    /// Parses the error on standard error and checks its fields: `code`, `reason`, `message` and `next`, also
+    /// `reasons` if there are several, and `retry_after_ms` if known.
     pub fn error(&self) -> Result<Value> {
         let last_line = self.stderr.lines().last().unwrap_or_default();
         let error: Value =

@@ -1,7 +1,7 @@
 //! Cluster of `tenure dev` for one test: three nodes with their own ports and data directory.
 //!
-//! Invariants: it sends signals only to its own processes, and all of them end with it. The data directory is kept if the
-//! test fails.
+//! Invariants: it sends signals only to its own processes, and all of them end with it. The data directory is
+//! kept if the test fails.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -265,7 +265,8 @@ impl Cluster {
         .await
     }
 
-    /// Waits until all three nodes answer, agree on an active leader, have caught up and report that they are ready.
+    /// Waits until all three nodes answer, agree on an active leader, have caught up and report that they are
+    /// ready.
     pub async fn wait_ready(&self) -> Result<Status> {
         all_ready(&self.cli(), [1, 2, 3].map(|node| self.http(node))).await
     }

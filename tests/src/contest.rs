@@ -1,8 +1,9 @@
 //! Contest for locks: shows whether the locks of Redis libraries hold on a cluster while leaders are killed.
 //!
-//! Each library has a contender at every node. The contenders are programs in `tests/clients`, whose `README.md` describes
-//! their input and output. They share nothing but the lock, and all their times are CLOCK_MONOTONIC. The judge takes from a
-//! library only the times at which it believed to hold the lock. Two holders at once fail the test.
+//! Each library has a contender at every node. The contenders are programs in `tests/clients`, whose
+//! `README.md` describes their input and output. They share nothing but the lock, and all their times are
+//! CLOCK_MONOTONIC. The judge takes from a library only the times at which it believed to hold the lock. Two
+//! holders at once fail the test.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -22,14 +23,15 @@ use tokio::time::timeout;
 use crate::cluster::Cluster;
 use crate::{suite, wait};
 
-/// Time for imports, connections and one use of every function, for all libraries of a program on few processors.
+/// Time for imports, connections and one use of every function, for all libraries of a program on few
+/// processors.
 const READY_WITHIN: Duration = Duration::from_secs(90);
 
 /// Time for a library to get the lock at one node, or at each of them, against two other contenders.
 const TAKEN_WITHIN: Duration = Duration::from_secs(40);
 
-/// Time for the holders at a killed node to connect again: its restart and the retries of their libraries. It is shorter
-/// than a lock lasts.
+/// Time for the holders at a killed node to connect again: its restart and the retries of their libraries. It
+/// is shorter than a lock lasts.
 const KEPT_WITHIN: Duration = Duration::from_secs(18);
 
 const ENDS_WITHIN: Duration = Duration::from_secs(30);
@@ -227,11 +229,11 @@ pub fn now() -> f64 {
 }
 
 impl Contest {
-    /// Starts a contender of each library at each node. Waits until each has used every function once and has held the lock
-    /// that all want.
+    /// Starts a contender of each library at each node. Waits until each has used every function once and has
+    /// held the lock that all want.
     ///
-    /// The programs start one after the other: their start uses much of a processor, and some libraries do not wait half a
-    /// second for an answer.
+    /// The programs start one after the other: their start uses much of a processor, and some libraries do
+    /// not wait half a second for an answer.
     pub async fn start(cluster: &Cluster, programs: &[&Program]) -> Result<Self> {
         let mut contest =
             Self { processes: Vec::new(), records: Arc::default(), kills: 0, kept_through: BTreeMap::new() };
@@ -268,8 +270,8 @@ impl Contest {
         .await
     }
 
-    /// Waits until each holder at the node has renewed its lock after `killed`, the time at which the leader was killed.
-    /// Libraries that may give up are excepted.
+    /// Waits until each holder at the node has renewed its lock after `killed`, the time at which the leader
+    /// was killed. Libraries that may give up are excepted.
     pub async fn kept_since(&mut self, node: u64, killed: f64) -> Result<()> {
         self.kills += 1;
 
@@ -294,8 +296,8 @@ impl Contest {
         Ok(())
     }
 
-    /// Lets the contenders at a node release their locks again, and waits until each contender at every node has taken the
-    /// lock since.
+    /// Lets the contenders at a node release their locks again, and waits until each contender at every node
+    /// has taken the lock since.
     pub async fn pass(&mut self, node: u64) -> Result<()> {
         self.send_line(node, "pass").await?;
         let passed_at = now();
@@ -409,7 +411,8 @@ async fn record_output(
         let line = serde_json::from_str::<Line>(&text).ok();
         let library = line.as_ref().and_then(|line| libraries.iter().find(|name| **name == line.library));
 
-        // A line that cannot be parsed is the fault of the program. It counts against the program's first library.
+        // A line that cannot be parsed is the fault of the program. It counts against the program's first
+        // library.
         let record = records.entry((library.unwrap_or(&libraries[0]), node)).or_default();
         match (library, line) {
             (Some(_), Some(line)) => record.add_line(line),

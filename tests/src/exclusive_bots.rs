@@ -1,8 +1,9 @@
-//! Programs of which only one may run at a time: bots under `tenure lease exec`, the log that they write, and its judge.
+//! Programs of which only one may run at a time: bots under `tenure lease exec`, the log that they write, and
+//! its judge.
 //!
-//! A bot knows nothing of leases. It locks a file for as long as it or a process that it started lives, logs an overlap if
-//! the lock is taken, and then writes a line every 20 ms. So two bots that run at once are detected twice: by the lock, and
-//! by their lines.
+//! A bot knows nothing of leases. It locks a file for as long as it or a process that it started lives, logs
+//! an overlap if the lock is taken, and then writes a line every 20 ms. So two bots that run at once are
+//! detected twice: by the lock, and by their lines.
 
 use std::path::PathBuf;
 use std::process::Stdio;

@@ -1,7 +1,7 @@
 //! Figures measured by tests: printed, and written to `target/figures/NAME.json`.
 //!
-//! A test run only records how long something took, because a busy machine can miss any threshold. `cargo xtask bench goals`
-//! runs the same tests and fails if a figure misses its [`goal`](crate::goal).
+//! A test run only records how long something took, because a busy machine can miss any threshold.
+//! `cargo xtask bench goals` runs the same tests and fails if a figure misses its [`goal`](crate::goal).
 
 use std::io::Write;
 use std::path::PathBuf;

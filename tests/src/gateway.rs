@@ -39,7 +39,8 @@ pub async fn wait_settled(cluster: &Cluster) -> Result<()> {
     .await
 }
 
-/// Returns a market order of the strategy `manual` under the lease of the same name, as the body of `POST /api/v1/orders`.
+/// Returns a market order of the strategy `manual` under the lease of the same name, as the body of
+/// `POST /api/v1/orders`.
 pub fn market_order(key: &str, token: u64) -> Value {
     json!({
         "key": key, "account": ACCOUNT, "strategy": "manual", "algorithm": "test", "trader": "ann", "symbol": "BTCUSDT",
@@ -58,7 +59,8 @@ pub struct Verdict {
     pub fills: usize,
 }
 
-/// Fails unless the account passes the [`Audit`], has no foreign order, and none that the exchange accepted late.
+/// Fails unless the account passes the [`Audit`], has no foreign order, and none that the exchange accepted
+/// late.
 pub fn judge(log: Vec<Logged>, ledger: Ledger) -> Result<Verdict> {
     let ledger = ledger.of_account(ACCOUNT);
     ledger.check_windows()?;

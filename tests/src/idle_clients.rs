@@ -1,5 +1,5 @@
-//! Many idle clients on one node, like the waiting processes of a desk. They are connected or subscribed and send no
-//! requests.
+//! Many idle clients on one node, like the waiting processes of a desk. They are connected or subscribed and
+//! send no requests.
 
 use std::io;
 

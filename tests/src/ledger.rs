@@ -1,4 +1,5 @@
-//! Consistency check for one client: records its requests and replies, and compares them with the data of the cluster.
+//! Consistency check for one client: records its requests and replies, and compares them with the data of the
+//! cluster.
 //!
 //! Invariants, checked on every reply and again at the end:
 //! - a counter counts every acknowledged INCR once, and every INCR with an unknown outcome at most once;
@@ -230,11 +231,13 @@ impl ClientHistory {
         Ok(())
     }
 
-    /// Fails unless the client's own requests explain why an acquisition was refused. `holder` is the sequence number of that request.
+    /// Fails unless the client's own requests explain why an acquisition was refused. `holder` is the
+    /// sequence number of that request.
     fn check_refused_take(&mut self, holder: u64, refusal: &[Value]) -> Result<()> {
-        // A request can be sent again to a new leader after the client's later requests have run. The answer then shows the present state:
-        // the client holds the lease by a later acquisition, or the lease is free because the client has deleted it since. That deletion
-        // comes nine requests after the acquisition, and must have been sent.
+        // A request can be sent again to a new leader after the client's later requests have run. The answer
+        // then shows the present state: the client holds the lease by a later acquisition, or the lease is
+        // free because the client has deleted it since. That deletion comes nine requests after the
+        // acquisition, and must have been sent.
         let is_deleted_since = matches!(refusal[1], Value::Null) && self.sequence >= holder + 9;
         let is_overtaken =
             is_deleted_since || refusal[3].integer().is_ok_and(|owner| owner.unsigned_abs() > holder);
@@ -262,7 +265,8 @@ impl ClientHistory {
         }
     }
 
-    /// Fails unless the client's counter has counted every acknowledged increment, and at most all unknown ones besides.
+    /// Fails unless the client's counter has counted every acknowledged increment, and at most all unknown
+    /// ones besides.
     fn check_count(&self, count: i64) -> Result<()> {
         let least = i64::try_from(self.counted)?;
         let most = i64::try_from(self.counted + self.count_unknown)?;
@@ -304,7 +308,8 @@ impl ClientHistory {
     }
 }
 
-/// Deletes all keys of the clients of one load. A cluster holds a limited number of keys, and a long test writes more.
+/// Deletes all keys of the clients of one load. A cluster holds a limited number of keys, and a long test
+/// writes more.
 pub async fn clear<'a>(
     histories: impl IntoIterator<Item = &'a ClientHistory>,
     connection: &mut Connection,

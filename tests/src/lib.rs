@@ -1,19 +1,24 @@
 //! Harness of the end-to-end tests: the real binary in processes, clients, faults, judges and figures.
 //!
 //! Read [`suite`] first: it decides when a test runs and what it may assume. The other modules by purpose:
-//! - processes: [`desk`] (nodes and an exchange that trade), [`cluster`] (`tenure dev`), [`node`], [`exchange`], [`redis_server`],
-//!   [`setup_folder`], [`monitoring`], [`webhook`], [`process`] (signals), [`ports`];
-//! - clients: [`cli`], [`resp`], [`grpc`], [`http`], and [`authority`] (a CA) for their certificates; [`drivers`] (Tenure's own clients);
-//! - load: [`load`] with the checks of [`ledger`], [`idle_clients`] (idle clients), [`differential`] (comparison with
-//!   redis-server);
-//! - mutual exclusion: [`exclusive_bots`] (programs under a lease), [`contest`] (locks of Redis libraries), [`bots`] and [`trades`]
-//!   (the bots of the README, and whether one traded without the lease), [`self_checked`] (client programs that judge themselves);
+//! - processes: [`desk`] (nodes and an exchange that trade), [`cluster`] (`tenure dev`), [`node`],
+//!   [`exchange`], [`redis_server`], [`setup_folder`], [`monitoring`], [`webhook`], [`process`] (signals),
+//!   [`ports`];
+//! - clients: [`cli`], [`resp`], [`grpc`], [`http`], and [`authority`] (a CA) for their certificates;
+//!   [`drivers`] (Tenure's own clients);
+//! - load: [`load`] with the checks of [`ledger`], [`idle_clients`] (idle clients), [`differential`]
+//!   (comparison with redis-server);
+//! - mutual exclusion: [`exclusive_bots`] (programs under a lease), [`contest`] (locks of Redis libraries),
+//!   [`bots`] and [`trades`] (the bots of the README, and whether one traded without the lease),
+//!   [`self_checked`] (client programs that judge themselves);
 //! - orders: [`order_entry`], [`trader`], [`trading`] (many orders), [`gateway`] (the gateway account),
 //!   [`audit`] (whether log and exchange agree), [`relay`] (when an order reaches the exchange);
-//! - faults: [`stall`] (a slow disk), [`links`] (a bad network), [`power`] (power cuts), [`processors`] (scarce processors);
+//! - faults: [`stall`] (a slow disk), [`links`] (a bad network), [`power`] (power cuts), [`processors`]
+//!   (scarce processors);
 //! - recordings of released builds: [`replay`] (sends their requests), [`recorded`] (compares the replies);
 //! - measurements: [`figures`], [`machine_stalls`] (stalls of the machine itself);
-//! - tools: [`manual`] (runs the commands of a document), [`rng`] (seeded random numbers), [`wait`], [`wall_time`].
+//! - tools: [`manual`] (runs the commands of a document), [`rng`] (seeded random numbers), [`wait`],
+//!   [`wall_time`].
 //!
 //! Nothing here sleeps before an assertion: a condition is waited for, with a deadline ([`wait`]).
 

@@ -1,4 +1,5 @@
-//! Load generator: many Redis clients on all nodes, each with a window of requests in flight and its own [`ClientHistory`].
+//! Load generator: many Redis clients on all nodes, each with a window of requests in flight and its own
+//! [`ClientHistory`].
 //!
 //! A client that receives a reply which no test allows ends, and fails the test.
 
@@ -25,8 +26,8 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(30);
 /// Time for which a fault may hold up the load itself.
 const FLOWS_WITHIN: Duration = Duration::from_secs(30);
 
-/// One in so many rounds lets a node return and catch up under full load. On a small machine that takes ten times as long as
-/// without load.
+/// One in so many rounds lets a node return and catch up under full load. On a small machine that takes ten
+/// times as long as without load.
 pub const RETURN_UNDER_LOAD: usize = 4;
 
 /// Pause between two checks.
@@ -50,8 +51,8 @@ pub struct Options {
 }
 
 impl Options {
-    /// Returns a load that keeps a small machine busy: 32 clients with 48 small requests each, which continue at another
-    /// node.
+    /// Returns a load that keeps a small machine busy: 32 clients with 48 small requests each, which continue
+    /// at another node.
     pub fn full(name: impl Into<String>, ports: [u16; 3]) -> Self {
         Self { name: name.into(), clients: 32, window: 48, value_bytes: 1, goes_on: true, ports }
     }
@@ -83,7 +84,8 @@ pub struct ClientResult {
     pub closed: Option<Instant>,
 }
 
-/// Longest time without an acknowledged request of any client, accurate to the pause between two calls of [`Gap::update`].
+/// Longest time without an acknowledged request of any client, accurate to the pause between two calls of
+/// [`Gap::update`].
 pub struct Gap {
     acknowledged: u64,
     since: Instant,
@@ -119,7 +121,8 @@ impl Load {
         self.shared.acknowledged.load(Ordering::Relaxed)
     }
 
-    /// Waits until `more` requests have been acknowledged and `in_flight` are in flight. Returns the number in flight.
+    /// Waits until `more` requests have been acknowledged and `in_flight` are in flight. Returns the number
+    /// in flight.
     pub async fn run_until(&mut self, more: u64, in_flight: usize) -> Result<usize> {
         let goal = self.acknowledged() + more;
         let deadline = Instant::now() + FLOWS_WITHIN;
@@ -139,7 +142,8 @@ impl Load {
         }
     }
 
-    /// Waits until `more` requests have been acknowledged. Clients may end during the wait, as do those of a node that stops.
+    /// Waits until `more` requests have been acknowledged. Clients may end during the wait, as do those of a
+    /// node that stops.
     pub async fn run_on(&mut self, more: u64) -> Result<()> {
         let goal = self.acknowledged() + more;
         wait::until(FLOWS_WITHIN, "the load to continue", || async {
@@ -290,7 +294,8 @@ impl Client {
                 }
                 Err(_) => {
                     self.node_index += 1;
-                    // A node that is starting refuses connections at once; retries without a pause would slow its start.
+                    // A node that is starting refuses connections at once; retries without a pause would slow
+                    // its start.
                     sleep(Duration::from_millis(5)).await;
                 }
             }

@@ -1,7 +1,7 @@
 //! Measures stalls of the machine itself: a thread wakes up every 10 ms and writes one sector durably.
 //!
-//! The three nodes and their clients share the processors and the disk of one machine. A delay of a client counts against a
-//! node only as far as it exceeds the delay of this thread, which waits for no node.
+//! The three nodes and their clients share the processors and the disk of one machine. A delay of a client
+//! counts against a node only as far as it exceeds the delay of this thread, which waits for no node.
 //!
 //! One round of the thread is a *beat*. A *stall* is the time by which a beat ends later than it was due.
 

@@ -1,8 +1,8 @@
 //! Runs the commands of a manual and compares their output with the text.
 //!
-//! `nodeN$` is the machine of a node, where `systemctl` starts and stops it and `install` replaces its binary; `desk$` is
-//! any other machine. In an output `…` stands for text that differs: `QUORUM OK: failure tolerance 1…` matches any end of
-//! that line.
+//! `nodeN$` is the machine of a node, where `systemctl` starts and stops it and `install` replaces its
+//! binary; `desk$` is any other machine. In an output `…` stands for text that differs:
+//! `QUORUM OK: failure tolerance 1…` matches any end of that line.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -64,8 +64,8 @@ pub struct Machines {
 }
 
 impl Machines {
-    /// Starts three nodes of the binary under test. With `is_initialised` it also initialises their cluster, and
-    /// waits until that grants a lease.
+    /// Starts three nodes of the binary under test. With `is_initialised` it also initialises their cluster,
+    /// and waits until that grants a lease.
     pub async fn start(is_initialised: bool) -> Result<Self> {
         Self::start_with(suite::binary(), is_initialised).await
     }
@@ -131,7 +131,8 @@ impl Machines {
         self.running.remove(&machine).context("the node does not run")?.kill().await.map(drop)
     }
 
-    /// Returns the arguments of a command, with the manual's ids, paths and addresses replaced by those of these machines.
+    /// Returns the arguments of a command, with the manual's ids, paths and addresses replaced by those of
+    /// these machines.
     fn arguments(&self, host: &str, command: &str) -> Result<Vec<String>> {
         let mut arguments = Vec::new();
         for (index, part) in command.split('"').enumerate() {
@@ -159,7 +160,8 @@ impl Machines {
         }
     }
 
-    /// Translates an address of the manual, such as `10.0.0.2:6379`, to the same listener of machine 2 here. Returns `None` for any other word.
+    /// Translates an address of the manual, such as `10.0.0.2:6379`, to the same listener of machine 2 here.
+    /// Returns `None` for any other word.
     fn local_address(&self, word: &str) -> Option<String> {
         let (machine, _) = word.strip_prefix("10.0.0.")?.split_once(':')?;
         let machine: u16 = machine.parse().ok()?;
@@ -176,8 +178,8 @@ impl Machines {
         })
     }
 
-    /// Runs a command and fails if its output differs from the manual. `builds` maps the names of binaries in the manual to
-    /// files.
+    /// Runs a command and fails if its output differs from the manual. `builds` maps the names of binaries in
+    /// the manual to files.
     pub async fn run(
         &mut self,
         Step { host, command, output }: &Step<'_>,
@@ -231,7 +233,8 @@ fn machine_number(host: &str) -> Result<u16> {
         .with_context(|| format!("{host} is no node"))
 }
 
-/// Whether the parts of `expected` between `…` occur in `printed` in this order. Any whitespace counts as one space.
+/// Whether the parts of `expected` between `…` occur in `printed` in this order. Any whitespace counts as one
+/// space.
 pub fn is_like(printed: &str, expected: &str) -> bool {
     let plain = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (printed, expected) = (plain(printed), plain(expected));

@@ -1,4 +1,5 @@
-//! Prometheus and Alertmanager on loopback with the files of `deploy/monitoring`, and a webhook that records the alerts.
+//! Prometheus and Alertmanager on loopback with the files of `deploy/monitoring`, and a webhook that records
+//! the alerts.
 //!
 //! Invariant: every address of the shipped files is replaced before a program reads them.
 
@@ -91,8 +92,8 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts both servers on ports of the cluster's range, and waits until the rules have seen all nodes. `thresholds` has
-    /// texts of `rules/thresholds.yml` with their replacements.
+    /// Starts both servers on ports of the cluster's range, and waits until the rules have seen all nodes.
+    /// `thresholds` has texts of `rules/thresholds.yml` with their replacements.
     pub async fn start(cluster: &Cluster, thresholds: &[(&str, String)]) -> Result<Self> {
         let alertmanager = Alertmanager::start(cluster.base_port() + 951).await?;
 
@@ -137,7 +138,8 @@ impl Prometheus {
         Ok(())
     }
 
-    /// Returns the present samples of a query, each with its labels in `metric`, and time and number in `value`.
+    /// Returns the present samples of a query, each with its labels in `metric`, and time and number in
+    /// `value`.
     pub async fn query(&self, query: &str) -> Result<Vec<Value>> {
         let arguments = ["query", "instant", "--format=json", &self.server.url(), query];
         Ok(serde_json::from_str(&output(promtool()?.args(arguments)).await?)?)
@@ -167,7 +169,8 @@ impl Alertmanager {
         let address = ("127.0.0.1:9095", listener.local_addr()?.to_string());
         install("alertmanager.yml", directory.path(), &[address])?;
 
-        // The copy of Debian's build that xtask unpacks reads its templates from this link. Other builds ignore it.
+        // The copy of Debian's build that xtask unpacks reads its templates from this link. Other builds
+        // ignore it.
         let templates = program(ALERTMANAGER)?.with_file_name("../share/prometheus/alertmanager");
         symlink(templates, directory.path().join("templates"))?;
 
@@ -255,7 +258,8 @@ fn install(name: &str, directory: &Path, replacements: &[(&str, String)]) -> Res
     Ok(std::fs::write(directory.join(name), text)?)
 }
 
-/// Process of either server. It ends when this is dropped. Its directory, with `server.log`, is kept if the test fails.
+/// Process of either server. It ends when this is dropped. Its directory, with `server.log`, is kept if the
+/// test fails.
 struct Server {
     port: u16,
     _process: Child,

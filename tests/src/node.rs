@@ -1,5 +1,5 @@
-//! Single `tenure node` with its own configuration file, for cases that `tenure dev` does not offer: a fourth node, a
-//! foreign data directory, a separate clock.
+//! Single `tenure node` with its own configuration file, for cases that `tenure dev` does not offer: a fourth
+//! node, a foreign data directory, a separate clock.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -61,7 +61,8 @@ impl NodeFile {
         }
     }
 
-    /// Returns the file of a node with its data in `directory`, and the ports that `tenure dev` would give it.
+    /// Returns the file of a node with its data in `directory`, and the ports that `tenure dev` would give
+    /// it.
     pub fn numbered(id: u64, directory: &Path, base_port: u16) -> Self {
         let number = u16::try_from(id).expect("nodes of a test are few");
         Self::new(id, directory.join(format!("node{id}")), base_port + 100 * number + 1)
@@ -96,8 +97,8 @@ impl NodeFile {
         self.first_port + 79
     }
 
-    /// Returns the path of the configuration file, beside the data directory and the log. The file exists once the node was
-    /// started.
+    /// Returns the path of the configuration file, beside the data directory and the log. The file exists
+    /// once the node was started.
     pub fn path(&self) -> PathBuf {
         self.data.with_extension("toml")
     }

@@ -1,4 +1,5 @@
-//! Client for tests of order entry, by command line and HTTP, on a desk whose exchange does not answer new orders.
+//! Client for tests of order entry, by command line and HTTP, on a desk whose exchange does not answer new
+//! orders.
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
@@ -52,8 +53,8 @@ impl OrderEntry {
         self.cli.clone()
     }
 
-    /// Runs `tenure order VERB` for one BTCUSDT at 100 on an account. `other` replaces or adds options; an empty value
-    /// removes one.
+    /// Runs `tenure order VERB` for one BTCUSDT at 100 on an account. `other` replaces or adds options; an
+    /// empty value removes one.
     pub async fn ask(
         &self,
         verb: &str,
@@ -103,8 +104,8 @@ impl OrderEntry {
         Ok(())
     }
 
-    /// Sends the same order for `bots` over HTTP and returns the status and the body, whatever they are. `other` replaces or
-    /// adds fields; null removes one.
+    /// Sends the same order for `bots` over HTTP and returns the status and the body, whatever they are.
+    /// `other` replaces or adds fields; null removes one.
     pub async fn post(&self, path: &str, key: &str, other: Value) -> Result<(u16, Value)> {
         let mut body = json!({
             "account": "bots", "strategy": "mm", "algorithm": "maker", "trader": "ann", "symbol": "BTCUSDT", "side": "BUY",

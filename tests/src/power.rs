@@ -1,12 +1,13 @@
-//! Power cuts for disks: each disk is an ext4 file system in a file on a loop device, and its own ioctl shuts it down.
+//! Power cuts for disks: each disk is an ext4 file system in a file on a loop device, and its own ioctl shuts
+//! it down.
 //!
-//! After the cut every call on the disk fails and nothing more reaches the file: no page that was not synced, and no journal
-//! entry that was not committed. The next mount replays the journal, as a machine does after a power failure. Data that the
-//! kernel had written before the cut stays, whether or not a sync had asked for it. A real disk may lose that data too,
-//! which `FaultyDisk` in `store` simulates.
+//! After the cut every call on the disk fails and nothing more reaches the file: no page that was not synced,
+//! and no journal entry that was not committed. The next mount replays the journal, as a machine does after a
+//! power failure. Data that the kernel had written before the cut stays, whether or not a sync had asked for
+//! it. A real disk may lose that data too, which `FaultyDisk` in `store` simulates.
 //!
-//! Invariants: a disk is unmounted when it is dropped, and its loop device goes with it. The next run removes what a killed
-//! run has left mounted. Needs root.
+//! Invariants: a disk is unmounted when it is dropped, and its loop device goes with it. The next run removes
+//! what a killed run has left mounted. Needs root.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -29,12 +30,13 @@ const IN_USE: &str = "in-use";
 /// Time limit for `mount`, `umount` and `mkfs.ext4`, which take a tenth of a second each.
 const COMMAND_WITHIN: Duration = Duration::from_secs(20);
 
-/// Time until a disk is free: the kernel releases it after the last thread of a killed process, and its loop device a moment
-/// later.
+/// Time until a disk is free: the kernel releases it after the last thread of a killed process, and its loop
+/// device a moment later.
 const FREE_WITHIN: Duration = Duration::from_secs(10);
 
-/// Cuts the power with EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH (fs/ext4/ext4.h). A system call from Rust would
-/// need `unsafe`, which the workspace forbids. The process is started beforehand, so that a cut comes without delay.
+/// Cuts the power with EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH (fs/ext4/ext4.h). A system call from
+/// Rust would need `unsafe`, which the workspace forbids. The process is started beforehand, so that a cut
+/// comes without delay.
 const SWITCH: &str = r#"
 import fcntl, os, struct, sys
 for line in sys.stdin:
@@ -105,7 +107,8 @@ impl Disk {
         &self.mount
     }
 
-    /// Restores the power after a cut: the new mount replays the journal. All processes that used the disk must have ended.
+    /// Restores the power after a cut: the new mount replays the journal. All processes that used the disk
+    /// must have ended.
     pub async fn restore(&self) -> Result<()> {
         wait::until(FREE_WITHIN, "a disk that is not in use", || async {
             run(Command::new("umount").arg(&self.mount)).await.map(Some)
@@ -115,8 +118,8 @@ impl Disk {
     }
 
     async fn mount(&self) -> Result<()> {
-        // The loop device is released with the mount. Only the test may write, so ext4's delayed initialization of inode
-        // tables is off.
+        // The loop device is released with the mount. Only the test may write, so ext4's delayed
+        // initialization of inode tables is off.
         let options = "loop,nodev,nosuid,noinit_itable";
         wait::until(FREE_WITHIN, "a mounted disk", || async {
             run(Command::new("mount").args(["-o", options]).arg(&self.image).arg(&self.mount)).await.map(Some)

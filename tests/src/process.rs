@@ -1,4 +1,5 @@
-//! Signals for processes that a test started, and the state of these processes. A signal to any other process is refused.
+//! Signals for processes that a test started, and the state of these processes. A signal to any other process
+//! is refused.
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, setrlimit};
@@ -39,8 +40,8 @@ pub fn signal(pid: u32, signal: Signal) -> Result<()> {
     Ok(kill_process(pid, signal)?)
 }
 
-/// Whether the process still has a thread that runs. Files, locks and sockets are released with the last thread, which may
-/// end after the first.
+/// Whether the process still has a thread that runs. Files, locks and sockets are released with the last
+/// thread, which may end after the first.
 pub fn is_alive(pid: u32) -> bool {
     let threads = std::fs::read_dir(format!("/proc/{pid}/task")).map_or(0, Iterator::count);
 

@@ -1,11 +1,12 @@
 //! CPU limits for the processes of a test: all processors, one core, or a part of one core.
 //!
-//! A part of a core is the quota of a cgroup below this process's own. Under cgroup v2 it is a threaded cgroup, because no
-//! other kind may lie below a cgroup that has processes itself. Where v1 still has the `cpu` controller, it is a v1 cgroup.
-//! Both need root. Without a quota a part is one core, and [`Processors::quota`] reports that.
+//! A part of a core is the quota of a cgroup below this process's own. Under cgroup v2 it is a threaded
+//! cgroup, because no other kind may lie below a cgroup that has processes itself. Where v1 still has the
+//! `cpu` controller, it is a v1 cgroup. Both need root. Without a quota a part is one core, and
+//! [`Processors::quota`] reports that.
 //!
-//! Invariants: only the given processes are changed, which belong to this test. The cgroup is removed on drop, and one that
-//! a killed run has left is removed by the next run.
+//! Invariants: only the given processes are changed, which belong to this test. The cgroup is removed on
+//! drop, and one that a killed run has left is removed by the next run.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,7 +19,8 @@ use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 /// Prefix of a cgroup's name, followed by the id of its process.
 const PREFIX: &str = "tenure-e2e-";
 
-/// Period of a quota: the kernel's default. Processes that have used their quota up stand still for the rest of it.
+/// Period of a quota: the kernel's default. Processes that have used their quota up stand still for the rest
+/// of it.
 const PERIOD_US: u64 = 100_000;
 
 /// Time until a cgroup can be removed: its last thread ends a moment after its process was killed.
@@ -203,7 +205,8 @@ fn own_cgroup(version: Version) -> Result<PathBuf> {
         is_cpu_hierarchy(version, controllers).then_some(path)
     });
 
-    // For example `cgroup2 /sys/fs/cgroup cgroup2 rw 0 0`, or `cgroup /sys/fs/cgroup/cpu cgroup rw,cpu,cpuacct 0 0`.
+    // For example `cgroup2 /sys/fs/cgroup cgroup2 rw 0 0`, or
+    // `cgroup /sys/fs/cgroup/cpu cgroup rw,cpu,cpuacct 0 0`.
     let mount = mounts.lines().find_map(|line| {
         let fields: Vec<&str> = line.split(' ').collect();
         let [_, mount_point, kind, options, ..] = fields[..] else { return None };
@@ -245,7 +248,8 @@ fn clear_leftovers(own_cgroup: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Pins every thread of a process, and repeats that until no thread has started on another processor during the pass.
+/// Pins every thread of a process, and repeats that until no thread has started on another processor during
+/// the pass.
 fn pin(pid: u32, cores: &CpuSet) -> Result<()> {
     for _ in 0..PASSES_MAX {
         let mut changed = false;

@@ -16,8 +16,8 @@ pub enum Rule {
 }
 
 impl Rule {
-    /// Returns the rule for the `reason` of an order or a refusal. Later builds may reword why an order was denied, and may explain
-    /// one that was denied without a reason or is quarantined.
+    /// Returns the rule for the `reason` of an order or a refusal. Later builds may reword why an order was
+    /// denied, and may explain one that was denied without a reason or is quarantined.
     pub fn of_reason(object: &Value) -> Self {
         let is_quarantined =
             object["flags"].as_array().is_some_and(|flags| flags.contains(&"quarantined".into()));

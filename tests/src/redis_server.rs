@@ -14,7 +14,8 @@ use crate::wait;
 
 const STARTS_WITHIN: Duration = Duration::from_secs(10);
 
-/// Server with a socket in its own directory. It saves only when it is asked to, and ends when this is dropped.
+/// Server with a socket in its own directory. It saves only when it is asked to, and ends when this is
+/// dropped.
 pub struct RedisServer {
     command: Command,
     child: Child,
@@ -22,8 +23,8 @@ pub struct RedisServer {
 }
 
 impl RedisServer {
-    /// Starts a server. `cli` is the path of redis-cli. Debian's package has the server beside it under another name, and
-    /// the name under which it is started makes it a server.
+    /// Starts a server. `cli` is the path of redis-cli. Debian's package has the server beside it under
+    /// another name, and the name under which it is started makes it a server.
     pub async fn start(cli: &Path) -> Result<Self> {
         Self::start_at(cli, 0, &[]).await
     }

@@ -1,7 +1,7 @@
 //! Relay between the nodes and an exchange: records when each new order arrives, and when its answer returns.
 //!
-//! The times come from the clock of the test and are exact to the microsecond; the ledger of the exchange has milliseconds.
-//! Each connection of a node carries one request at a time.
+//! The times come from the clock of the test and are exact to the microsecond; the ledger of the exchange has
+//! milliseconds. Each connection of a node carries one request at a time.
 //!
 //! The *name* of an order is its client order id.
 

@@ -1,6 +1,7 @@
 //! Sends recorded HTTP requests and Redis commands to a node, and returns them with the present replies.
 //!
-//! The requests of a recording are a conversation: a later one may contain a token or an id of an earlier reply.
+//! The requests of a recording are a conversation: a later one may contain a token or an id of an earlier
+//! reply.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -52,8 +53,8 @@ pub struct HttpExchange {
 
 /// Words of a Redis request, and its reply.
 ///
-/// `@new` opens a new connection and deletes all keys, `@other` sends the rest of the request on a second connection, and `@next`
-/// reads one more reply without a request, such as a message.
+/// `@new` opens a new connection and deletes all keys, `@other` sends the rest of the request on a second
+/// connection, and `@next` reads one more reply without a request, such as a message.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RedisExchange(pub Vec<String>, pub Value);
 
@@ -118,7 +119,8 @@ async fn send_http(
     Ok(HttpExchange { status: response.code, headers, response: body, ..exchange.clone() })
 }
 
-/// Replaces the names of kept values. A name in quotes is replaced together with them, so that numbers stay numbers.
+/// Replaces the names of kept values. A name in quotes is replaced together with them, so that numbers stay
+/// numbers.
 fn fill_in(text: &str, kept: &BTreeMap<&str, Value>) -> String {
     let mut text = text.to_owned();
     for (name, value) in kept {
@@ -185,8 +187,9 @@ async fn redis(port: u16, exchanges: &[RedisExchange]) -> Result<Vec<RedisExchan
     Ok(replayed)
 }
 
-/// Converts a reply of RESP2 or RESP3. A scalar becomes a string that begins with its type, as in the protocol. An array becomes a
-/// JSON array, a map an object, and any other collection an object with its type and items.
+/// Converts a reply of RESP2 or RESP3. A scalar becomes a string that begins with its type, as in the
+/// protocol. An array becomes a JSON array, a map an object, and any other collection an object with its type
+/// and items.
 fn to_json(frame: &Frame<'_>) -> Result<Value> {
     let kind = char::from(frame.kind());
     Ok(match (kind, &frame.body) {

@@ -1,4 +1,5 @@
-//! Seeded random numbers. Everything random in a run comes from one printed seed, so that a failed run can be repeated.
+//! Seeded random numbers. Everything random in a run comes from one printed seed, so that a failed run can be
+//! repeated.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

@@ -1,4 +1,5 @@
-//! Runs client programs that judge what they observe, while leaders are killed. The programs are in `clients/python`.
+//! Runs client programs that judge what they observe, while leaders are killed. The programs are in
+//! `clients/python`.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -30,7 +31,8 @@ const ENOUGH: u64 = 20;
 
 /// A program in `clients/python`, and the signs of its work in the cluster.
 ///
-/// It gets the Redis ports, its arguments and a seed. It works until its input ends, and then prints a JSON report.
+/// It gets the Redis ports, its arguments and a seed. It works until its input ends, and then prints a JSON
+/// report.
 pub struct Program {
     /// Name of its file, without `.py`.
     pub name: &'static str,
@@ -44,7 +46,8 @@ pub struct Program {
 }
 
 impl Program {
-    /// Runs the program on a new cluster, and returns its report. Fails if the report's list `wrong` is not empty.
+    /// Runs the program on a new cluster, and returns its report. Fails if the report's list `wrong` is not
+    /// empty.
     pub async fn run(&self, python: OsString) -> Result<Value> {
         let mut cluster = Cluster::start().await?;
         let ports = cluster.redis_ports().map(|port| port.to_string()).join(",");
@@ -62,7 +65,8 @@ impl Program {
         let kills = suite::rounds(KILLS);
         let killed = self.kill_leaders(&mut cluster, kills).await;
 
-        // A worker that sees something wrong stops working, so its report comes before the failed wait for it.
+        // A worker that sees something wrong stops working, so its report comes before the failed wait for
+        // it.
         let (mut report, has_succeeded) = finish(process).await.with_context(|| format!("seed {seed}"))?;
         report["kills"] = kills.into();
         figures::record(self.name, &report)?;
@@ -86,7 +90,8 @@ impl Program {
         self.wait_at_work(cluster).await
     }
 
-    /// Waits for three ready nodes, then for the subscribers, and then for further operations of every worker.
+    /// Waits for three ready nodes, then for the subscribers, and then for further operations of every
+    /// worker.
     async fn wait_at_work(&self, cluster: &Cluster) -> Result<()> {
         cluster.wait_ready().await?;
         let port = cluster.redis(1);

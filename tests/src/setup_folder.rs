@@ -1,6 +1,7 @@
 //! A set-up folder whose nodes and exchange run on this machine, with any build of the program.
 //!
-//! The folder stays as `tenure setup` writes it for real machines: each node runs from a second config file beside its own.
+//! The folder stays as `tenure setup` writes it for real machines: each node runs from a second config file
+//! beside its own.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

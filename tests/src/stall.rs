@@ -1,7 +1,7 @@
 //! Slow disk: delays durable writes of a node's log, in the unmodified binary.
 //!
-//! strace attaches to the one thread that writes the log, delays its system calls and detaches. Between two stalls the node
-//! runs undisturbed.
+//! strace attaches to the one thread that writes the log, delays its system calls and detaches. Between two
+//! stalls the node runs undisturbed.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -21,12 +21,12 @@ const THREAD: &str = "log writer";
 /// System call that makes a write durable. No other call of that thread waits for the disk.
 const CALL: &str = "pwritev2";
 
-/// Time within which a node must write. An idle node writes every 200 ms while leases are held; one that writes nothing
-/// cannot be stalled.
+/// Time within which a node must write. An idle node writes every 200 ms while leases are held; one that
+/// writes nothing cannot be stalled.
 const WRITES_WITHIN: Duration = Duration::from_secs(10);
 
-/// Smallest measured part of the requested stall. strace starts to measure a little after its timer, so the measured time is
-/// shorter.
+/// Smallest measured part of the requested stall. strace starts to measure a little after its timer, so the
+/// measured time is shorter.
 const STALLED_MIN: f64 = 0.9;
 
 /// Time for strace to detach, which it does at once. If it does not it is killed, which detaches it too.
@@ -52,7 +52,8 @@ pub async fn next_durable_write(pid: u32, stall: Duration) -> Result<Duration> {
     Ok(took)
 }
 
-/// Delays every durable write of the process's log until the returned process is dropped. The write in progress then goes on.
+/// Delays every durable write of the process's log until the returned process is dropped. The write in
+/// progress then goes on.
 pub async fn all_durable_writes(pid: u32, stall: Duration) -> Result<Child> {
     let inject = format!("inject={CALL}:delay_enter={}", stall.as_micros());
     let mut command = Command::new("strace");

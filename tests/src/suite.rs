@@ -1,8 +1,9 @@
 //! Decides when a test runs: whether it can, alone or beside others, and in full or shortened.
 //!
-//! `cargo xtask test` builds the binary, installs the foreign clients and sets environment variables to their paths. A test
-//! that did not run must never count as passed. So a test that lacks a variable fails, unless xtask counts it as skipped. Plain
-//! `cargo test` does not build these tests: they need the feature `foreign-tools`.
+//! `cargo xtask test` builds the binary, installs the foreign clients and sets environment variables to their
+//! paths. A test that did not run must never count as passed. So a test that lacks a variable fails, unless
+//! xtask counts it as skipped. Plain `cargo test` does not build these tests: they need the feature
+//! `foreign-tools`.
 
 use std::cell::RefCell;
 use std::env;
@@ -29,7 +30,8 @@ const SKIPPED: &str = "TENURE_SKIPPED";
 /// Pause between two checks that the processes which started this one still run.
 const STARTERS_POLL_PAUSE: Duration = Duration::from_secs(1);
 
-/// A test that measures time holds this lock alone, because the load of another test would change its figures.
+/// A test that measures time holds this lock alone, because the load of another test would change its
+/// figures.
 static MACHINE: RwLock<()> = RwLock::new(());
 
 /// Runs a test while others may run too.
@@ -44,8 +46,8 @@ pub fn exclusive<F: Future<Output = Result<()>>>(test: F) {
     run(test);
 }
 
-/// Runs a test that takes long or writes into the repository. It runs alone, and only if `cargo xtask` sets `variable`,
-/// whose value the test receives.
+/// Runs a test that takes long or writes into the repository. It runs alone, and only if `cargo xtask` sets
+/// `variable`, whose value the test receives.
 pub fn long<F: Future<Output = Result<()>>>(variable: &str, test: impl FnOnce(String) -> F) {
     match env::var(variable) {
         Ok(value) => exclusive(test(value)),
@@ -55,9 +57,9 @@ pub fn long<F: Future<Output = Result<()>>>(variable: &str, test: impl FnOnce(St
     }
 }
 
-/// Does the work until it is done, or until this program is stopped: by a signal, or by the end of the process that started
-/// it. After a stop everything that the work holds is dropped, and its directories are removed, because nobody will search
-/// them for a cause.
+/// Does the work until it is done, or until this program is stopped: by a signal, or by the end of the
+/// process that started it. After a stop everything that the work holds is dropped, and its directories are
+/// removed, because nobody will search them for a cause.
 pub async fn unless_stopped(work: impl Future<Output = Result<()>>) -> Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
@@ -100,8 +102,8 @@ thread_local! {
     static TEST_DIRECTORIES: RefCell<Vec<TempDir>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Takes a directory of the present test. It is removed after a successful test, and kept after a failure, whose cause it may
-/// show.
+/// Takes a directory of the present test. It is removed after a successful test, and kept after a failure,
+/// whose cause it may show.
 pub fn keep_on_failure(directory: TempDir) {
     TEST_DIRECTORIES.with_borrow_mut(|used| used.push(directory));
 }
@@ -125,10 +127,12 @@ pub fn binary() -> PathBuf {
     env::var_os(BINARY).map(PathBuf::from).expect("a test runs only if the binary is there")
 }
 
-/// Writes a script into the directory that runs the binary under test after `prefix`, such as `ulimit -n 2200; exec`.
+/// Writes a script into the directory that runs the binary under test after `prefix`, such as
+/// `ulimit -n 2200; exec`.
 pub fn wrapped_binary(directory: &Path, prefix: &str) -> Result<PathBuf> {
     let script = directory.join("wrapped");
-    // Another process writes it: a child of this one could inherit the open file, and it could then not be executed.
+    // Another process writes it: a child of this one could inherit the open file, and it could then not be
+    // executed.
     let text = format!("#!/bin/sh\n{prefix} '{}' \"$@\"", binary().display());
     let mut write = Command::new("sh");
     let written = write
@@ -139,8 +143,9 @@ pub fn wrapped_binary(directory: &Path, prefix: &str) -> Result<PathBuf> {
     Ok(script)
 }
 
-/// Returns the path of a tool that `cargo xtask test` installs, from the variable that holds it. Returns `None` if the tool
-/// is missing and xtask counts the test as skipped, which fails the run in CI. Without xtask, the test fails here.
+/// Returns the path of a tool that `cargo xtask test` installs, from the variable that holds it. Returns
+/// `None` if the tool is missing and xtask counts the test as skipped, which fails the run in CI. Without
+/// xtask, the test fails here.
 pub fn tool(variable: &str) -> Option<OsString> {
     let tool = env::var_os(variable);
     if tool.is_none() {
@@ -149,7 +154,8 @@ pub fn tool(variable: &str) -> Option<OsString> {
     tool
 }
 
-/// Reports the present test as skipped to xtask. Fails under any other runner, which would count it as passed.
+/// Reports the present test as skipped to xtask. Fails under any other runner, which would count it as
+/// passed.
 fn skip_or_fail(why: &str) {
     let Some(directory) = env::var_os(SKIPPED) else { panic!("{why}") };
     let name = test_name();
@@ -159,7 +165,8 @@ fn skip_or_fail(why: &str) {
     let _ = writeln!(std::io::stderr(), "SKIPPED {name}: {why}");
 }
 
-/// Returns the full name of the present test. The test harness gives it to the test's thread, so a spawned task cannot ask.
+/// Returns the full name of the present test. The test harness gives it to the test's thread, so a spawned
+/// task cannot ask.
 fn test_name() -> String {
     let thread = std::thread::current();
     let name = thread.name().filter(|name| name.contains("::"));
@@ -177,8 +184,8 @@ pub fn rounds(full: usize) -> usize {
     if is_whole() { full } else { times(full).div_ceil(3) }
 }
 
-/// Returns the number of rounds of a test whose rounds take the longest: `full` as for [`rounds`], and otherwise a ninth. A quick
-/// run makes no fewer, because some checks need several rounds.
+/// Returns the number of rounds of a test whose rounds take the longest: `full` as for [`rounds`], and
+/// otherwise a ninth. A quick run makes no fewer, because some checks need several rounds.
 pub fn few_rounds(full: usize) -> usize {
     if is_whole() { full } else { full.div_ceil(9) }
 }

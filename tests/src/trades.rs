@@ -1,8 +1,8 @@
-//! Judge of the bots' trades: compares the orders in the log, the ledger of the simulated exchange, and the holders of the lease.
-//! None of the three is enough alone.
+//! Judge of the bots' trades: compares the orders in the log, the ledger of the simulated exchange, and the
+//! holders of the lease. None of the three is enough alone.
 //!
-//! [`judge`] fails at the first order that was authorised without the lease, sent twice or changed, executed after its window, or
-//! recorded with a wrong outcome.
+//! [`judge`] fails at the first order that was authorised without the lease, sent twice or changed, executed
+//! after its window, or recorded with a wrong outcome.
 //!
 //! A *serial* is the sequence number of a command in the log.
 
@@ -76,8 +76,8 @@ fn serial_of(token: u64) -> u64 {
     token & ((1 << SERIAL_BITS) - 1)
 }
 
-/// Checks that every order at the exchange was authorised for the holder of the lease, sent once and unchanged, and executed
-/// within its window, and that the log has the right outcome.
+/// Checks that every order at the exchange was authorised for the holder of the lease, sent once and
+/// unchanged, and executed within its window, and that the log has the right outcome.
 pub fn judge(orders: &[v1::Order], ledger: &Ledger, reigns: &Reigns) -> Result<Verdict> {
     ensure!(
         ledger.requests_forgotten == 0,

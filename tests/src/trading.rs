@@ -69,7 +69,8 @@ impl LogClock {
     }
 }
 
-/// Returns the setup of a desk whose direct accounts trust the reports of their bots. The test holds the lease `desk`.
+/// Returns the setup of a desk whose direct accounts trust the reports of their bots. The test holds the
+/// lease `desk`.
 pub fn setup() -> Setup {
     const RULES: &str = "quote = 'USDT'\ntick = '0.01'\nstep = '0.001'\nquantity_min = '0.001'\nquantity_max = '1000'\n\
         notional_min = '1'\norder_types = ['LIMIT']\nreference_price = '100'";
@@ -153,7 +154,8 @@ pub fn report(number: usize, order_id: u64) -> v1::OrderReport {
     }
 }
 
-/// Authorises the orders with these numbers at these nodes. Returns the numbers and ids of those that were not denied.
+/// Authorises the orders with these numbers at these nodes. Returns the numbers and ids of those that were
+/// not denied.
 pub async fn authorize(
     ports: &[u16],
     token: u64,
@@ -167,7 +169,8 @@ pub async fn authorize(
     join_bots(bots).await
 }
 
-/// Authorises one order after the other. All bots take their numbers from `next`, up to `end`. Returns the numbers and ids of the orders that were not denied.
+/// Authorises one order after the other. All bots take their numbers from `next`, up to `end`. Returns the
+/// numbers and ids of the orders that were not denied.
 async fn authorize_as_one_bot(
     client: OrderServiceClient<Channel>,
     token: u64,
@@ -225,7 +228,8 @@ pub async fn close(ports: &[u16], authorized: &[(usize, u64)]) -> Result<()> {
     join_bots(bots).await.map(drop)
 }
 
-/// Repeats a request under its id while its outcome is unknown or no node can accept it. Every client must do so.
+/// Repeats a request under its id while its outcome is unknown or no node can accept it. Every client must do
+/// so.
 async fn until_known<T, Fut>(mut ask: impl FnMut() -> Fut) -> Result<T, Status>
 where
     Fut: Future<Output = Result<T, Status>>,

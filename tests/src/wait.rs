@@ -8,8 +8,8 @@ use anyhow::{Context, Result};
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// Between those limits a pause is one of so many parts of the time waited. Many checks start a process, so a long wait with
-/// short pauses would take the CPU from the nodes.
+/// Between those limits a pause is one of so many parts of the time waited. Many checks start a process, so a
+/// long wait with short pauses would take the CPU from the nodes.
 const PAUSE_PARTS: u32 = 10;
 
 /// Calls `poll` until it returns `Some`, for at most `limit`. An error is retried like `None`, and that of

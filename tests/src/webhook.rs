@@ -1,7 +1,7 @@
 //! A server on loopback that stands for the receivers of notifications, and records their requests.
 //!
-//! A receiver's name is the first part of its path. The receiver `echo` refuses every request and quotes it, `hang` never answers, and
-//! all others accept.
+//! A receiver's name is the first part of its path. The receiver `echo` refuses every request and quotes it,
+//! `hang` never answers, and all others accept.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,4 +1,5 @@
-//! Generates Rust code from the .proto files without protoc: protox parses them, tonic-prost-build writes the code.
+//! Generates Rust code from the .proto files without protoc: protox parses them, tonic-prost-build writes the
+//! code.
 //!
 //! It also lists all methods of the API for clients, from which the crate makes an enumeration.
 
@@ -24,7 +25,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let file = descriptors.file.iter().filter(|file| file.package() != API).cloned().collect();
     tonic_prost_build::configure().bytes(".").compile_fds(FileDescriptorSet { file })?;
 
-    // For server reflection, which needs only the types of the API. The comments are already in the generated code.
+    // For server reflection, which needs only the types of the API. The comments are already in the generated
+    // code.
     descriptors.file.retain(|file| file.package() == API);
     for file in &mut descriptors.file {
         file.source_code_info = None;
@@ -36,7 +38,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Returns a call of the macro `methods!` with a row for each method of [`API`]: `LeaseRenew = "/tenure.v1.LeaseService/Renew",`.
+/// Returns a call of the macro `methods!` with a row for each method of [`API`]:
+/// `LeaseRenew = "/tenure.v1.LeaseService/Renew",`.
 fn methods(descriptors: &FileDescriptorSet) -> String {
     let mut rows = String::new();
     for file in &descriptors.file {

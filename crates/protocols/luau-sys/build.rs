@@ -19,7 +19,8 @@ fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     let luau = luau0_src::Build::new().use_longjmp(true).build();
 
-    // Unbundled libraries follow all Rust code on the linker's command line. Inside this crate they could precede mlua.
+    // Unbundled libraries follow all Rust code on the linker's command line. Inside this crate they could
+    // precede mlua.
     println!("cargo::rustc-link-search=native={}", luau.lib_dir().display());
     for library in LIBRARIES {
         println!("cargo::rustc-link-lib=static:-bundle={library}");

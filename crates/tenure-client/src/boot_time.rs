@@ -17,8 +17,8 @@ const CLOCK: ClockId = ClockId::Boottime;
 #[cfg(target_vendor = "apple")]
 const CLOCK: ClockId = ClockId::Monotonic;
 
-/// A timestamp on CLOCK_BOOTTIME. Unlike `Instant`, it continues while the machine is suspended, as a lease does. It is the same in
-/// every process of a machine.
+/// A timestamp on CLOCK_BOOTTIME. Unlike `Instant`, it continues while the machine is suspended, as a lease
+/// does. It is the same in every process of a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct BootTime(u64);
 

@@ -1,4 +1,5 @@
-//! The client, and its four ways to send a call. A call that changes something is never repeated unless it runs only once.
+//! The client, and its four ways to send a call. A call that changes something is never repeated unless it
+//! runs only once.
 //!
 //! The methods for requests, leases and watches choose the right one themselves.
 
@@ -23,8 +24,8 @@ use crate::v1::order_service_client::OrderServiceClient;
 use crate::v1::venue_service_client::VenueServiceClient;
 use crate::{Channel, ConnectOptions, Error, Reason, is_unreachable, v1};
 
-/// A client of one cluster. Any node answers any request except a relayed read, so it need not find the leader. Clones share their
-/// connections.
+/// A client of one cluster. Any node answers any request except a relayed read, so it need not find the
+/// leader. Clones share their connections.
 #[derive(Clone)]
 pub struct Client {
     pub(crate) nodes: Arc<Nodes>,
@@ -36,8 +37,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// Returns a client for the nodes at these endpoints, each HOST:PORT or unix:PATH. It connects at the first call, so it
-    /// succeeds while nodes are down.
+    /// Returns a client for the nodes at these endpoints, each HOST:PORT or unix:PATH. It connects at the
+    /// first call, so it succeeds while nodes are down.
     ///
     /// # Panics
     ///
@@ -58,25 +59,27 @@ impl Client {
         Self::open(&endpoints, self.options.clone(), false)
     }
 
-    /// Returns a client with its own connections, which close when the node stops answering keepalives. It is for long reads. Do
-    /// not use it for calls that change something: a node that only hangs may still execute them.
+    /// Returns a client with its own connections, which close when the node stops answering keepalives. It is
+    /// for long reads. Do not use it for calls that change something: a node that only hangs may still
+    /// execute them.
     pub fn with_keepalive(&self) -> Self {
         let endpoints: Vec<String> = self.channels().map(|(address, _)| address.clone()).collect();
         Self::open(&endpoints, self.options.clone(), true).expect("the endpoints were valid before")
     }
 
-    /// Creates both sets of connections. Those for leases always have keepalives, and the others only with `keepalive`.
+    /// Creates both sets of connections. Those for leases always have keepalives, and the others only with
+    /// `keepalive`.
     fn open(endpoints: &[String], options: ConnectOptions, keepalive: bool) -> Result<Self, Error> {
         let nodes = Arc::new(Nodes::open(endpoints, &options, keepalive)?);
         let lease_nodes = Arc::new(Nodes::open(endpoints, &options, true)?);
         Ok(Self { nodes, lease_nodes, seen_level: Arc::default(), options })
     }
 
-    /// Sends a call to one node, which has just answered a probe. A frozen node delays it by 0.5 s, and never gets it. Use it for
-    /// every call that can resume trading.
+    /// Sends a call to one node, which has just answered a probe. A frozen node delays it by 0.5 s, and never
+    /// gets it. Use it for every call that can resume trading.
     ///
-    /// The next node is tried only if this one certainly did nothing: it was unreachable, it refuses all calls now, its version does
-    /// not support this one, or it has no quorum and another node has.
+    /// The next node is tried only if this one certainly did nothing: it was unreachable, it refuses all
+    /// calls now, its version does not support this one, or it has no quorum and another node has.
     ///
     /// ```no_run
     /// # use tenure_client::{Client, Error, v1};
@@ -92,8 +95,9 @@ impl Client {
         self.nodes.in_turn(call, did_nothing).await
     }
 
-    /// Like [`Client::call`], for a call that is safe to repeat: it reads, or it runs only once because of its [`request_id`] or
-    /// order key. So the next node is also tried when the connection breaks during the call.
+    /// Like [`Client::call`], for a call that is safe to repeat: it reads, or it runs only once because of
+    /// its [`request_id`] or order key. So the next node is also tried when the connection breaks during the
+    /// call.
     pub async fn call_repeatable<T, F, Fut>(&self, call: F) -> Result<T, Error>
     where
         F: Fn(Channel) -> Fut,
@@ -104,10 +108,11 @@ impl Client {
         self.nodes.in_turn(call, tries_next).await
     }
 
-    /// Sends a call to several nodes and returns the first answer. The call must read, or stop something under a [`request_id`]. A
-    /// node that hangs delays it by 0.5 s: then the next one is asked as well.
+    /// Sends a call to several nodes and returns the first answer. The call must read, or stop something
+    /// under a [`request_id`]. A node that hangs delays it by 0.5 s: then the next one is asked as well.
     ///
-    /// Never use it for a call that resumes trading: a node that hung may still execute the request after its id is forgotten.
+    /// Never use it for a call that resumes trading: a node that hung may still execute the request after its
+    /// id is forgotten.
     pub async fn call_any<T, F, Fut>(&self, call: F) -> Result<T, Error>
     where
         F: Fn(Channel) -> Fut,
@@ -116,8 +121,8 @@ impl Client {
         self.call_hedged(Hedge::AnyNode { pause: HEDGE_AFTER }, call).await
     }
 
-    /// Sends a call to one node, and copies of it to others while that one is silent. Returns the first answer, or an unknown
-    /// outcome after [`CALL_TIMEOUT`].
+    /// Sends a call to one node, and copies of it to others while that one is silent. Returns the first
+    /// answer, or an unknown outcome after [`CALL_TIMEOUT`].
     pub(crate) async fn call_hedged<T, F, Fut>(&self, hedge: Hedge, call: F) -> Result<T, Error>
     where
         F: Fn(Channel) -> Fut,
@@ -127,11 +132,12 @@ impl Client {
         answer.unwrap_or_else(|_| Err(Error::timeout()))
     }
 
-    /// Like [`Client::call_any`], for a call that must outlast a failover: it is repeated until a node answers or refuses it. The call
-    /// must read, or run only once because of its [`request_id`].
+    /// Like [`Client::call_any`], for a call that must outlast a failover: it is repeated until a node
+    /// answers or refuses it. The call must read, or run only once because of its [`request_id`].
     ///
-    /// After `retry_deadline` the call ends as soon as every node has certainly not executed it. After `limit` its outcome is unknown.
-    /// If a node hung, it can still execute a write once the request id is forgotten.
+    /// After `retry_deadline` the call ends as soon as every node has certainly not executed it. After
+    /// `limit` its outcome is unknown. If a node hung, it can still execute a write once the request id is
+    /// forgotten.
     pub async fn call_until<T, F, Fut>(
         &self,
         retry_deadline: Instant,
@@ -152,8 +158,8 @@ impl Client {
         self.nodes.channels.iter()
     }
 
-    /// Asks all nodes for their status at once, and returns each endpoint with its answer. A node waits at most `quorum_wait` for
-    /// a majority to confirm the leader.
+    /// Asks all nodes for their status at once, and returns each endpoint with its answer. A node waits at
+    /// most `quorum_wait` for a majority to confirm the leader.
     pub async fn statuses(&self, quorum_wait: Duration) -> Vec<(String, Result<v1::StatusResponse, Status>)> {
         let quorum_wait_ms = u32::try_from(quorum_wait.as_millis()).unwrap_or(u32::MAX);
         let ask = |(address, channel): (String, Channel)| async move {
@@ -181,7 +187,8 @@ impl Client {
         OrderServiceClient::new(channel)
     }
 
-    /// Returns the stub for positions and balances. It accepts answers of any size: those of a large desk exceed the default limit.
+    /// Returns the stub for positions and balances. It accepts answers of any size: those of a large desk
+    /// exceed the default limit.
     pub fn accounts(channel: Channel) -> AccountServiceClient<Channel> {
         AccountServiceClient::new(channel).max_decoding_message_size(usize::MAX)
     }
@@ -202,13 +209,14 @@ impl Client {
     }
 }
 
-/// Returns a new request id. The cluster executes a request once, however often it is sent under the same id within 30 s.
+/// Returns a new request id. The cluster executes a request once, however often it is sent under the same id
+/// within 30 s.
 pub fn request_id() -> Bytes {
     Bytes::copy_from_slice(uuid::Uuid::now_v7().as_bytes())
 }
 
-/// Returns whether the node has certainly not executed the call, and another one may: it was unreachable, refuses all calls now,
-/// or does not serve this one.
+/// Returns whether the node has certainly not executed the call, and another one may: it was unreachable,
+/// refuses all calls now, or does not serve this one.
 fn did_nothing(error: &Error) -> bool {
     let is_not_serving = matches!(
         error.reason(),

@@ -1,7 +1,8 @@
 //! Connections to nodes: over TCP, TLS or a Unix socket, and with the access token if there is one.
 //!
-//! Certificates and tokens are checked when they are set. A channel connects at its first use, and again after a failure, so a
-//! connection that cannot be made is an error of the call that needs it. A token never appears in an error or a log.
+//! Certificates and tokens are checked when they are set. A channel connects at its first use, and again
+//! after a failure, so a connection that cannot be made is an error of the call that needs it. A token never
+//! appears in an error or a log.
 
 use std::io;
 use std::sync::Arc;
@@ -51,7 +52,8 @@ trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 
 impl ConnectOptions {
-    /// Returns options with the access token of `TENURE_TOKEN` or of the file `TENURE_TOKEN_FILE`, if either is set.
+    /// Returns options with the access token of `TENURE_TOKEN` or of the file `TENURE_TOKEN_FILE`, if either
+    /// is set.
     pub fn from_env() -> Result<Self, Error> {
         let token = match (std::env::var(TOKEN), std::env::var_os(TOKEN_FILE)) {
             (Ok(token), _) => token,
@@ -71,15 +73,15 @@ impl ConnectOptions {
         Ok(Self { authorization: Authorization(Some(value)), ..self })
     }
 
-    /// Connects with TLS, and only to nodes whose certificate `authority` has signed for the host of the endpoint. `identity` is
-    /// the client's own certificate and its private key. All three are PEM.
+    /// Connects with TLS, and only to nodes whose certificate `authority` has signed for the host of the
+    /// endpoint. `identity` is the client's own certificate and its private key. All three are PEM.
     pub fn with_tls(self, authority: &[u8], identity: Option<(&[u8], &[u8])>) -> Result<Self, Error> {
         let tls = TlsConnector::from(Arc::new(tls_config(authority, identity)?));
         Ok(self.with_connector(move |endpoint| handshake(tls.clone(), endpoint)))
     }
 
-    /// Opens each connection to HOST:PORT with this function, for a tunnel or for other TLS settings. It replaces
-    /// [`with_tls`](Self::with_tls).
+    /// Opens each connection to HOST:PORT with this function, for a tunnel or for other TLS settings. It
+    /// replaces [`with_tls`](Self::with_tls).
     pub fn with_connector<S, Fut>(self, connect: impl Fn(String) -> Fut + Send + Sync + 'static) -> Self
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
@@ -90,7 +92,8 @@ impl ConnectOptions {
 
     /// Returns a channel to HOST:PORT or unix:PATH. With `keepalive` it closes when the node stops answering.
     pub(crate) fn open(&self, address: &str, keepalive: bool) -> Result<Channel, Error> {
-        // tonic needs a URI for a Unix socket too, so that gets a placeholder as its host. It never uses the caller's connector.
+        // tonic needs a URI for a Unix socket too, so that gets a placeholder as its host. It never uses the
+        // caller's connector.
         let (host, target, connector) = match address.strip_prefix(UNIX) {
             Some(path) => ("localhost", path, Some(boxed(UnixStream::connect))),
             None => (address, address, self.connector.clone()),
@@ -163,8 +166,8 @@ fn certificates(name: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, 
         .ok_or_else(|| Error::Config(format!("TLS {name}: not a certificate in PEM")))
 }
 
-/// Returns PEM in a form that the parser accepts. It can be joined from files that begin with a byte order mark, or end without a
-/// line break.
+/// Returns PEM in a form that the parser accepts. It can be joined from files that begin with a byte order
+/// mark, or end without a line break.
 fn plain_pem(pem: &[u8]) -> Vec<u8> {
     String::from_utf8_lossy(pem).replace(BYTE_ORDER_MARK, "").replace("-----BEGIN", "\n-----BEGIN").into()
 }

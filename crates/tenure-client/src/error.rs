@@ -10,16 +10,16 @@ use tonic::{Code, ConnectError, Status};
 #[derive(Clone, Debug, thiserror::Error)]
 #[allow(clippy::exhaustive_enums, reason = "closed: released programs match it without a wildcard")]
 pub enum Error {
-    /// The request was certainly not executed: no node was reachable, there is no quorum, or the nodes do not serve now. A retry
-    /// is safe.
+    /// The request was certainly not executed: no node was reachable, there is no quorum, or the nodes do not
+    /// serve now. A retry is safe.
     #[error("not executed: {}{}", unreachable_prefix(unreachable.as_deref()), status.message())]
     NotExecuted {
         status: Status,
         /// The endpoint that the status is from, if no node took the call.
         unreachable: Option<String>,
     },
-    /// The request may have been executed. Repeat it within 30 s under the same request id, or an order at any time under the same
-    /// key.
+    /// The request may have been executed. Repeat it within 30 s under the same request id, or an order at
+    /// any time under the same key.
     #[error("outcome unknown: {}", status.message())]
     Unknown { status: Status },
     /// The cluster has refused the request. It does so again until the request or the state changes.
@@ -53,7 +53,8 @@ impl Error {
         reason_of(self.status()?)
     }
 
-    /// Returns code and message of every reason, for a refusal that can have several, such as that of an order.
+    /// Returns code and message of every reason, for a refusal that can have several, such as that of an
+    /// order.
     pub fn reasons(&self) -> Vec<(String, String)> {
         self.status().map(all_reasons).unwrap_or_default()
     }
@@ -107,8 +108,9 @@ impl Error {
         Self::Config("no endpoints: name at least one node".into())
     }
 
-    /// Returns the error to report for a call that has failed at several nodes. An unknown outcome ranks first, because the request
-    /// may have run; then a node's answer; then an unreachable node. Among equals the earlier one stays.
+    /// Returns the error to report for a call that has failed at several nodes. An unknown outcome ranks
+    /// first, because the request may have run; then a node's answer; then an unreachable node. Among equals
+    /// the earlier one stays.
     pub(crate) fn or_worse(self, earlier: Option<Self>) -> Self {
         let severity = |error: &Self| match error {
             Self::Unknown { .. } => 2,
@@ -120,7 +122,8 @@ impl Error {
 }
 
 impl From<Status> for Error {
-    /// Classifies a status by what it proves. Without proof that the request has not run, its outcome is unknown.
+    /// Classifies a status by what it proves. Without proof that the request has not run, its outcome is
+    /// unknown.
     fn from(status: Status) -> Self {
         use Reason::{
             DiskLow, Draining, HistoryIncomplete, NoQuorum, NotLeader, OutOfService, OutcomeUnknown,
@@ -137,8 +140,8 @@ impl From<Status> for Error {
     }
 }
 
-/// Whether the connection could not be made, so that the request never left this process. `UNAVAILABLE` alone does not prove
-/// that: a proxy also returns it for a call that may have run.
+/// Whether the connection could not be made, so that the request never left this process. `UNAVAILABLE` alone
+/// does not prove that: a proxy also returns it for a call that may have run.
 pub fn is_unreachable(status: &Status) -> bool {
     let first = std::error::Error::source(status);
     std::iter::successors(first, |error| error.source()).any(|error| error.is::<ConnectError>())

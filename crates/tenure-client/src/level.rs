@@ -1,9 +1,10 @@
 //! The feature level of the cluster, and the refusal of order fields that it cannot take yet.
 //!
-//! The *feature level* is a number that an operator raises once all nodes are upgraded. New behaviour waits for it.
+//! The *feature level* is a number that an operator raises once all nodes are upgraded. New behaviour waits
+//! for it.
 //!
-//! A node of 0.3.0 skips fields that it does not know, and would place another order. Such a field must never be sent before a node
-//! has shown the level that it needs. A level never falls, so one answer is enough.
+//! A node of 0.3.0 skips fields that it does not know, and would place another order. Such a field must never
+//! be sent before a node has shown the level that it needs. A level never falls, so one answer is enough.
 
 use std::sync::atomic::Ordering;
 
@@ -31,8 +32,8 @@ impl Client {
         Ok(shown >= level)
     }
 
-    /// Refuses an order, naming its fields, if they need a feature level that the cluster does not have. The methods for orders
-    /// do so themselves; call it before you send an order through a stub.
+    /// Refuses an order, naming its fields, if they need a feature level that the cluster does not have. The
+    /// methods for orders do so themselves; call it before you send an order through a stub.
     pub async fn check_support(&self, order: &v1::NewOrder) -> Result<(), Error> {
         if has_state(order) {
             self.require_state_level("state").await?;
@@ -54,8 +55,8 @@ impl Client {
     }
 }
 
-/// Turns an unknown outcome of the status request into "not executed". That request changes nothing, and the order that waited
-/// for it was never sent.
+/// Turns an unknown outcome of the status request into "not executed". That request changes nothing, and the
+/// order that waited for it was never sent.
 fn not_executed(error: Error) -> Error {
     let Error::Unknown { status } = error else { return error };
     Reason::NoQuorum.status(format!("no node has shown the feature level: {}", status.message())).into()

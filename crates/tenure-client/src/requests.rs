@@ -11,12 +11,15 @@ pub fn order_key() -> String {
     uuid::Uuid::now_v7().to_string()
 }
 
-/// Orders. If a node is silent for 0.5 s, a node with a quorum gets the request as well. Its key keeps an order from being placed twice.
-/// A refusal then counts as [`Error::Unknown`]: the silent node can still execute its copy, until the lease ends.
+/// Orders. If a node is silent for 0.5 s, a node with a quorum gets the request as well. Its key keeps an
+/// order from being placed twice. A refusal then counts as [`Error::Unknown`]: the silent node can still
+/// execute its copy, until the lease ends.
 ///
-/// An empty `request_id` is replaced by a new one. To repeat a request after [`Error::Unknown`], set your own.
+/// An empty `request_id` is replaced by a new one. To repeat a request after [`Error::Unknown`], set your
+/// own.
 impl Client {
-    /// Submits an order of a gateway account. Returns once it is authorised or held, not when the exchange has answered.
+    /// Submits an order of a gateway account. Returns once it is authorised or held, not when the exchange
+    /// has answered.
     ///
     /// After [`Error::Unknown`], submit the same order again: under the same key it is placed at most once.
     pub async fn submit(&self, order: v1::NewOrder) -> Result<v1::SubmitResponse, Error> {
@@ -26,7 +29,8 @@ impl Client {
         self.call_hedged(Hedge::Order, call).await
     }
 
-    /// Authorises an order of a direct account. The bot then sends it to the exchange, and [reports](Self::report) the answer.
+    /// Authorises an order of a direct account. The bot then sends it to the exchange, and
+    /// [reports](Self::report) the answer.
     pub async fn authorize(&self, order: v1::NewOrder) -> Result<v1::AuthorizeResponse, Error> {
         self.check_support(&order).await?;
         let request = &v1::AuthorizeRequest { order: Some(order), request_id: request_id() };
@@ -42,7 +46,8 @@ impl Client {
         self.call_hedged(Hedge::Order, call).await
     }
 
-    /// Authorises an OCO list of a direct account. The bot then sends it to the exchange, and reports each leg.
+    /// Authorises an OCO list of a direct account. The bot then sends it to the exchange, and reports each
+    /// leg.
     pub async fn authorize_oco(&self, request: v1::OcoRequest) -> Result<v1::OcoResponse, Error> {
         self.check_list_support(&request).await?;
         let request = &v1::OcoRequest { request_id: or_new(request.request_id), ..request };
@@ -50,7 +55,8 @@ impl Client {
         self.call_hedged(Hedge::Order, call).await
     }
 
-    /// Refuses an OCO list if the cluster's feature level is too low for lists, or for a field of its stop leg.
+    /// Refuses an OCO list if the cluster's feature level is too low for lists, or for a field of its stop
+    /// leg.
     async fn check_list_support(&self, list: &v1::OcoRequest) -> Result<(), Error> {
         self.require_level(&[OCO_LIST]).await?;
         match &list.stop {
@@ -59,7 +65,8 @@ impl Client {
         }
     }
 
-    /// Checks an order against all controls, and places nothing. Fails as its submission would. Needs a node of 0.4.0 or later.
+    /// Checks an order against all controls, and places nothing. Fails as its submission would. Needs a node
+    /// of 0.4.0 or later.
     pub async fn check_order(&self, order: v1::NewOrder) -> Result<v1::CheckOrderResponse, Error> {
         let request = &v1::CheckOrderRequest { order: Some(order) };
         let call = |node| async move { Self::orders(node).check(request.clone()).await };
@@ -83,10 +90,11 @@ impl Client {
         self.call_hedged(Hedge::Order, call).await
     }
 
-    /// Changes the quantity or the price of a limit order on futures, and waits for the exchange. Check `amendment.state` of the
-    /// response: the exchange can refuse it.
+    /// Changes the quantity or the price of a limit order on futures, and waits for the exchange. Check
+    /// `amendment.state` of the response: the exchange can refuse it.
     ///
-    /// It goes to one node only, which has just answered: a silent node could execute it much later, and undo a later amendment.
+    /// It goes to one node only, which has just answered: a silent node could execute it much later, and undo
+    /// a later amendment.
     pub async fn amend(&self, request: v1::AmendRequest) -> Result<v1::AmendResponse, Error> {
         self.require_level(&[AMENDMENT]).await?;
         let request = &v1::AmendRequest { request_id: or_new(request.request_id), ..request };
@@ -115,10 +123,12 @@ impl Client {
     }
 }
 
-/// Switches. A request that stops trading goes to the next node as well when one is silent. A request that may resume trading
-/// goes only to one node, which has just answered: a silent node could execute it much later, and undo a stop.
+/// Switches. A request that stops trading goes to the next node as well when one is silent. A request that
+/// may resume trading goes only to one node, which has just answered: a silent node could execute it much
+/// later, and undo a stop.
 impl Client {
-    /// Engages or releases a kill switch. With `flatten` it goes to one node only: a late copy would close new positions.
+    /// Engages or releases a kill switch. With `flatten` it goes to one node only: a late copy would close
+    /// new positions.
     pub async fn set_kill_switch(
         &self,
         request: v1::SetKillSwitchRequest,
@@ -131,8 +141,8 @@ impl Client {
         let request = &v1::SetKillSwitchRequest { request_id: or_new(request.request_id), ..request };
         let call = |node| async move { Self::config(node).set_kill_switch(request.clone()).await };
 
-        // A late copy of a plain engagement only stops trading. That of a flatten or a release could do harm, so each goes to one
-        // node, and only the flatten moves on after a broken connection.
+        // A late copy of a plain engagement only stops trading. That of a flatten or a release could do harm,
+        // so each goes to one node, and only the flatten moves on after a broken connection.
         match (request.engaged, request.flatten) {
             (true, false) => self.call_any(call).await,
             (true, true) => self.call_repeatable(call).await,
@@ -151,7 +161,8 @@ impl Client {
         self.call_hedged(Hedge::Read, call).await
     }
 
-    /// Sets a trading mode. Only `Halted` counts as a stop: any other mode may allow more than the current one.
+    /// Sets a trading mode. Only `Halted` counts as a stop: any other mode may allow more than the current
+    /// one.
     pub async fn set_mode(&self, request: v1::SetModeRequest) -> Result<v1::SetModeResponse, Error> {
         let request = &v1::SetModeRequest { request_id: or_new(request.request_id), ..request };
         let call = |node| async move { Self::config(node).set_mode(request.clone()).await };

@@ -1,7 +1,7 @@
 //! Watches of orders and leases that resume at another node when theirs fails.
 //!
-//! A watch has connections of its own, with keepalives: a silent node is noticed, and a slow reader delays no other call. Only a
-//! refusal of the request ends it.
+//! A watch has connections of its own, with keepalives: a silent node is noticed, and a slow reader delays no
+//! other call. Only a refusal of the request ends it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,8 +15,8 @@ use crate::{Channel, Client, Error, Reason, v1};
 
 /// Watches.
 impl Client {
-    /// Watches the orders of an account and a strategy; an empty name selects all. The watch begins after the sequence number
-    /// `after`, such as the `serial` of an order, or else now. Fails if no node accepts it.
+    /// Watches the orders of an account and a strategy; an empty name selects all. The watch begins after the
+    /// sequence number `after`, such as the `serial` of an order, or else now. Fails if no node accepts it.
     pub async fn watch_orders(
         &self,
         account: &str,
@@ -37,7 +37,8 @@ impl Client {
         self.open_order_watch(request, after).await
     }
 
-    /// Opens a watch of the changes after the sequence number `after`, or else after the cluster's present one.
+    /// Opens a watch of the changes after the sequence number `after`, or else after the cluster's present
+    /// one.
     async fn open_order_watch(
         &self,
         request: v1::WatchOrdersRequest,
@@ -45,8 +46,8 @@ impl Client {
     ) -> Result<OrderWatch, Error> {
         let after_serial = match after {
             Some(after) => after,
-            // Take a fixed start: a watch that breaks before its first change must not miss any when it is reopened. A node
-            // of 0.3.0 sends no progress message with that start.
+            // Take a fixed start: a watch that breaks before its first change must not miss any when it is
+            // reopened. A node of 0.3.0 sends no progress message with that start.
             None => {
                 let request = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
                 self.list_orders(request).await?.header.unwrap_or_default().serial
@@ -64,10 +65,12 @@ impl Client {
     }
 }
 
-/// Changes of orders, in their order, none of them twice. An order that changes twice quickly may appear only in its newest state.
+/// Changes of orders, in their order, none of them twice. An order that changes twice quickly may appear only
+/// in its newest state.
 pub struct OrderWatch {
     stream: Resuming<v1::WatchOrdersRequest>,
-    /// Changes that were already returned but will be sent again if the watch breaks: sequence number and order id.
+    /// Changes that were already returned but will be sent again if the watch breaks: sequence number and
+    /// order id.
     returned: BTreeSet<(u64, u64)>,
 }
 
@@ -77,10 +80,12 @@ impl OrderWatch {
         loop {
             let v1::WatchOrdersResponse { header: _, order, resume_after } = self.stream.message().await?;
 
-            // A reopened stream repeats the changes after its resume point. `insert` is false for those that were returned before.
+            // A reopened stream repeats the changes after its resume point. `insert` is false for those that
+            // were returned before.
             let new_change = order.filter(|order| self.returned.insert((order.serial, order.order_id)));
 
-            // Every message moves the resume point, even a progress message without an order. That keeps a quiet watch from falling too far behind to resume.
+            // Every message moves the resume point, even a progress message without an order. That keeps a
+            // quiet watch from falling too far behind to resume.
             let after = self.stream.request.after_serial.max(resume_after);
             self.stream.request.after_serial = after;
             self.returned.retain(|(serial, _)| *serial > after);
@@ -91,13 +96,15 @@ impl OrderWatch {
         }
     }
 
-    /// Calls `report` when no node accepts the watch, once for each wait for a change. The watch keeps trying.
+    /// Calls `report` when no node accepts the watch, once for each wait for a change. The watch keeps
+    /// trying.
     pub fn on_outage(&mut self, report: impl FnMut(&Error) + Send + 'static) {
         self.stream.on_outage = Box::new(report);
     }
 }
 
-/// The present state of a lease, then each change of its holder or token. Of the changes during a failover only the last appears.
+/// The present state of a lease, then each change of its holder or token. Of the changes during a failover
+/// only the last appears.
 pub struct LeaseWatch {
     stream: Resuming<v1::WatchRequest>,
     /// Holder and token that were returned last. A reopened watch begins with the present state again.
@@ -172,7 +179,8 @@ impl<R: Watched> Resuming<R> {
         Ok(stream)
     }
 
-    /// Waits for the next message, and reopens the stream as often as needed. Fails only if a node refuses the request itself.
+    /// Waits for the next message, and reopens the stream as often as needed. Fails only if a node refuses
+    /// the request itself.
     async fn message(&mut self) -> Result<R::Message, Error> {
         let mut is_outage_reported = false;
         let mut breaks = 0;
@@ -198,7 +206,8 @@ impl<R: Watched> Resuming<R> {
                 Err(status) => Some(status),
             };
 
-            // The stream has ended, with or without an error. It is reopened at another node, if that can help.
+            // The stream has ended, with or without an error. It is reopened at another node, if that can
+            // help.
             self.nodes.avoid(*index);
             self.open = None;
             if let Some(status) = failure.filter(|status| !is_transient(status)) {
@@ -213,13 +222,14 @@ impl<R: Watched> Resuming<R> {
         }
     }
 
-    /// Opens the stream at the first node that accepts it. If none does, the error has the last one's endpoint in `unreachable`.
+    /// Opens the stream at the first node that accepts it. If none does, the error has the last one's
+    /// endpoint in `unreachable`.
     async fn reopen(&mut self) -> Result<(), Error> {
         let mut last_error = Error::no_endpoints();
         let mut unasked: Vec<usize> = self.nodes.turns().collect();
         while let Some(&first) = unasked.first() {
-            // The caller can cancel this future at either await. So each node is marked as failed before it is asked, and the
-            // next call does not begin at the same silent one.
+            // The caller can cancel this future at either await. So each node is marked as failed before it
+            // is asked, and the next call does not begin at the same silent one.
             self.nodes.avoid(first);
             let index = self.nodes.first_to_answer(&unasked).await.unwrap_or(first);
             self.nodes.avoid(index);

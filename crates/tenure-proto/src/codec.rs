@@ -6,7 +6,8 @@ use prost::Message;
 use tonic::codec::{BufferSettings, Codec};
 use tonic_prost::{ProstCodec, ProstDecoder, ProstEncoder};
 
-/// Initial size of the two buffers of a call, which grow as needed. tonic's 8 KiB push the data of other calls out of the cache.
+/// Initial size of the two buffers of a call, which grow as needed. tonic's 8 KiB push the data of other
+/// calls out of the cache.
 const BUFFER_BYTES: usize = 256;
 
 /// Encoded bytes after which a stream of messages is sent on. This is tonic's default.

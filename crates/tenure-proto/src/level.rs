@@ -1,9 +1,10 @@
 //! The parts of requests that need a feature level, and their refusal below it.
 //!
-//! The *feature level* of a cluster is a number that an operator raises once all nodes are upgraded. New behaviour waits for it.
+//! The *feature level* of a cluster is a number that an operator raises once all nodes are upgraded. New
+//! behaviour waits for it.
 //!
-//! A node of 0.3.0 skips fields that it does not know, and would place another order. So clients and nodes both refuse them, in the
-//! same words, until the cluster has this level: from then on it has no such node.
+//! A node of 0.3.0 skips fields that it does not know, and would place another order. So clients and nodes
+//! both refuse them, in the same words, until the cluster has this level: from then on it has no such node.
 
 use tonic::Status;
 
@@ -24,7 +25,8 @@ pub const FUTURES_LEVEL: u32 = 6;
 /// Feature level from which a strategy can have `protect_positions` and `stop_required`.
 pub const PROTECTION_LEVEL: u32 = 7;
 
-/// Feature level from which a lease has state, an order can change it, and a holder can be asked to hand its lease over.
+/// Feature level from which a lease has state, an order can change it, and a holder can be asked to hand its
+/// lease over.
 pub const STATE_LEVEL: u32 = 7;
 
 /// Returns whether an order has a field that needs [`STATE_LEVEL`].
@@ -41,7 +43,8 @@ pub fn state_level_too_low(part: &str) -> Status {
 
 /// Returns the names of the set fields that need [`ORDER_OPTIONS_LEVEL`].
 pub fn newer_fields(order: &v1::NewOrder) -> Vec<&'static str> {
-    // An enum is 0 if it is not set. The position side `BOTH` means the same as none, so an old node can skip it.
+    // An enum is 0 if it is not set. The position side `BOTH` means the same as none, so an old node can skip
+    // it.
     let fields = [
         ("trailing_delta_bps", order.trailing_delta_bps.is_some()),
         ("self_trade_prevention", order.self_trade_prevention != 0),

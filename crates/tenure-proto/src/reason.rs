@@ -1,10 +1,11 @@
 //! Reason codes of refused calls: one table for all interfaces.
 //!
-//! Every port answers a refusal with one of these codes, so a bot can handle gRPC, HTTP and the command line alike. Names and codes
-//! never change. The gRPC status code stands here. The HTTP server and the command line match every reason, so a new one does not
-//! compile until it has an HTTP status and an exit code.
+//! Every port answers a refusal with one of these codes, so a bot can handle gRPC, HTTP and the command line
+//! alike. Names and codes never change. The gRPC status code stands here. The HTTP server and the command
+//! line match every reason, so a new one does not compile until it has an HTTP status and an exit code.
 //!
-//! `cargo xtask reference` writes `docs/reasons.md` from the doc comments: the meaning on one line, then the caller's next step.
+//! `cargo xtask reference` writes `docs/reasons.md` from the doc comments: the meaning on one line, then the
+//! caller's next step.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -55,7 +56,8 @@ reasons! {
     /// * Next: Retry. If it stays, start the nodes that `tenure status` shows as down.
     NoQuorum = "NO_QUORUM", Unavailable;
     /// The request may have been executed.
-    /// * Next: Repeat it within 30 s with the same `request_id`, or an order at any time with the same key: it runs once.
+    /// * Next: Repeat it within 30 s with the same `request_id`, or an order at any time with the same key:
+    ///   it runs once.
     // Not UNAVAILABLE: clients retry that automatically, but this must not be retried under a new request id.
     OutcomeUnknown = "OUTCOME_UNKNOWN", Unknown;
     /// The lease is free: it has expired, or nobody has acquired it.
@@ -97,8 +99,10 @@ reasons! {
     /// The circuit breaker of the exchange is open.
     /// * Next: Wait. `tenure breaker list` shows why, and for how long.
     BreakerOpen = "BREAKER_OPEN", FailedPrecondition;
-    /// The account or the symbol is not reconciled with the exchange, or is closed for the cause in the message.
-    /// * Next: Follow the message. `tenure reconcile status` shows the trading blocks. See docs/reconciliation.md.
+    /// The account or the symbol is not reconciled with the exchange, or is closed for the cause in the
+    /// message.
+    /// * Next: Follow the message. `tenure reconcile status` shows the trading blocks. See
+    ///   docs/reconciliation.md.
     Unreconciled = "UNRECONCILED", FailedPrecondition;
     /// Another order has this key, with other content.
     /// * Next: Look that order up before you place another: it may be the previous bot's.
@@ -131,7 +135,8 @@ reasons! {
     /// * Next: `tenure order get ID`
     OrderState = "ORDER_STATE", FailedPrecondition;
     /// Orders, order keys, switches, users or the state that an order carries are at their limit.
-    /// * Next: Close open orders, and use keys that begin with a timestamp. See docs/trading.md#how-long-keys-are-checked.
+    /// * Next: Close open orders, and use keys that begin with a timestamp. See
+    ///   docs/trading.md#how-long-keys-are-checked.
     Full = "FULL", ResourceExhausted;
     /// Nodes hold different states, and no majority agrees.
     /// * Next: `tenure status` shows the digests. Repair the cluster before you trade.
@@ -175,8 +180,8 @@ pub fn reason_of(status: &Status) -> Option<Reason> {
     Reason::ALL.into_iter().find(|reason| reason.name() == info.reason)
 }
 
-/// Returns all reasons of a refusal that has several: the reason code for programs and the message for people. Empty for other
-/// refusals.
+/// Returns all reasons of a refusal that has several: the reason code for programs and the message for
+/// people. Empty for other refusals.
 pub fn all_reasons(status: &Status) -> Vec<(String, String)> {
     let failure = status.get_details_precondition_failure();
     let violations = failure.into_iter().flat_map(|failure| failure.violations);
@@ -187,7 +192,8 @@ pub fn all_reasons(status: &Status) -> Vec<(String, String)> {
 pub const LIMITS: &str = "limits";
 pub const FIELDS: &str = "fields";
 
-/// Returns all reasons of a refused order, each with its limit or its field. A node before 0.4.0 names neither.
+/// Returns all reasons of a refused order, each with its limit or its field. A node before 0.4.0 names
+/// neither.
 pub fn denials(status: &Status) -> Vec<crate::v1::Denial> {
     // The lists in the metadata have one item for each reason, in the same order.
     let metadata = status.get_details_error_info().map(|info| info.metadata).unwrap_or_default();

@@ -1,5 +1,6 @@
-//! The command line: every command of `tenure`, and the flags that they share. The arguments of a command stand in its file.
-//! The doc comments are the texts of `--help`. A new command also needs a group in `help.rs`.
+//! The command line: every command of `tenure`, and the flags that they share. The arguments of a command
+//! stand in its file. The doc comments are the texts of `--help`. A new command also needs a group in
+//! `help.rs`.
 //!
 //! An invalid command line ends the process with exit code 2 before a command runs.
 
@@ -67,7 +68,8 @@ pub enum Command {
     Node(Node),
     /// Initialise the cluster from the nodes at the endpoints. Run it once, with all nodes up.
     Init {
-        /// The greatest fencing token of a lost cluster, or of an election on Redis. Every new token will be greater.
+        /// The greatest fencing token of a lost cluster, or of an election on Redis. Every new token will be
+        /// greater.
         #[arg(long, value_name = "TOKEN")]
         tokens_above: Option<u64>,
     },
@@ -112,13 +114,15 @@ pub enum Command {
     /// Back up the cluster to a directory, and create a new cluster from a backup.
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// Rehearse a failover or a restore, or try a test exchange. Safe on a live desk. Exit code 1 if the drill fails.
+    /// Rehearse a failover or a restore, or try a test exchange. Safe on a live desk. Exit code 1 if the
+    /// drill fails.
     #[command(subcommand)]
     Drill(DrillCommand),
     /// Show the next step of an upgrade, and finish it.
     #[command(subcommand)]
     Upgrade(UpgradeCommand),
-    /// Acquire, renew, release and watch leases. A lease has at most one holder, and its fencing token only grows.
+    /// Acquire, renew, release and watch leases. A lease has at most one holder, and its fencing token only
+    /// grows.
     #[command(subcommand)]
     Lease(Lease),
     /// Submit, cancel, list and export orders. Each order is recorded before it reaches an exchange.
@@ -175,7 +179,8 @@ pub enum Command {
     /// Test a Redis server before a migration to Tenure.
     #[command(subcommand)]
     Redis(Redis),
-    /// Check whether the nodes can trade at their exchanges, configure a futures account there, or cancel all orders without a cluster.
+    /// Check whether the nodes can trade at their exchanges, configure a futures account there, or cancel all
+    /// orders without a cluster.
     #[command(subcommand)]
     Venue(VenueCommand),
     /// Run a simulated exchange with the wire format of Binance Spot and USD-M futures.
@@ -213,7 +218,8 @@ pub enum NodeCommand {
     Check {
         /// The node's config file.
         file: PathBuf,
-        /// Also check the disk, and try every listener of the nodes at the endpoints. Run it on each machine before `tenure init`.
+        /// Also check the disk, and try every listener of the nodes at the endpoints. Run it on each machine
+        /// before `tenure init`.
         #[arg(long)]
         peers: bool,
         /// Check only the text of the file, which may be that of another machine.

@@ -1,8 +1,8 @@
-//! The commands and the JSON in the documents and the help: every command of this program parses, with its flags, and so does every JSON
-//! example that leaves nothing out.
+//! The commands and the JSON in the documents and the help: every command of this program parses, with its
+//! flags, and so does every JSON example that leaves nothing out.
 //!
-//! Part of the unit tests of `tenure`. A page with a command or a flag that does not exist fails here. End-to-end tests run the
-//! commands of `docs/operations.md`, `docs/upgrading.md` and `docs/http-api.md`.
+//! Part of the unit tests of `tenure`. A page with a command or a flag that does not exist fails here.
+//! End-to-end tests run the commands of `docs/operations.md`, `docs/upgrading.md` and `docs/http-api.md`.
 
 use std::path::Path;
 
@@ -79,7 +79,8 @@ fn commands(page: &str) -> Vec<Vec<String>> {
     lines.filter(|line| line.starts_with("tenure ")).map(words).collect()
 }
 
-/// Returns the command of this program that a `lease exec` runs, if any. Flags stand in for the variables that it would get.
+/// Returns the command of this program that a `lease exec` runs, if any. Flags stand in for the variables
+/// that it would get.
 fn command_under_lease(words: &[String]) -> Option<Vec<String>> {
     let separator = words.windows(2).position(|pair| pair[0] == "--" && pair[1] == "tenure")?;
     let mut command = words[separator + 1..].to_vec();

@@ -1,4 +1,5 @@
-//! The parts of `--help` that clap does not derive: the groups of commands on the first page, and the examples.
+//! The parts of `--help` that clap does not derive: the groups of commands on the first page, and the
+//! examples.
 //!
 //! They change only the help, never how a command line is parsed.
 
@@ -141,8 +142,8 @@ fn with_examples(mut command: Command, full_name: &str) -> Command {
     })
 }
 
-/// Returns clap's template for `tenure --help`. clap knows only one heading for all subcommands, so the template contains
-/// the groups as finished text.
+/// Returns clap's template for `tenure --help`. clap knows only one heading for all subcommands, so the
+/// template contains the groups as finished text.
 fn first_page_template(root: &Command) -> String {
     let header = root.get_styles().get_header();
 
@@ -155,8 +156,8 @@ fn first_page_template(root: &Command) -> String {
     template
 }
 
-/// Returns the named commands with their summaries. clap renders them as the help of a command that has only these, so they
-/// are styled and wrapped like those of any other page.
+/// Returns the named commands with their summaries. clap renders them as the help of a command that has only
+/// these, so they are styled and wrapped like those of any other page.
 fn command_list(root: &Command, names: &[&str]) -> String {
     // With padded names the summaries of all groups begin in the same column.
     let visible = root.get_subcommands().filter(|command| !command.is_hide_set());
@@ -179,7 +180,8 @@ fn command_list(root: &Command, names: &[&str]) -> String {
 mod tests {
     use super::*;
 
-    /// clap would wrap a longer line on a standard terminal, and the example could no longer be pasted into a shell.
+    /// clap would wrap a longer line on a standard terminal, and the example could no longer be pasted into a
+    /// shell.
     const EXAMPLE_WIDTH_MAX: usize = 80;
 
     /// Returns the output of a command such as `tenure order list` with `--help`.

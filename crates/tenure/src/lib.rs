@@ -6,7 +6,8 @@
 //! * `cluster`, `trading` and `access`: the operator's commands, by subject;
 //! * `dev`: a cluster on this machine; `venue_sim`: the simulated exchange.
 //!
-//! The node, `lease exec`, `experiment` and `redis doctor` are crates of their own. `cli-common` has exit codes and output.
+//! The node, `lease exec`, `experiment` and `redis doctor` are crates of their own. `cli-common` has exit
+//! codes and output.
 
 #![allow(unreachable_pub, reason = "in a program `pub` says what a module offers to the others")]
 
@@ -96,8 +97,8 @@ fn failure_of(error: anyhow::Error) -> Failure {
     })
 }
 
-/// Prints a usage error, the help or the version. Help and version go to standard output, errors to standard error: as JSON if
-/// the command line asks for it.
+/// Prints a usage error, the help or the version. Help and version go to standard output, errors to standard
+/// error: as JSON if the command line asks for it.
 fn usage(error: &clap::Error) -> ExitCode {
     // Parsing has failed, so the output format must be read from the raw arguments.
     let json_by_flag = std::env::args().collect::<Vec<_>>().windows(2).any(|pair| {

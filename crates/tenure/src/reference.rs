@@ -1,7 +1,7 @@
 //! Generates `docs/commands.md` from the definition of the command line, and tests that the page is current.
 //!
-//! Part of the unit tests of `tenure`. With `UPDATE_GOLDENFILES=1` the test writes the page. It takes the texts before clap
-//! wraps them, so the page does not depend on the terminal.
+//! Part of the unit tests of `tenure`. With `UPDATE_GOLDENFILES=1` the test writes the page. It takes the
+//! texts before clap wraps them, so the page does not depend on the terminal.
 
 use std::path::Path;
 

@@ -1,7 +1,8 @@
-//! Warns of arguments that are valid but probably not meant: names that match nothing, and durations in months.
+//! Warns of arguments that are valid but probably not meant: names that match nothing, and durations in
+//! months.
 //!
-//! A warning changes neither the effect nor the exit code. Names are looked up after the command has run, so that no order and no
-//! kill switch waits for it.
+//! A warning changes neither the effect nor the exit code. Names are looked up after the command has run, so
+//! that no order and no kill switch waits for it.
 
 use std::time::Duration;
 

@@ -23,7 +23,8 @@ use venue_sim::{Connection, FuturesAccount, Journal, Network, Options, Quoting, 
 /// Run a simulated exchange with the wire format of Binance Spot and USD-M futures.
 #[derive(Args, Debug)]
 pub struct VenueSim {
-    /// Address for clients: REST, the WebSocket API at /ws-api/v3, streams at /ws and /stream, and those of futures below /public, /market and /private.
+    /// Address for clients: REST, the WebSocket API at /ws-api/v3, streams at /ws and /stream, and those of
+    /// futures below /public, /market and /private.
     #[arg(long, default_value = "127.0.0.1:7900")]
     listen: String,
     /// Address for control: ledger, faults and fills. It has no authentication: any client that can connect
@@ -33,7 +34,8 @@ pub struct VenueSim {
     /// Seed of random prices, names and faults.
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// Number of spot symbols, and of futures contracts: BTCUSDT, ETHUSDT, then A0003USDT, A0004USDT and so on.
+    /// Number of spot symbols, and of futures contracts: BTCUSDT, ETHUSDT, then A0003USDT, A0004USDT and so
+    /// on.
     #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = value_parser!(u16).range(2..))]
     symbols: u16,
     /// Also list this asset against USDT. Can be repeated.
@@ -45,7 +47,8 @@ pub struct VenueSim {
     /// Also list BTCUSDT_991225, a futures contract with a delivery date.
     #[arg(long)]
     dated_contract: bool,
-    /// Futures settings of a new account: its name, then any of ,hedge ,isolated and ,leverage=N. Can be repeated. The name hedge adds an account.
+    /// Futures settings of a new account: its name, then any of ,hedge ,isolated and ,leverage=N. Can be
+    /// repeated. The name hedge adds an account.
     #[arg(long = "futures-account", value_name = "SETTINGS", value_parser = parse_futures_account)]
     futures_accounts: Vec<(String, FuturesAccount)>,
     /// Serve only the REST paths below /api, as Binance's test network does.
@@ -60,7 +63,8 @@ pub struct VenueSim {
     /// Run without a market maker, so that nobody quotes.
     #[arg(long)]
     no_quotes: bool,
-    /// Keep orders, trades, balances and ids in this directory across restarts. Default: start empty each time.
+    /// Keep orders, trades, balances and ids in this directory across restarts. Default: start empty each
+    /// time.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Exit when the process with this id exits.
@@ -204,7 +208,8 @@ impl Storage for JournalFile {
         Ok(bytes)
     }
 
-    /// Appends without a sync: data survives `kill -9`, but not a power cut. A simulation does not need a sync for each order.
+    /// Appends without a sync: data survives `kill -9`, but not a power cut. A simulation does not need a
+    /// sync for each order.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.file.write_at(bytes, self.length)?;
         self.length += bytes.len() as u64;
@@ -238,7 +243,8 @@ pub fn announcement(listen: &str, control: &str) -> [String; 2] {
     ]
 }
 
-/// Accepts clients. Closes the port while the network refuses all connections, and fails if it cannot open it again.
+/// Accepts clients. Closes the port while the network refuses all connections, and fails if it cannot open it
+/// again.
 fn accept_unless_refused(
     listener: TcpListener,
     network: watch::Receiver<Network>,

@@ -1,14 +1,15 @@
 //! Code that the fuzz targets in `src/bin` share. `cargo xtask fuzz` builds and runs them.
 //!
-//! A parser may refuse any input. A panic, a timeout or too much memory is a finding. The targets compute lengths and checksums
-//! themselves, so that a mutated input reaches the decoding behind them.
+//! A parser may refuse any input. A panic, a timeout or too much memory is a finding. The targets compute
+//! lengths and checksums themselves, so that a mutated input reaches the decoding behind them.
 
 pub mod mutator;
 pub mod parts;
 
 use std::path::PathBuf;
 
-/// Writes valid inputs into the directory `FUZZ_CORPUS`, before libFuzzer reads it. Does nothing without that variable.
+/// Writes valid inputs into the directory `FUZZ_CORPUS`, before libFuzzer reads it. Does nothing without that
+/// variable.
 ///
 /// # Panics
 ///

@@ -1,6 +1,7 @@
 //! Mutator that changes one field of a nested protobuf message, or one number in a text.
 //!
-//! libFuzzer alone rarely changes the length of a nested field without breaking the message, and rarely writes 19 digits.
+//! libFuzzer alone rarely changes the length of a nested field without breaking the message, and rarely
+//! writes 19 digits.
 
 use libfuzzer_sys::fuzzer_mutate;
 use prost::encoding::{WireType, decode_key, decode_varint, encode_key, encode_varint};
@@ -35,7 +36,8 @@ struct Field {
     value: Vec<u8>,
 }
 
-/// Mutates the first `size` bytes of `data`, and returns the new size. One in three mutations is that of libFuzzer.
+/// Mutates the first `size` bytes of `data`, and returns the new size. One in three mutations is that of
+/// libFuzzer.
 pub fn mutate(data: &mut [u8], size: usize, size_max: usize, seed: u32) -> usize {
     let mut random = Random(seed.into());
     let mut parts = parts::split(&data[..size]);

@@ -1,4 +1,5 @@
-//! A desk of any size, for benchmarks and tests under load: gateway accounts, and symbols that all trade near 100.
+//! A desk of any size, for benchmarks and tests under load: gateway accounts, and symbols that all trade
+//! near 100.
 
 use std::time::{Duration, Instant};
 
@@ -33,7 +34,8 @@ pub struct Size {
 }
 
 impl Setup {
-    /// Returns three nodes with a generated desk file. The test holds the lease `bench`, whose strategy trades on all accounts.
+    /// Returns three nodes with a generated desk file. The test holds the lease `bench`, whose strategy
+    /// trades on all accounts.
     pub fn generated(size: Size) -> Self {
         // The desk leaves out the two symbols and the two accounts that every simulated exchange has.
         let exchange_flags = vec![

@@ -1,8 +1,9 @@
-//! A desk in real processes: nodes, a simulated exchange with Binance's rate limits, a desk file, and a lease that the test holds.
+//! A desk in real processes: nodes, a simulated exchange with Binance's rate limits, a desk file, and a lease
+//! that the test holds.
 //!
-//! [`Desk::start`] is the only code that assembles these, and a [`Setup`] says how one desk differs from another. Nothing restarts a
-//! node but the test. All nodes have one address, so a new leader inherits the request weight that the old one has used. The
-//! processes end when the desk is dropped.
+//! [`Desk::start`] is the only code that assembles these, and a [`Setup`] says how one desk differs from
+//! another. Nothing restarts a node but the test. All nodes have one address, so a new leader inherits the
+//! request weight that the old one has used. The processes end when the desk is dropped.
 
 pub mod generated;
 mod launch;

@@ -16,7 +16,8 @@ use super::Size;
 /// Ten orders a second.
 const LOAD_INTERVAL: Duration = Duration::from_millis(100);
 
-/// One in this many orders of the load is filled. It shares no factor with the number of pairs, so all pairs have fills.
+/// One in this many orders of the load is filled. It shares no factor with the number of pairs, so all pairs
+/// have fills.
 const FILLED_ONE_IN: usize = 7;
 
 /// The number of the first symbol and account that the simulated exchange generates.
@@ -112,7 +113,8 @@ impl Orders {
         }
     }
 
-    /// Submits ten orders a second, without waiting for answers. An order goes to the next node if one does not answer.
+    /// Submits ten orders a second, without waiting for answers. An order goes to the next node if one does
+    /// not answer.
     pub async fn load(self, mut ports: Vec<u16>) -> Infallible {
         let mut ticks = interval(LOAD_INTERVAL);
         loop {

@@ -47,8 +47,8 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// Returns three nodes with the desk file of the manual. The test holds the lease of the strategy `manual`, which trades on
-    /// the gateway account `main`.
+    /// Returns three nodes with the desk file of the manual. The test holds the lease of the strategy
+    /// `manual`, which trades on the gateway account `main`.
     pub fn example() -> Self {
         Self {
             desk_file: Some(EXAMPLE.into()),
@@ -68,7 +68,8 @@ impl Setup {
         }
     }
 
-    /// Returns the same with the futures example. The test holds the lease of the strategy `hedge`, on the account of that name.
+    /// Returns the same with the futures example. The test holds the lease of the strategy `hedge`, on the
+    /// account of that name.
     pub fn futures_example() -> Self {
         Self {
             desk_file: Some(FUTURES_EXAMPLE.into()),

@@ -1,8 +1,8 @@
-//! Differential test: sends the same requests to a cluster and to an unmodified redis-server, and compares the replies byte
-//! by byte.
+//! Differential test: sends the same requests to a cluster and to an unmodified redis-server, and compares
+//! the replies byte by byte.
 //!
-//! Each stream of requests has its own database on both servers, so that several run at a time. A seed determines the
-//! requests. The test ends at the first difference and shows the requests before it.
+//! Each stream of requests has its own database on both servers, so that several run at a time. A seed
+//! determines the requests. The test ends at the first difference and shows the requests before it.
 
 mod requests;
 mod rule;

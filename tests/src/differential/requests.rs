@@ -119,8 +119,8 @@ impl Stream {
         1 + self.rng.below(64)
     }
 
-    /// Draws a transaction. It watches only keys that exist: for a missing key `WATCH` may report a change that did not
-    /// happen.
+    /// Draws a transaction. It watches only keys that exist: for a missing key `WATCH` may report a change
+    /// that did not happen.
     fn draw_transaction(&mut self) {
         if self.rng.one_in(3) {
             let key = self.key();
@@ -145,7 +145,8 @@ impl Stream {
         self.ahead.push_back(Request { rule: Rule::Each(rules), ..Request::of(&[end]) });
     }
 
-    /// Draws a line of the table by weight and fills in its placeholders. One request in 40 then gets a mistake.
+    /// Draws a line of the table by weight and fills in its placeholders. One request in 40 then gets a
+    /// mistake.
     fn draw_request(&mut self) -> Request {
         let total_weight: i64 = KINDS.iter().map(|kind| kind.weight).sum();
         let mut remaining =

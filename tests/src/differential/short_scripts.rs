@@ -1,5 +1,5 @@
-//! Random scripts such as Redis clients send: they compare, write or delete one key, and convert between numbers and
-//! strings.
+//! Random scripts such as Redis clients send: they compare, write or delete one key, and convert between
+//! numbers and strings.
 //!
 //! The tests of the `redis` crate include this file too, so it uses only `std`.
 
@@ -47,8 +47,8 @@ pub(crate) const ARGUMENTS: [&str; 40] = [
     "a text of some length\r\nwith an end of line",
 ];
 
-/// Returns the source of a script for one key and two [`ARGUMENTS`]. `below` draws a number from 0 on, its argument
-/// excluded.
+/// Returns the source of a script for one key and two [`ARGUMENTS`]. `below` draws a number from 0 on, its
+/// argument excluded.
 pub(crate) fn short_script(below: &mut dyn FnMut(usize) -> usize) -> String {
     ScriptGenerator { below, depth: 0 }.script()
 }

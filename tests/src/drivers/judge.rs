@@ -1,4 +1,5 @@
-//! Judges the events of a driver by facts from outside its client: the grants to a rival, and the exchange's ledger.
+//! Judges the events of a driver by facts from outside its client: the grants to a rival, and the exchange's
+//! ledger.
 //!
 //! A *driver* is a process that uses one of Tenure's clients and prints what it sees. The *rival* is the test
 //! itself, which competes for the driver's lease.

@@ -1,7 +1,8 @@
 //! Drivers: processes that use one of Tenure's own clients, and print what it does as lines of JSON.
 //!
-//! The drivers of all clients take the same [`Task`]s and print the same [`Event`]s, so one scenario and one [`judge`] serve all.
-//! [`rust`] is the driver of the Rust client, and `tests/clients/scenarios/driver.py` that of both Python clients.
+//! The drivers of all clients take the same [`Task`]s and print the same [`Event`]s, so one scenario and one
+//! [`judge`] serve all. [`rust`] is the driver of the Rust client, and `tests/clients/scenarios/driver.py`
+//! that of both Python clients.
 
 pub mod judge;
 pub mod rust;
@@ -46,8 +47,9 @@ impl Kind {
 
 /// The work of a driver. It goes from one step to the next at [`Driver::proceed`].
 ///
-/// [`Task::Trade`] watches all orders and is ready. Then it competes for its lease, and buys while it holds it.
-/// Each other task is ready with a new client that has used the first node. Then it times one call. These two steps repeat.
+/// [`Task::Trade`] watches all orders and is ready. Then it competes for its lease, and buys while it holds
+/// it. Each other task is ready with a new client that has used the first node. Then it times one call. These
+/// two steps repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Task {
     Trade,
@@ -108,7 +110,8 @@ pub fn desk_file() -> String {
     format!("{EXAMPLE}\n{}", Kind::ALL.map(Kind::name).map(strategy).concat())
 }
 
-/// Returns a Python that imports the package `tenure` from this repository, and finds these nodes in its environment.
+/// Returns a Python that imports the package `tenure` from this repository, and finds these nodes in its
+/// environment.
 pub fn python_command(python: &OsStr, endpoints: &[String]) -> Command {
     let mut command = Command::new(python);
     command.args(["-B", "-u"]).env("PYTHONPATH", PYTHON_PACKAGE);

@@ -100,7 +100,8 @@ async fn keep_buying(client: &Client, token: u64) {
     }
 }
 
-/// Buys at the market for the strategy and lease of this name. Repeats the order under its key until it is authorised or refused.
+/// Buys at the market for the strategy and lease of this name. Repeats the order under its key until it is
+/// authorised or refused.
 pub async fn buy(client: &Client, name: &str, token: u64) -> Result<u64, Error> {
     let order = v1::NewOrder {
         key: order_key(),

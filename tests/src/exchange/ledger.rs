@@ -81,7 +81,8 @@ pub struct Trade {
 }
 
 impl Ledger {
-    /// Returns the ledger with the orders and trades of futures in the place of those of Spot. It has no stops.
+    /// Returns the ledger with the orders and trades of futures in the place of those of Spot. It has no
+    /// stops.
     pub fn of_futures(self) -> Self {
         let Futures { orders, trades } = self.futures;
         Self { orders, trades, futures: Futures::default(), ..self }
@@ -100,7 +101,8 @@ impl Ledger {
         self.requests.iter().filter(|request| request.is_new_order())
     }
 
-    /// Fails unless the exchange has rejected each new order that arrived late, and executed none after its window.
+    /// Fails unless the exchange has rejected each new order that arrived late, and executed none after its
+    /// window.
     ///
     /// Example: an order with the timestamp 1000 and a window of 2000 ms can be executed until 3000.
     pub fn check_windows(&self) -> Result<()> {
@@ -110,7 +112,8 @@ impl Ledger {
         Ok(())
     }
 
-    /// Returns the greatest position, long or short, that the trades have made in a symbol. It assumes one account.
+    /// Returns the greatest position, long or short, that the trades have made in a symbol. It assumes one
+    /// account.
     pub fn greatest_position(&self) -> Result<f64> {
         let mut positions = BTreeMap::new();
         let mut greatest = 0.0_f64;

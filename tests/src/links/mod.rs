@@ -1,7 +1,9 @@
-//! A network that can fail, for unmodified nodes on one machine: delayed, one-way and silent links, and slow host names.
+//! A network that can fail, for unmodified nodes on one machine: delayed, one-way and silent links, and slow
+//! host names.
 //!
-//! The nodes know each other by host names. `names.c` resolves the name of node B at node A to `127.0.A.B`, where a relay carries
-//! exactly the connections from A to B. Each node reaches the exchange through a relay of its own too.
+//! The nodes know each other by host names. `names.c` resolves the name of node B at node A to `127.0.A.B`,
+//! where a relay carries exactly the connections from A to B. Each node reaches the exchange through a relay
+//! of its own too.
 
 mod relay;
 

@@ -1,4 +1,5 @@
-//! Carries TCP connections, and delays or holds their bytes in each direction. It loses none, as TCP itself does not.
+//! Carries TCP connections, and delays or holds their bytes in each direction. It loses none, as TCP itself
+//! does not.
 
 use std::net::SocketAddr;
 use std::time::Duration;

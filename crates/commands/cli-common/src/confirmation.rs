@@ -4,7 +4,8 @@ use std::io::{IsTerminal, Write};
 
 use crate::failure::Failure;
 
-/// Asks the question about the cluster that `cluster` describes. Fails unless the answer is yes, and without a terminal.
+/// Asks the question about the cluster that `cluster` describes. Fails unless the answer is yes, and without
+/// a terminal.
 pub fn ask(cluster: &str, question: &str) -> Result<(), Failure> {
     let question = format!("Cluster: {}\n{question}", text::printable(cluster));
     if !std::io::stdin().is_terminal() {

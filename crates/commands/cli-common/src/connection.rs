@@ -1,7 +1,8 @@
 //! The TLS flags of the operator's commands and of `lease exec`, and the options of their client.
 //!
-//! The certificates and the access token are loaded before a command runs, so that a wrong file is reported at once. Handshakes use
-//! the crate `tls`, as those of nodes do: its errors name the file and the setting to correct.
+//! The certificates and the access token are loaded before a command runs, so that a wrong file is reported
+//! at once. Handshakes use the crate `tls`, as those of nodes do: its errors name the file and the setting to
+//! correct.
 
 use std::path::PathBuf;
 

@@ -1,7 +1,7 @@
 //! The contexts of a user: names for clusters, each with its endpoints, its CA and a login.
 //!
-//! They are one TOML file, which names the files with secrets and never contains one. A change replaces the file as a whole,
-//! under a lock, so a reader needs none.
+//! They are one TOML file, which names the files with secrets and never contains one. A change replaces the
+//! file as a whole, under a lock, so a reader needs none.
 
 use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File, OpenOptions};
@@ -161,8 +161,8 @@ impl Store {
     fn write(&self, contexts: &Contexts) -> io::Result<()> {
         let text = toml::to_string(contexts).map_err(io::Error::other)?;
 
-        // The lock allows a fixed temporary name. An existing file of that name is removed and never opened: it can be a symbolic
-        // link, and this process can run as root.
+        // The lock allows a fixed temporary name. An existing file of that name is removed and never opened:
+        // it can be a symbolic link, and this process can run as root.
         let temporary = self.directory.join(format!("{FILE}.tmp"));
         let _ = std::fs::remove_file(&temporary);
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;

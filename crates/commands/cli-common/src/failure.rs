@@ -1,7 +1,8 @@
 //! Errors of the command line: the exit code, the reason code, the message and the next command to try.
 //!
-//! Every command returns a [`Failure`], and `main` prints it to standard error: as text, or as JSON with `-o json`. Exit codes
-//! and reason codes are an interface for scripts and must not change. An error of another type gets exit code 1.
+//! Every command returns a [`Failure`], and `main` prints it to standard error: as text, or as JSON with
+//! `-o json`. Exit codes and reason codes are an interface for scripts and must not change. An error of
+//! another type gets exit code 1.
 
 use std::time::Duration;
 
@@ -27,7 +28,8 @@ pub enum Exit {
     NeverAcquired = 75,
     /// `lease exec`: the lease was lost and the program was stopped.
     Lost = 76,
-    /// `node`: its configuration file or its data directory must be corrected first. `deploy/tenure.service` does not restart it.
+    /// `node`: its configuration file or its data directory must be corrected first. `deploy/tenure.service`
+    /// does not restart it.
     Configuration = 78,
     /// `lease exec`: the program cannot be executed. 126 and 127 are the codes that shells use.
     CannotBeRun = 126,
@@ -92,7 +94,8 @@ impl Failure {
         Self::new(Exit::Unknown, "OUTCOME_UNKNOWN", message, "tenure status")
     }
 
-    /// Returns the failure of a call that no node has taken. `status` is the last error, and `address` its endpoint.
+    /// Returns the failure of a call that no node has taken. `status` is the last error, and `address` its
+    /// endpoint.
     pub fn unreachable(address: &str, status: &Status) -> Self {
         // A node that demands a login is reachable, and the operator needs other advice.
         if reason_of(status) == Some(Reason::LoginRequired) {
@@ -107,7 +110,8 @@ impl Failure {
         )
     }
 
-    /// Converts a gRPC error. Its reason code, or else its gRPC code, decides the exit code and the next command.
+    /// Converts a gRPC error. Its reason code, or else its gRPC code, decides the exit code and the next
+    /// command.
     ///
     /// `cargo xtask reference` reads the exit codes for `docs/reasons.md` from the arms of this function.
     pub fn from_status(status: Status) -> Self {
@@ -167,18 +171,20 @@ impl Failure {
         let reasons = all_reasons(&status);
         let retry_after = retry_after(&status);
 
-        // The message can quote text of other users, such as the name of a holder, so control characters are escaped.
+        // The message can quote text of other users, such as the name of a holder, so control characters are
+        // escaped.
         let message = text::printable(status.message()).into();
         Self { exit, reason, message, next: next.into(), reasons, retry_after }
     }
 
-    /// Converts an error of the client by its gRPC status alone. Unlike `from`, it never reports that no node is reachable, so it
-    /// suits a call to one particular node.
+    /// Converts an error of the client by its gRPC status alone. Unlike `from`, it never reports that no node
+    /// is reachable, so it suits a call to one particular node.
     pub fn from_status_of(error: Error) -> Self {
         error.status().cloned().map_or_else(|| error.into(), Self::from_status)
     }
 
-    /// Turns an error of the client that a command has passed on into a failure, with its exit code. Keeps any other error.
+    /// Turns an error of the client that a command has passed on into a failure, with its exit code. Keeps
+    /// any other error.
     pub fn wrap(error: anyhow::Error) -> anyhow::Error {
         error.downcast::<Error>().map_or_else(|other| other, |error| Self::from(error).into())
     }
@@ -234,7 +240,8 @@ mod tests {
             })
             .collect();
 
-        // The table of reasons is the first one on the page. Each row must begin as expected, and have a last cell.
+        // The table of reasons is the first one on the page. Each row must begin as expected, and have a last
+        // cell.
         let rows: Vec<&str> =
             PAGE.lines().filter(|line| line.starts_with("| `")).take(expected.len()).collect();
         assert_eq!(rows.len(), expected.len());
@@ -254,7 +261,8 @@ mod tests {
         assert!(unit.lines().any(|line| line == format!("RestartPreventExitStatus={code}")));
     }
 
-    /// Returns the name that the gRPC documentation gives a code: `FAILED_PRECONDITION` for `FailedPrecondition`.
+    /// Returns the name that the gRPC documentation gives a code: `FAILED_PRECONDITION` for
+    /// `FailedPrecondition`.
     fn grpc_name(code: Code) -> String {
         let name = format!("{code:?}");
         let separated = name.char_indices().flat_map(|(at, letter)| {

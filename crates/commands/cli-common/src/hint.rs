@@ -1,6 +1,7 @@
 //! Makes the commands in hints address the same cluster as the command that prints them.
 //!
-//! Nodes and commands write hints such as `tenure status`. After `tenure --context desk …` that would ask another cluster.
+//! Nodes and commands write hints such as `tenure status`. After `tenure --context desk …` that would ask
+//! another cluster.
 
 use std::sync::OnceLock;
 
@@ -12,7 +13,8 @@ static OF_PROCESS: OnceLock<Hints> = OnceLock::new();
 pub struct Hints {
     /// As a shell reads them, such as `--context desk`.
     pub flags: String,
-    /// The commands that get the flags. After other words `tenure` is not the program, as in `restart tenure on node1`.
+    /// The commands that get the flags. After other words `tenure` is not the program, as in
+    /// `restart tenure on node1`.
     pub commands: Vec<String>,
 }
 
@@ -22,7 +24,8 @@ impl Hints {
         OF_PROCESS.get_or_init(|| self);
     }
 
-    /// Inserts the flags after each `tenure` that begins a command: `tenure status` becomes `tenure --context desk status`.
+    /// Inserts the flags after each `tenure` that begins a command: `tenure status` becomes
+    /// `tenure --context desk status`.
     fn rewrite(&self, text: &str) -> String {
         let mut rewritten = String::new();
         let mut rest = text;

@@ -3,7 +3,8 @@
 //! In reading order:
 //! * [`failure`]: errors with their exit codes;
 //! * [`output`]: tables for people, JSON for programs;
-//! * [`target`]: the cluster of a command; [`connection`]: its TLS flags; [`contexts`]: the clusters that a user has named;
+//! * [`target`]: the cluster of a command; [`connection`]: its TLS flags; [`contexts`]: the clusters that a
+//!   user has named;
 //! * [`hint`]: the next command, for the same cluster;
 //! * [`confirmation`]: the question before a change;
 //! * [`audit`]: the actor and the reason of a change;

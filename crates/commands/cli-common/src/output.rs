@@ -1,7 +1,8 @@
-//! Output of commands: a table for people, JSON for programs. Only data goes to standard output; messages go to standard error.
+//! Output of commands: a table for people, JSON for programs. Only data goes to standard output; messages go
+//! to standard error.
 //!
-//! All commands print through it. If the reader has closed the pipe, as `head` does, a finished table or document is no error,
-//! but a stream gets the error and ends. Any other failed write ends the command.
+//! All commands print through it. If the reader has closed the pipe, as `head` does, a finished table or
+//! document is no error, but a stream gets the error and ends. Any other failed write ends the command.
 
 use std::fmt::Display;
 use std::io::{self, Write};
@@ -46,7 +47,8 @@ fn json<T: Serialize>(item: &T) -> String {
     serde_json::to_string(item).expect("the output has only string keys and finite numbers")
 }
 
-/// Prints one document of a stream on its own line. Fails when the reader has closed the pipe, so that the caller stops.
+/// Prints one document of a stream on its own line. Fails when the reader has closed the pipe, so that the
+/// caller stops.
 pub fn print_line<T: Serialize>(item: &T) -> io::Result<()> {
     print_text(&json(item))
 }
@@ -70,7 +72,8 @@ fn write(text: &str) -> io::Result<()> {
 /// Maximum width to which a column is padded. A longer cell moves only the rest of its own row.
 const COLUMN_WIDTH_MAX: usize = 512;
 
-/// A table: columns are as wide as their widest cell, two spaces apart. Control characters are escaped, so a row is one line.
+/// A table: columns are as wide as their widest cell, two spaces apart. Control characters are escaped, so a
+/// row is one line.
 #[derive(Default)]
 pub struct Table {
     rows: Vec<Vec<String>>,
@@ -87,7 +90,8 @@ impl Table {
         self.rows.push(cells.into_iter().map(|cell| text::printable(&cell.into()).into()).collect());
     }
 
-    /// Returns the width of each column in characters: that of its widest cell, among those within [`COLUMN_WIDTH_MAX`].
+    /// Returns the width of each column in characters: that of its widest cell, among those within
+    /// [`COLUMN_WIDTH_MAX`].
     fn column_widths(&self) -> Vec<usize> {
         let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
         let mut widths = vec![0_usize; columns];

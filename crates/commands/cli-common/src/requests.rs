@@ -7,9 +7,11 @@ use wire::v1;
 
 use crate::failure::{Exit, Failure};
 
-/// Initialises a cluster whose voters are the nodes of these statuses. The request goes to the one with the lowest id.
+/// Initialises a cluster whose voters are the nodes of these statuses. The request goes to the one with the
+/// lowest id.
 ///
-/// `tokens_above` is the greatest fencing token of a lost cluster that this one replaces. All new tokens are greater.
+/// `tokens_above` is the greatest fencing token of a lost cluster that this one replaces. All new tokens are
+/// greater.
 pub async fn create_cluster(
     client: &Client,
     statuses: &[&v1::StatusResponse],
@@ -34,8 +36,8 @@ pub async fn show_desk(client: &Client) -> Result<v1::ShowResponse, Failure> {
     Ok(client.call_any(|channel| async { Client::config(channel).show(v1::ShowRequest {}).await }).await?)
 }
 
-/// Rewords a failure for lack of a quorum if the cluster was never initialised, and names the command `init` as the next step.
-/// Returns any other failure unchanged.
+/// Rewords a failure for lack of a quorum if the cluster was never initialised, and names the command `init`
+/// as the next step. Returns any other failure unchanged.
 pub async fn explain_skipped_init(client: &Client, failure: Failure, init: &str) -> Failure {
     if failure.exit != Exit::NoQuorum {
         return failure;

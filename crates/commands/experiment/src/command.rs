@@ -1,4 +1,5 @@
-//! The command line of `tenure experiment`, and one run from its file to its verdict. The doc comments are the texts of `--help`.
+//! The command line of `tenure experiment`, and one run from its file to its verdict. The doc comments are
+//! the texts of `--help`.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -30,7 +31,8 @@ pub struct Run {
     /// Only check the file, and start nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Keep the logs, the bot's output and the verdict in a new directory below this one. Default: the temporary directory.
+    /// Keep the logs, the bot's output and the verdict in a new directory below this one. Default: the
+    /// temporary directory.
     #[arg(long, value_name = "DIR")]
     logs: Option<PathBuf>,
     /// Run this bot, in the current directory, instead of the one in the file.

@@ -145,7 +145,8 @@ impl Exchange {
         Ok(serde_json::from_str(&http(self.0, method, path, "", ANSWER_WITHIN).await?)?)
     }
 
-    /// Posts a body. If it must name an order and does not, it gets the newest open one of its account and symbol.
+    /// Posts a body. If it must name an order and does not, it gets the newest open one of its account and
+    /// symbol.
     pub(crate) async fn post(self, path: &str, mut body: Value) -> Result<Value> {
         if lacks_order(path, &body) {
             let ledger = self.ledger().await?;
@@ -160,7 +161,8 @@ impl Exchange {
     }
 }
 
-/// Sends a request to a process of the run. Returns the body of the answer, and fails unless its status is 200.
+/// Sends a request to a process of the run. Returns the body of the answer, and fails unless its status
+/// is 200.
 pub(crate) async fn http(
     to: SocketAddr,
     method: &str,

@@ -1,4 +1,5 @@
-//! Begins and ends the faults of a plan. A fault that cannot take place is an error, so that no run passes without it.
+//! Begins and ends the faults of a plan. A fault that cannot take place is an error, so that no run passes
+//! without it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,7 +1,8 @@
-//! The parent of one copy of the bot. It adopts the bot's orphans, so the copy is exactly the keeper's descendants.
+//! The parent of one copy of the bot. It adopts the bot's orphans, so the copy is exactly the keeper's
+//! descendants.
 //!
-//! Its standard input is a pipe from the runner. When that closes, also because the runner was killed, or when the bot exits, the
-//! keeper kills all descendants. Then it exits with the bot's exit code.
+//! Its standard input is a pipe from the runner. When that closes, also because the runner was killed, or
+//! when the bot exits, the keeper kills all descendants. Then it exits with the bot's exit code.
 
 use std::ffi::OsString;
 use std::io;

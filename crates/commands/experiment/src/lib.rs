@@ -1,4 +1,5 @@
-//! `tenure experiment run`: runs a user's bot against a local cluster, injects faults and judges a hypothesis.
+//! `tenure experiment run`: runs a user's bot against a local cluster, injects faults and judges a
+//! hypothesis.
 //!
 //! ```text
 //! runner ─┬─ three nodes and the simulated exchange (`local-cluster`), each behind relays in the runner
@@ -6,13 +7,16 @@
 //! ```
 //!
 //! Invariants:
-//! - A fault reaches only processes and connections of this run. No endpoint, token or key of the caller is used or passed on.
-//! - No fault is injected before each copy of the bot has connected to this cluster and the steady state holds.
+//! - A fault reaches only processes and connections of this run. No endpoint, token or key of the caller is
+//!   used or passed on.
+//! - No fault is injected before each copy of the bot has connected to this cluster and the steady state
+//!   holds.
 //! - A run passes only if every fault took place and every limit was measured.
 //! - No process outlives the runner, even after `kill -9`.
 //!
-//! Read in this order: `command`, `plan`, `fault` and `party` (the file), `trial` (the phases), `testbed`, `bot` and `keeper` (the
-//! processes), `injector`, `network` and `relay` (the faults), `observer`, `exchange`, `measure` and `verdict`.
+//! Read in this order: `command`, `plan`, `fault` and `party` (the file), `trial` (the phases), `testbed`,
+//! `bot` and `keeper` (the processes), `injector`, `network` and `relay` (the faults), `observer`,
+//! `exchange`, `measure` and `verdict`.
 
 mod bot;
 mod command;

@@ -1,4 +1,5 @@
-//! The measurements of a run, each with its limit and its evidence. Pure functions of what the observer has collected.
+//! The measurements of a run, each with its limit and its evidence. Pure functions of what the observer has
+//! collected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -74,7 +75,8 @@ pub(crate) struct Run<'a> {
 }
 
 impl Run<'_> {
-    /// Returns every measurement. With `defaults`, those that protect a desk have a limit even if the file sets none.
+    /// Returns every measurement. With `defaults`, those that protect a desk have a limit even if the file
+    /// sets none.
     pub(crate) fn checks(&self, limits: &Limits, defaults: bool) -> Vec<Check> {
         let Evidence { ledger, bot_exits, .. } = self.evidence;
         let zero = defaults.then_some(0);

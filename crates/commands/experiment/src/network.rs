@@ -1,4 +1,5 @@
-//! The state that all relays share: the faults of links, the owner of each connection, and the recent requests of each bot.
+//! The state that all relays share: the faults of links, the owner of each connection, and the recent
+//! requests of each bot.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -144,7 +145,8 @@ impl Network {
         self.requests.borrow().contains_key(&copy)
     }
 
-    /// Returns the only copy that has sent this holder's name to a node. Redis, HTTP and gRPC all carry the name as it is.
+    /// Returns the only copy that has sent this holder's name to a node. Redis, HTTP and gRPC all carry the
+    /// name as it is.
     pub(crate) fn copy_named(&self, holder: &str) -> Option<u16> {
         let mut requests = self.requests.borrow().clone();
         requests.retain(|_, recent| String::from_utf8_lossy(recent.make_contiguous()).contains(holder));

@@ -1,5 +1,5 @@
-//! Collects the evidence in the background: the holders of the lease, the exchange's ledger and the nodes' count of fenced
-//! requests. Times are milliseconds since 1970 on this machine.
+//! Collects the evidence in the background: the holders of the lease, the exchange's ledger and the nodes'
+//! count of fenced requests. Times are milliseconds since 1970 on this machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

@@ -236,7 +236,8 @@ fn check_desk(path: PathBuf) -> Result<PathBuf, String> {
     let desk = tenure_json::desk::Desk::from_toml(&text)
         .map_err(|error| format!("desk {path:?}: {}", error.to_string().trim_end()))?;
 
-    // The measurements would net LONG against SHORT, and take stops and amendments for mismatches and duplicates.
+    // The measurements would net LONG against SHORT, and take stops and amendments for mismatches and
+    // duplicates.
     let accounts = wire::v1::Configuration::from(desk).accounts;
     match accounts.iter().find(|account| account.futures.is_some()) {
         Some(account) => Err(format!(

@@ -18,7 +18,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::network::{Direction, Network};
 use crate::party::Party;
 
-/// Size and number of the pieces that one direction of a connection has in flight. Beyond that the sender blocks.
+/// Size and number of the pieces that one direction of a connection has in flight. Beyond that the sender
+/// blocks.
 const PIECE_BYTES: usize = 16 * 1024;
 const PIECES_MAX: usize = 256;
 
@@ -35,7 +36,8 @@ pub(crate) struct Relay {
     pub upstream: SocketAddr,
 }
 
-/// Returns the address from which a party reaches the exchange, as if each had its own machine. The ledger records it.
+/// Returns the address from which a party reaches the exchange, as if each had its own machine. The ledger
+/// records it.
 pub(crate) fn address_of(party: Option<Party>) -> Ipv4Addr {
     match party {
         Some(Party::Node(id)) => Ipv4Addr::new(127, 0, 1, id as u8),
@@ -45,8 +47,8 @@ pub(crate) fn address_of(party: Option<Party>) -> Ipv4Addr {
 }
 
 impl Relay {
-    /// Relays connections until the task is aborted. While the server refuses connections the relay does, too: a client knows of
-    /// a refused connection that its request was not executed.
+    /// Relays connections until the task is aborted. While the server refuses connections the relay does,
+    /// too: a client knows of a refused connection that its request was not executed.
     pub(crate) async fn serve(self, mut listener: TcpListener) -> io::Result<()> {
         let address = listener.local_addr()?;
         let mut connections = JoinSet::new();
@@ -112,7 +114,8 @@ impl Relay {
         Ok(())
     }
 
-    /// Carries one direction until the sender closes it or the receiver is gone. The end travels like data, as an empty piece.
+    /// Carries one direction until the sender closes it or the receiver is gone. The end travels like data,
+    /// as an empty piece.
     async fn carry(&self, direction: Direction, mut from: ReadHalf<'_>, mut to: WriteHalf<'_>) {
         let (queue, mut pieces) = mpsc::channel::<(Instant, Vec<u8>)>(PIECES_MAX);
 

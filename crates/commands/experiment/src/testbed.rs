@@ -1,7 +1,7 @@
 //! The processes of a run and the relays between them. Dropping a [`Testbed`] ends them all.
 //!
-//! Nodes and exchange listen on ports that only the runner knows. Relays listen on the ports that `tenure dev` would have for a
-//! free base port, and the nodes advertise those.
+//! Nodes and exchange listen on ports that only the runner knows. Relays listen on the ports that
+//! `tenure dev` would have for a free base port, and the nodes advertise those.
 
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -180,7 +180,8 @@ impl Testbed {
         matches!(party, Party::Bot(copy) if self.bots[index(copy)].hang())
     }
 
-    /// Returns the bots that have exited by themselves since the last call, each with a message. Fails if another process has.
+    /// Returns the bots that have exited by themselves since the last call, each with a message. Fails if
+    /// another process has.
     pub(crate) fn exits(&mut self) -> Result<Vec<(Party, String)>> {
         for process in self.nodes.iter_mut().chain([&mut self.venue]) {
             if let Some(exit) = process.exited()? {

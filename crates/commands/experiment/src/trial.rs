@@ -26,7 +26,8 @@ const TICK: Duration = Duration::from_millis(20);
 /// Pause between two checks of the abort conditions.
 const ABORT_CHECK_EVERY: Duration = Duration::from_millis(500);
 
-/// Timeout for the log during such a check. Without a quorum it cannot be read, and the faults must not be late.
+/// Timeout for the log during such a check. Without a quorum it cannot be read, and the faults must not be
+/// late.
 const ABORT_READ_WITHIN: Duration = Duration::from_secs(1);
 
 /// Time that the log gets at the end to learn the outcomes of orders in flight.
@@ -302,7 +303,8 @@ impl Trial<'_> {
         Err(Stop(Outcome::Aborted, reason).into())
     }
 
-    /// Reads the final evidence. The bots still trade, so only differences that last for [`SETTLES_WITHIN`] count.
+    /// Reads the final evidence. The bots still trade, so only differences that last for [`SETTLES_WITHIN`]
+    /// count.
     async fn settle(&mut self) -> Result<()> {
         let deadline = Instant::now() + SETTLES_WITHIN;
         let mut lasting: Option<Comparison> = None;

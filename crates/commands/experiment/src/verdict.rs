@@ -18,7 +18,8 @@ pub(crate) enum Outcome {
     Failed,
     /// A limit of `[abort]` was exceeded.
     Aborted,
-    /// The hypothesis was not tested: no steady state at the start, or a fault or a measurement did not take place.
+    /// The hypothesis was not tested: no steady state at the start, or a fault or a measurement did not take
+    /// place.
     Inconclusive,
     Interrupted,
 }

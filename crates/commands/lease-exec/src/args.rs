@@ -25,8 +25,8 @@ pub struct Exec {
     /// Wait at most this long for the lease; 0s tries once. Default: forever.
     #[arg(long, value_parser = humantime::parse_duration)]
     pub(crate) wait: Option<Duration>,
-    /// Stop the program and give the lease up if it gives no sign of life for this long, at least 1s. A sign is WATCHDOG=1 in
-    /// systemd's notify protocol.
+    /// Stop the program and give the lease up if it gives no sign of life for this long, at least 1s. A sign
+    /// is WATCHDOG=1 in systemd's notify protocol.
     #[arg(long, value_parser = watchdog, value_name = "TIME")]
     pub(crate) watchdog: Option<Duration>,
     /// Take the success of this shell command as the sign of life instead.
@@ -35,7 +35,8 @@ pub struct Exec {
     /// Time that the watchdog allows until the program's second sign of life.
     #[arg(long, value_parser = humantime::parse_duration, value_name = "TIME", default_value = "2m", requires = "watchdog")]
     pub(crate) start_timeout: Duration,
-    /// Make this file follow the lease: an SQLite database, or a file that the program closes after each write. Repeatable.
+    /// Make this file follow the lease: an SQLite database, or a file that the program closes after each
+    /// write. Repeatable.
     #[arg(long, value_name = "PATH")]
     pub(crate) state_file: Vec<PathBuf>,
     /// Program to run, with its arguments.

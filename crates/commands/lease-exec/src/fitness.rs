@@ -15,7 +15,8 @@ use crate::limits::FITNESS_INTERVAL;
 /// The result of the last check.
 #[derive(Clone, Debug)]
 pub(crate) struct Fitness {
-    /// The reason why the program cannot be executed. The machine still takes a free lease, and then ends with 126 or 127.
+    /// The reason why the program cannot be executed. The machine still takes a free lease, and then ends
+    /// with 126 or 127.
     pub(crate) program_fault: Option<String>,
     /// With `Err`, the machine cannot put the right state in place, and never takes the lease.
     pub(crate) files: Result<(), String>,

@@ -1,8 +1,9 @@
-//! The guard process of `lease exec`: starts the program once the lease is held, and stops it before the lease expires, even if
-//! the keeper dies or hangs. It contacts no node and depends only on the keeper's messages, its clock and the program.
+//! The guard process of `lease exec`: starts the program once the lease is held, and stops it before the
+//! lease expires, even if the keeper dies or hangs. It contacts no node and depends only on the keeper's
+//! messages, its clock and the program.
 //!
-//! It starts after the lease was acquired. If the program cannot be executed, `lease exec` exits with 126 or 127. If the guard
-//! itself fails, it exits, and the keeper kills the program.
+//! It starts after the lease was acquired. If the program cannot be executed, `lease exec` exits with 126
+//! or 127. If the guard itself fails, it exits, and the keeper kills the program.
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal};
@@ -31,8 +32,8 @@ const SELF: &str = "/proc/self/exe";
 /// The hidden subcommand of the guard.
 const VERB: &str = "lease-guard";
 
-/// Starts a guard and returns the connection to it. The program gets the keeper's standard input, and its environment
-/// without the `hidden` variables.
+/// Starts a guard and returns the connection to it. The program gets the keeper's standard input, and its
+/// environment without the `hidden` variables.
 pub(crate) fn start(
     command: &[OsString],
     format: Format,
@@ -95,8 +96,8 @@ fn become_program(command: &[OsString]) -> Failure {
 }
 
 async fn watch(command: &[OsString], format: Format) -> Result<()> {
-    // A service manager signals every process of a service, but the keeper decides which signals reach the program. Catch them
-    // instead of ignoring them, because a program inherits ignored signals.
+    // A service manager signals every process of a service, but the keeper decides which signals reach the
+    // program. Catch them instead of ignoring them, because a program inherits ignored signals.
     let _caught_signals = StopSignals::listen()?;
     let mut child_exits = signal(SignalKind::child())?;
     process_tree::adopt_orphans()?;
@@ -107,7 +108,8 @@ async fn watch(command: &[OsString], format: Format) -> Result<()> {
     let stdin = receive_file(&socket).context("this command is only for `tenure lease exec`")?;
     let mut link = GuardLink::over(socket)?;
 
-    // Do not start the program if the keeper has exited, or if its deadline has passed because a process was stopped for too long.
+    // Do not start the program if the keeper has exited, or if its deadline has passed because a process was
+    // stopped for too long.
     let Some(GuardCommand::Hold(deadlines)) = link.next().await else { return Ok(()) };
     let mut supervision = Supervision::under(deadlines);
     if supervision.due(BootTime::now()).is_some() {

@@ -1,7 +1,8 @@
-//! Connection between keeper and guard: a socket with one JSON message a line. It closes when either process exits.
+//! Connection between keeper and guard: a socket with one JSON message a line. It closes when either process
+//! exits.
 //!
-//! A closed or broken connection means that the other process is gone: the guard then stops the program, and the keeper kills all
-//! of its processes that are left.
+//! A closed or broken connection means that the other process is gone: the guard then stops the program, and
+//! the keeper kills all of its processes that are left.
 
 use std::io::{self, IoSlice, IoSliceMut, Write};
 use std::mem::MaybeUninit;

@@ -1,11 +1,14 @@
-//! The keeper while the program runs: passes each renewal on to the guard, and stops the program when it must end.
+//! The keeper while the program runs: passes each renewal on to the guard, and stops the program when it must
+//! end.
 //!
-//! The *keeper* is this process, which renews the lease. The *guard* is its child process: it runs the program (the *bot*), and
-//! ends it by its own clock if no renewal arrives. In a *hand-over* the keeper stops the bot and releases the lease, so that a
-//! standby can take it. A *quiet moment* is one at which a stop would leave no order that the bot's state files lack.
+//! The *keeper* is this process, which renews the lease. The *guard* is its child process: it runs the
+//! program (the *bot*), and ends it by its own clock if no renewal arrives. In a *hand-over* the keeper stops
+//! the bot and releases the lease, so that a standby can take it. A *quiet moment* is one at which a stop
+//! would leave no order that the bot's state files lack.
 //!
-//! A *planned* stop follows a signal or a hand-over. It waits for a quiet moment, and the lease is renewed until the program has
-//! ended. A lost lease or a hung bot is stopped at once, and killed after the grace period.
+//! A *planned* stop follows a signal or a hand-over. It waits for a quiet moment, and the lease is renewed
+//! until the program has ended. A lost lease or a hung bot is stopped at once, and killed after the grace
+//! period.
 
 use std::io;
 
@@ -68,7 +71,8 @@ pub(crate) struct Holder<'a> {
     pending_signal: Option<(Signal, BootTime)>,
     /// The time at which a program that ignores a hand-over is killed.
     kill_at: Option<BootTime>,
-    /// Deadline for the guard's report that the program has ended. After it the keeper kills the program itself.
+    /// Deadline for the guard's report that the program has ended. After it the keeper kills the program
+    /// itself.
     exit_report_due_at: Option<BootTime>,
     /// A signal to stop has arrived, so the next one kills.
     is_asked_to_stop: bool,
@@ -97,7 +101,8 @@ impl<'a> Holder<'a> {
     pub(crate) async fn run(mut self, client: &Client, stops: &mut StopSignals) -> Result<End> {
         let report = self.watch(client, stops).await?;
 
-        // A program can end before the report of the cause has arrived. The release alone would count as a crash, or as planned.
+        // A program can end before the report of the cause has arrived. The release alone would count as a
+        // crash, or as planned.
         if matches!(self.progress.phase(), v1::BotPhase::Hung | v1::BotPhase::CutOff) {
             let _ =
                 timeout(LAST_REPORT_WITHIN, client.report_holder(self.lease, self.progress.report())).await;
@@ -105,8 +110,8 @@ impl<'a> Holder<'a> {
         Ok(self.end(report))
     }
 
-    /// The event loop: handles renewals, signals and the periodic check, and keeps one report on the bot pending at the cluster.
-    /// Returns the guard's report on the end of the program, if it makes one.
+    /// The event loop: handles renewals, signals and the periodic check, and keeps one report on the bot
+    /// pending at the cluster. Returns the guard's report on the end of the program, if it makes one.
     async fn watch(&mut self, client: &Client, stops: &mut StopSignals) -> Result<Option<ExitReport>> {
         let alarm = BootTimer::new()?;
         let mut checks = interval(LOOK_INTERVAL);
@@ -178,7 +183,8 @@ impl<'a> Holder<'a> {
     }
 
     fn on_signal(&mut self, signal: Signal) -> io::Result<()> {
-        // SIGHUP usually means that the program is to reload its configuration, so it never counts as a request to stop.
+        // SIGHUP usually means that the program is to reload its configuration, so it never counts as a
+        // request to stop.
         if signal == Signal::HUP {
             return self.guard.tell(&GuardCommand::Signal(signal.as_raw()));
         }
@@ -190,7 +196,8 @@ impl<'a> Holder<'a> {
         self.plan_stop(Cause::Signaled, signal)
     }
 
-    /// Handles the cluster's answer to a report on the bot. It lists the standbys, and can bring a request to hand over.
+    /// Handles the cluster's answer to a report on the bot. It lists the standbys, and can bring a request to
+    /// hand over.
     fn on_answer(&mut self, answer: v1::ReportHolderResponse) -> io::Result<()> {
         self.progress.note_standbys(&answer.lease.unwrap_or_default().standbys, BootTime::now());
         if answer.hand_over { self.hand_over("an operator has asked for it") } else { Ok(()) }
@@ -199,7 +206,8 @@ impl<'a> Holder<'a> {
     /// Checks whether the bot must be stopped, and takes the next step of a stop that has begun. Runs every
     /// [`LOOK_INTERVAL`]. An error means that the guard no longer takes commands.
     fn check_bot(&mut self, now: BootTime) -> io::Result<()> {
-        // A hung bot is stopped at once. If it is being forced to end already, the cause and the deadline of that stay.
+        // A hung bot is stopped at once. If it is being forced to end already, the cause and the deadline of
+        // that stay.
         let hang_reason = self.progress.look(now);
         let is_forced_to_end = self.exit_report_due_at.is_some();
         if !is_forced_to_end && let Some(why) = hang_reason {
@@ -207,7 +215,8 @@ impl<'a> Holder<'a> {
             return self.stop_at_once(now, Cause::Hung(why));
         }
 
-        // The lease is still renewed during a hand-over, so a bot that ignores its signal would keep it for ever.
+        // The lease is still renewed during a hand-over, so a bot that ignores its signal would keep it for
+        // ever.
         if self.kill_at.is_some_and(|at| now >= at) {
             self.kill_at = None;
             return self.kill();
@@ -218,8 +227,8 @@ impl<'a> Holder<'a> {
             self.hand_over(CUT_OFF)?;
         }
 
-        // A kill switch or the exchange has closed a position, and the bot still believes that it is open. A restart
-        // makes it read its account.
+        // A kill switch or the exchange has closed a position, and the bot still believes that it is open. A
+        // restart makes it read its account.
         if self.progress.has_missed_close() {
             self.hand_over(
                 "a position was closed without the bot, which reads its positions at its next start",
@@ -230,8 +239,8 @@ impl<'a> Holder<'a> {
         self.send_pending_signal(now)
     }
 
-    /// Begins a planned stop with SIGTERM, and sets the time at which the program is killed if it still runs. Does nothing if
-    /// it is being stopped already.
+    /// Begins a planned stop with SIGTERM, and sets the time at which the program is killed if it still runs.
+    /// Does nothing if it is being stopped already.
     fn hand_over(&mut self, why: &'static str) -> io::Result<()> {
         if self.cause.is_some() {
             return Ok(());
@@ -268,7 +277,8 @@ impl<'a> Holder<'a> {
         self.stop_at_once(now, Cause::Lost(why))
     }
 
-    /// Orders the guard to stop the program without waiting for a quiet moment. It replaces a planned stop and its cause.
+    /// Orders the guard to stop the program without waiting for a quiet moment. It replaces a planned stop
+    /// and its cause.
     fn stop_at_once(&mut self, now: BootTime, cause: Cause) -> io::Result<()> {
         // Only a hang needs a phase of its own. The cluster learns of a lost lease from its log.
         let phase = if matches!(cause, Cause::Hung(_)) { v1::BotPhase::Hung } else { self.progress.phase() };

@@ -1,10 +1,11 @@
-//! The keeper process of `lease exec`: acquires the lease, puts the state files in place, starts the guard with the program, and
-//! afterwards saves the files and releases the lease.
+//! The keeper process of `lease exec`: acquires the lease, puts the state files in place, starts the guard
+//! with the program, and afterwards saves the files and releases the lease.
 //!
 //! The last check for a signal comes immediately before the program is started.
 //!
-//! The exit code is that of the program, or 75 if the lease was not acquired in time, or 76 if the lease was lost or given up and
-//! the program stopped. If the guard is killed, the keeper kills the program and exits with 1.
+//! The exit code is that of the program, or 75 if the lease was not acquired in time, or 76 if the lease was
+//! lost or given up and the program stopped. If the guard is killed, the keeper kills the program and exits
+//! with 1.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -197,7 +198,8 @@ impl Keeper<'_> {
         Ok(())
     }
 
-    /// Starts to listen for signs of life if the flags ask for that, and adds the variables that announce it to the program.
+    /// Starts to listen for signs of life if the flags ask for that, and adds the variables that announce it
+    /// to the program.
     fn start_watchdog(&self, environment: &mut Environment) -> Result<Option<(Watchdog, Signs)>> {
         let Some(timeout) = self.exec.watchdog else { return Ok(None) };
 

@@ -1,4 +1,5 @@
-//! `tenure lease exec`: runs a program only while a lease is held. The program itself need not know about leases.
+//! `tenure lease exec`: runs a program only while a lease is held. The program itself need not know about
+//! leases.
 //!
 //! There are three processes, all started from this binary:
 //!
@@ -8,9 +9,10 @@
 //!        └─ COMMAND ── runs in its own process group, dies with the guard
 //! ```
 //!
-//! The keeper sends the guard the deadline of each renewal, and the guard trusts nothing else. If the keeper is killed or
-//! stopped, or no renewal succeeds, the guard stops the program. If the guard is killed or stopped, the keeper does.
-//! Only if both are stopped at once can the program outlive its lease. Then the fencing token protects the resource.
+//! The keeper sends the guard the deadline of each renewal, and the guard trusts nothing else. If the keeper
+//! is killed or stopped, or no renewal succeeds, the guard stops the program. If the guard is killed or
+//! stopped, the keeper does. Only if both are stopped at once can the program outlive its lease. Then the
+//! fencing token protects the resource.
 //!
 //! Invariants:
 //! - The program runs only between a grant and `kill_at` of the last successful renewal (`terms`).

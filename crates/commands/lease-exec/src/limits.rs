@@ -1,11 +1,13 @@
-//! The timeouts and limits of `lease exec`, with the reason for each value. Those that follow from the TTL are in `terms`.
+//! The timeouts and limits of `lease exec`, with the reason for each value. Those that follow from the TTL
+//! are in `terms`.
 
 use std::time::Duration;
 
 /// Pause after an attempt that no node answered.
 pub(crate) const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(500);
 
-/// After a request to stop, wait this long for the answer to a pending acquisition, to release the lease if it was granted.
+/// After a request to stop, wait this long for the answer to a pending acquisition, to release the lease if
+/// it was granted.
 pub(crate) const LAST_ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 /// Timeout of the release. Without it the lease expires.
@@ -23,10 +25,12 @@ pub(crate) const LAST_WORD_WITHIN: Duration = Duration::from_millis(100);
 /// Interval at which the keeper looks at its bot.
 pub(crate) const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Most silence that one such look counts. After a longer gap the whole machine has stood still, and the bot with it.
+/// Most silence that one such look counts. After a longer gap the whole machine has stood still, and the bot
+/// with it.
 pub(crate) const LOOK_GAP_MAX: Duration = Duration::from_secs(1);
 
-/// Time for which the watchdog pauses after a temporary error at the exchange port. Freqtrade then sleeps for 30 s.
+/// Time for which the watchdog pauses after a temporary error at the exchange port. Freqtrade then sleeps for
+/// 30 s.
 pub(crate) const PAUSE_AFTER_TEMPORARY_ERROR: Duration = Duration::from_secs(35);
 
 /// Runs of `--check` within the watchdog's timeout.
@@ -39,13 +43,16 @@ pub(crate) const SIGNS_QUEUED_MAX: usize = 1024;
 /// Time without a route to the exchange after which a holder gives way to a standby that has one.
 pub(crate) const CUT_OFF_MAX: Duration = Duration::from_secs(15);
 
-/// Time for which that standby must have had its route. At the end of an outage one machine is always the first to notice.
+/// Time for which that standby must have had its route. At the end of an outage one machine is always the
+/// first to notice.
 pub(crate) const STANDBY_REACH_MIN: Duration = Duration::from_secs(6);
 
-/// Time for which a holder keeps the lease if its predecessor has given way like that. Two flapping routes would else move it forever.
+/// Time for which a holder keeps the lease if its predecessor has given way like that. Two flapping routes
+/// would else move it forever.
 pub(crate) const GIVE_WAY_COOLDOWN: Duration = Duration::from_secs(60);
 
-/// Longest time for which a planned stop waits for a bot with state files to be between two turns of its loop.
+/// Longest time for which a planned stop waits for a bot with state files to be between two turns of its
+/// loop.
 pub(crate) const QUIET_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Time without a request at the exchange port after which the bot is taken to be between two turns.
@@ -60,6 +67,6 @@ pub(crate) const LAST_SAVE_WITHIN: Duration = Duration::from_secs(30);
 /// Interval at which a standby checks that it could start.
 pub(crate) const FITNESS_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Time within which Freqtrade must read its account after a flatten or the exchange has closed a position: two of its turns. By itself
-/// it does so only for an entry or a fill, and on futures twice an hour.
+/// Time within which Freqtrade must read its account after a flatten or the exchange has closed a position:
+/// two of its turns. By itself it does so only for an entry or a fill, and on futures twice an hour.
 pub(crate) const UNREAD_CLOSE_MAX: Duration = Duration::from_secs(10);

@@ -1,7 +1,7 @@
 //! The exchange port of `lease exec`: its flags, and its start. The crate `exchange-port` serves it.
 //!
-//! The address is bound and the names are checked before the lease is requested, so that a standby fails at once and not at the
-//! failover.
+//! The address is bound and the names are checked before the lease is requested, so that a standby fails at
+//! once and not at the failover.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
@@ -18,8 +18,8 @@ use venue::{Connect, Endpoint};
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Exchange port")]
 pub(crate) struct PortFlags {
-    /// Serve Binance's API, Spot or USD-M futures by the account, to the program at 127.0.0.1:PORT, and send its orders through the
-    /// cluster. 0 takes a free port.
+    /// Serve Binance's API, Spot or USD-M futures by the account, to the program at 127.0.0.1:PORT, and send
+    /// its orders through the cluster. 0 takes a free port.
     #[arg(long, value_name = "PORT", requires_all = ["strategy", "account"])]
     exchange_port: Option<u16>,
     /// Strategy of the program's orders.
@@ -31,7 +31,8 @@ pub(crate) struct PortFlags {
     /// Also set the variables that this bot needs.
     #[arg(long, ignore_case = true, requires = "exchange_port")]
     preset: Option<Bot>,
-    /// On Spot, show the program only the strategy's position in each coin that it trades, not the balance of the whole account.
+    /// On Spot, show the program only the strategy's position in each coin that it trades, not the balance of
+    /// the whole account.
     #[arg(long, requires = "exchange_port")]
     own_balances: bool,
     /// Algorithm that decides on the orders. Default: the name of the strategy.
@@ -141,7 +142,8 @@ impl BoundPort {
         &self.settings
     }
 
-    /// Checks the names against the desk. A cluster that does not answer is no fault yet: the start checks them again.
+    /// Checks the names against the desk. A cluster that does not answer is no fault yet: the start checks
+    /// them again.
     pub(crate) async fn check(&self, client: &Client) -> Result<(), Failure> {
         match self.settings.check(client).await {
             Err(StartError::Cluster(error)) if !error.is_permanent() => Ok(()),

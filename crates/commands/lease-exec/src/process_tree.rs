@@ -1,7 +1,8 @@
-//! Process tree of the program: its children, their children, and processes that left the group or outlived their parents.
+//! Process tree of the program: its children, their children, and processes that left the group or outlived
+//! their parents.
 //!
-//! A process that adopts orphans ([`adopt_orphans`]) has no descendants left once its own children are gone. So the end of the
-//! program is not assumed after a signal but waited for.
+//! A process that adopts orphans ([`adopt_orphans`]) has no descendants left once its own children are gone.
+//! So the end of the program is not assumed after a signal but waited for.
 //!
 //! An error of the kernel ends the process that gets it. If that is the guard, the keeper kills the rest.
 
@@ -18,11 +19,12 @@ pub fn adopt_orphans() -> io::Result<()> {
     Ok(set_child_subreaper(Some(getpid()))?)
 }
 
-/// Sends a signal to all processes of a group. Do not wait for `leader` before: its process id could then belong to another
-/// process.
+/// Sends a signal to all processes of a group. Do not wait for `leader` before: its process id could then
+/// belong to another process.
 pub fn signal_group(leader: Pid, signal: Signal) -> io::Result<()> {
     match kill_process_group(leader, signal) {
-        // The process has no group yet just after its start, or the last process of the group has just exited.
+        // The process has no group yet just after its start, or the last process of the group has just
+        // exited.
         Err(Errno::SRCH) => Ok(()),
         sent => Ok(sent?),
     }
@@ -48,7 +50,8 @@ pub fn reap_adopted(child: Pid) -> io::Result<()> {
     Ok(())
 }
 
-/// Kills all descendants and the group of `leader`, and waits until none is left. Returns the exit status of the leader.
+/// Kills all descendants and the group of `leader`, and waits until none is left. Returns the exit status of
+/// the leader.
 pub fn end_all(leader: Option<Pid>) -> io::Result<Option<WaitStatus>> {
     if let Some(leader) = leader {
         signal_group(leader, Signal::KILL)?;
@@ -57,8 +60,8 @@ pub fn end_all(leader: Option<Pid>) -> io::Result<Option<WaitStatus>> {
     loop {
         // List the children again after each exit: those of the exited process are ours now.
         for child in children()? {
-            // Only this process can reap its children, so the id still belongs to the listed process. It may have exited, or
-            // belong to another user.
+            // Only this process can reap its children, so the id still belongs to the listed process. It may
+            // have exited, or belong to another user.
             let _ = kill_process(child, Signal::KILL);
         }
         match wait(WaitOptions::empty()) {

@@ -1,7 +1,8 @@
-//! The progress of a running bot: its watchdog, its machine's route to the exchange, and the reports of both to the cluster.
+//! The progress of a running bot: its watchdog, its machine's route to the exchange, and the reports of both
+//! to the cluster.
 //!
-//! A fault that all machines share must move nothing. So a bot that waits for its port is not hung, and a holder without a route
-//! gives way only to a standby that has one.
+//! A fault that all machines share must move nothing. So a bot that waits for its port is not hung, and a
+//! holder without a route gives way only to a standby that has one.
 
 use std::time::Duration;
 
@@ -27,7 +28,8 @@ pub(crate) struct Progress {
     stays_until: BootTime,
     /// The first and the last time at which a standby was seen with a route that this machine lacks.
     better_standby: Option<(BootTime, BootTime)>,
-    /// The cause for which the bot is being stopped, and the whole time from its last sign of life until then.
+    /// The cause for which the bot is being stopped, and the whole time from its last sign of life until
+    /// then.
     ending: Option<(v1::BotPhase, Option<Duration>)>,
 }
 
@@ -90,8 +92,8 @@ impl Progress {
             && self.better_standby.is_some_and(|(first, last)| first.until(last) >= STANDBY_REACH_MIN)
     }
 
-    /// Returns whether only a new start will show the bot that a position was closed without it. A bot with a watchdog is expected to
-    /// be started again.
+    /// Returns whether only a new start will show the bot that a position was closed without it. A bot with a
+    /// watchdog is expected to be started again.
     pub(crate) fn has_missed_close(&self) -> bool {
         self.watchdog.is_some()
             && self.traffic.unread_close_time().is_some_and(|time| time >= UNREAD_CLOSE_MAX)

@@ -1,4 +1,5 @@
-//! The signs of life of a bot: the messages of systemd's notify protocol (sd_notify(3)), or the successes of a command.
+//! The signs of life of a bot: the messages of systemd's notify protocol (sd_notify(3)), or the successes of
+//! a command.
 
 use std::io;
 use std::path::PathBuf;
@@ -97,7 +98,8 @@ impl NotifySocket {
     }
 }
 
-/// Returns the meaning of one line of a notification. `READY=1` has none: it precedes the first turn of the bot's loop.
+/// Returns the meaning of one line of a notification. `READY=1` has none: it precedes the first turn of the
+/// bot's loop.
 fn parse(line: &str) -> Option<Sign> {
     match line.split_once('=')? {
         ("WATCHDOG", "1") => Some(Sign::Alive),

@@ -1,8 +1,8 @@
 //! Signals to stop or reload, from a supervisor or a terminal.
 //!
-//! The keeper waits for them from its start on. Before the program runs they end `lease exec` with exit code 75, and later they
-//! are forwarded to the program. The guard catches and ignores them. If a handler cannot be installed, the program is not
-//! started.
+//! The keeper waits for them from its start on. Before the program runs they end `lease exec` with exit code
+//! 75, and later they are forwarded to the program. The guard catches and ignores them. If a handler cannot
+//! be installed, the program is not started.
 
 use std::io;
 
@@ -10,7 +10,8 @@ use futures_util::FutureExt;
 use rustix::process::Signal;
 use tokio::signal::unix::{Signal as Stream, SignalKind, signal};
 
-/// Receives SIGTERM, SIGINT and SIGHUP. After [`StopSignals::listen`] none of them ends this process any more.
+/// Receives SIGTERM, SIGINT and SIGHUP. After [`StopSignals::listen`] none of them ends this process any
+/// more.
 pub struct StopSignals {
     terminate: Stream,
     interrupt: Stream,

@@ -1,4 +1,5 @@
-//! State machine of the guard: decides when the program is stopped and killed. Without I/O; the time is an argument.
+//! State machine of the guard: decides when the program is stopped and killed. Without I/O; the time is an
+//! argument.
 //!
 //! Example: a lease of 10 s without a renewal leads to SIGTERM after 6.98 s and SIGKILL after 8.98 s.
 //!

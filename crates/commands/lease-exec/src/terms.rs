@@ -1,17 +1,18 @@
 //! Deadlines of `lease exec`: when the program is stopped and killed. Without I/O; the time is an argument.
 //!
-//! Example with a TTL of 10 s, counted from the time at which the request was sent: SIGTERM after 6.98 s, SIGKILL after 8.98 s.
+//! Example with a TTL of 10 s, counted from the time at which the request was sent: SIGTERM after 6.98 s,
+//! SIGKILL after 8.98 s.
 //!
-//! The keeper computes them after the grant and after each renewal, and sends them to the guard. If no renewal succeeds before
-//! SIGTERM is due, the lease counts as lost, and the keeper stops the program.
+//! The keeper computes them after the grant and after each renewal, and sends them to the guard. If no
+//! renewal succeeds before SIGTERM is due, the lease counts as lost, and the keeper stops the program.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tenure_client::{BootTime, LeaseOptions};
 
-/// Fraction of the TTL between SIGKILL and the guaranteed end of the lease, for scheduling and for the time that killing takes.
-/// The shortest TTL leaves 100 ms, which a busy machine may need.
+/// Fraction of the TTL between SIGKILL and the guaranteed end of the lease, for scheduling and for the time
+/// that killing takes. The shortest TTL leaves 100 ms, which a busy machine may need.
 const SLACK_PER: u32 = 10;
 const SLACK_MAX: Duration = Duration::from_secs(1);
 

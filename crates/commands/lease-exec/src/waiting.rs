@@ -166,8 +166,8 @@ impl Obstacle {
     }
 }
 
-/// Releases the lease, so that the next holder need not wait for its expiry. Another holder may already have it, which is no
-/// error.
+/// Releases the lease, so that the next holder need not wait for its expiry. Another holder may already have
+/// it, which is no error.
 pub(crate) async fn release(lease: LeaseGuard, has_failed: bool) {
     let (name, token) = (lease.name().to_owned(), lease.token());
     let release =

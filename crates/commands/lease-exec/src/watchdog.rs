@@ -1,7 +1,8 @@
 //! The watchdog of `lease exec`: decides when a bot counts as hung. Without I/O; the time is an argument.
 //!
-//! It counts *silence*: the time since the last sign of life, without the time in which the bot waits for its exchange port. A bot
-//! is *starting* until its second sign, because the first one precedes the first turn of its loop, which loads its data.
+//! It counts *silence*: the time since the last sign of life, without the time in which the bot waits for its
+//! exchange port. A bot is *starting* until its second sign, because the first one precedes the first turn of
+//! its loop, which loads its data.
 
 use std::time::Duration;
 

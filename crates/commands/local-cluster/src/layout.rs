@@ -10,7 +10,8 @@ use venue_sim::identity::{self, Identity};
 use crate::ports::Ports;
 use crate::process::{Environment, Process};
 
-/// Flags that give the simulated exchange the account of the futures example, with the settings of its desk file.
+/// Flags that give the simulated exchange the account of the futures example, with the settings of its desk
+/// file.
 pub const FUTURES_FLAGS: [&str; 2] = ["--futures-account", "hedge,hedge,leverage=5"];
 
 /// Name of the venue of the futures example.
@@ -35,8 +36,8 @@ impl Layout {
         self.data.join(format!("node{id}"))
     }
 
-    /// Writes a node's configuration file, and returns its process, not yet started. `overrides` are merged into the file in order.
-    /// If the ports have no exchange, the file has no venue and no API key.
+    /// Writes a node's configuration file, and returns its process, not yet started. `overrides` are merged
+    /// into the file in order. If the ports have no exchange, the file has no venue and no API key.
     pub fn node(&self, id: u16, overrides: impl IntoIterator<Item = toml::Table>) -> Result<Process> {
         let directory = self.directory_of(id);
         std::fs::create_dir_all(&directory)?;
@@ -59,7 +60,8 @@ impl Layout {
         Ok(Process::new(format!("node {id}"), arguments, log, self.environment))
     }
 
-    /// Returns the process of the simulated exchange with these further flags, not yet started, if the ports have one.
+    /// Returns the process of the simulated exchange with these further flags, not yet started, if the ports
+    /// have one.
     pub fn exchange(&self, flags: &[&str]) -> Option<Process> {
         let [listen, control] = self.ports.exchange()?.map(|address| address.to_string());
         let mut arguments =
@@ -69,7 +71,8 @@ impl Layout {
         Some(Process::new("the exchange".into(), arguments, self.data.join("exchange.log"), self.environment))
     }
 
-    /// Returns the settings that add the venue and the account of the futures example to a node's file, and writes the account's key.
+    /// Returns the settings that add the venue and the account of the futures example to a node's file, and
+    /// writes the account's key.
     pub fn futures(&self) -> Result<toml::Table> {
         let Some([listen, _]) = self.ports.exchange() else { return Ok(toml::Table::new()) };
         let venue = format!("[venues.{FUTURES_VENUE}]\nkind = \"binance-usdm\"\nurl = \"http://{listen}\"\n");

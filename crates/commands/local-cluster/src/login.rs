@@ -1,5 +1,5 @@
-//! Login at local nodes whose data enforces rights: through their sockets for root, which need no access token. Otherwise the ports
-//! are used, because not every directory can have sockets.
+//! Login at local nodes whose data enforces rights: through their sockets for root, which need no access
+//! token. Otherwise the ports are used, because not every directory can have sockets.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,7 +15,8 @@ const QUORUM_WAIT: Duration = Duration::from_millis(500);
 /// Maximum length of the path of a Unix socket.
 const SOCKET_PATH_MAX: usize = 107;
 
-/// Returns the addresses of the nodes' sockets, or `None` if a path is too long. Then only the ports and `TENURE_TOKEN` are left.
+/// Returns the addresses of the nodes' sockets, or `None` if a path is too long. Then only the ports and
+/// `TENURE_TOKEN` are left.
 pub fn sockets(nodes: u16, data: &Path) -> Option<Vec<String>> {
     let paths: Vec<PathBuf> =
         (1..=nodes).map(|id| data.join(format!("node{id}")).join(LOCAL_SOCKET)).collect();
@@ -26,8 +27,8 @@ pub fn sockets(nodes: u16, data: &Path) -> Option<Vec<String>> {
 /// The address of each node, with its answer.
 type Answers = Vec<(String, Result<v1::StatusResponse, Status>)>;
 
-/// Asks the nodes for their status at their ports. If these require a login, asks through the sockets. Returns the client that the
-/// nodes accept.
+/// Asks the nodes for their status at their ports. If these require a login, asks through the sockets.
+/// Returns the client that the nodes accept.
 pub async fn ask<'a>(ports: &'a Client, sockets: Option<&'a Client>) -> (&'a Client, Answers) {
     let answers = ports.statuses(QUORUM_WAIT).await;
     if let Some(sockets) = sockets

@@ -12,12 +12,14 @@ pub struct Ports {
     nodes: Vec<[u16; 5]>,
     /// The exchange's ports for clients and for control.
     exchange: Option<[u16; 2]>,
-    /// Sockets that are bound and do not listen. The kernel gives their ports to no other program, also while a node is down.
+    /// Sockets that are bound and do not listen. The kernel gives their ports to no other program, also while
+    /// a node is down.
     _reserved: Vec<TcpSocket>,
 }
 
 impl Ports {
-    /// Returns the ports of `tenure dev`: node 1 from `base` + 101, node 2 from `base` + 201, the exchange from `base` + 900.
+    /// Returns the ports of `tenure dev`: node 1 from `base` + 101, node 2 from `base` + 201, the exchange
+    /// from `base` + 900.
     pub fn from_base(base: u16, nodes: u16) -> Ports {
         let offset = |listener| match listener {
             Listener::Api => 1,

@@ -116,7 +116,8 @@ impl Drop for Process {
 
 /// Stops the processes with SIGTERM, the last one first. Kills them and fails after `STOP_WITHIN`.
 pub async fn stop(processes: &mut [Process]) -> Result<()> {
-    // Each node drains by itself. To stop the leader last, so that leadership moves only once, would need a query for the leader.
+    // Each node drains by itself. To stop the leader last, so that leadership moves only once, would need a
+    // query for the leader.
     for process in processes.iter().rev() {
         process.signal(Signal::TERM);
     }

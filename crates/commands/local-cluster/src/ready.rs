@@ -14,11 +14,12 @@ use crate::login;
 /// Timeout until the cluster has an active leader.
 const READY_WITHIN: Duration = Duration::from_secs(60);
 
-/// Timeout until the gateway accounts are reconciled with the exchange. It takes well under a second if the exchange runs.
+/// Timeout until the gateway accounts are reconciled with the exchange. It takes well under a second if the
+/// exchange runs.
 const RECONCILED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Creates the cluster if it is new. Waits for an active leader and for the exchange, if any. Returns the leader, and the client that the
-/// nodes accept.
+/// Creates the cluster if it is new. Waits for an active leader and for the exchange, if any. Returns the
+/// leader, and the client that the nodes accept.
 pub async fn found<'a>(
     ports: &'a Client,
     sockets: Option<&'a Client>,
@@ -62,7 +63,8 @@ async fn is_open(exchange: Option<SocketAddr>) -> bool {
     TcpStream::connect(exchange).await.is_ok()
 }
 
-/// Waits until the cluster takes orders for its accounts. Gives up after a while: without trading everything else still works.
+/// Waits until the cluster takes orders for its accounts. Gives up after a while: without trading everything
+/// else still works.
 pub async fn wait_reconciled(client: &Client) {
     // A node that has not applied the last desk would not list its new accounts.
     let shown = requests::show_desk(client).await.ok();

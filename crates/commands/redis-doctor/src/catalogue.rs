@@ -1,4 +1,5 @@
-//! Catalogue of clients and lock libraries with their requests and scripts. Its text files are embedded in the binary.
+//! Catalogue of clients and lock libraries with their requests and scripts. Its text files are embedded in
+//! the binary.
 //!
 //! An error in these files is a panic, which a unit test finds first.
 

@@ -1,4 +1,5 @@
-//! The command line of `tenure redis doctor`, and one run over all its servers. The doc comments are the texts of `--help`.
+//! The command line of `tenure redis doctor`, and one run over all its servers. The doc comments are the
+//! texts of `--help`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -33,8 +34,9 @@ pub struct Doctor {
     password_file: Option<PathBuf>,
 }
 
-/// Tests the servers, with TLS if there is a client for it, and prints the report. Exit code 0: everything works. 1: something does
-/// not, as the report shows. 4: the password is wrong or missing. 5: a server is unreachable.
+/// Tests the servers, with TLS if there is a client for it, and prints the report. Exit code 0: everything
+/// works. 1: something does not, as the report shows. 4: the password is wrong or missing. 5: a server is
+/// unreachable.
 pub async fn run(doctor: Doctor, tls: Option<tls::Client>, format: Format) -> Result<()> {
     let libraries = chosen_libraries(&doctor.only)?;
     let login = Login { user: doctor.user.clone(), password: password(&doctor)?, tls };

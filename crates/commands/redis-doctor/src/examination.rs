@@ -1,8 +1,9 @@
-//! Test of one library against one server: sends the requests of the catalogue in order, until an answer is not accepted.
+//! Test of one library against one server: sends the requests of the catalogue in order, until an answer is
+//! not accepted.
 //!
-//! An answer that the library does not accept, a timeout and a closed connection are findings in the report, and the next library
-//! follows. The command ends only if the server cannot be reached, refuses the login, or does not answer when the test's keys are
-//! deleted.
+//! An answer that the library does not accept, a timeout and a closed connection are findings in the report,
+//! and the next library follows. The command ends only if the server cannot be reached, refuses the login, or
+//! does not answer when the test's keys are deleted.
 
 use serde::Serialize;
 use sha1::{Digest, Sha1};
@@ -10,7 +11,8 @@ use sha1::{Digest, Sha1};
 use crate::catalogue::{self, Kind, Library, Step, Want};
 use crate::resp::{Connection, Login, ServerError, Value};
 
-/// Time to live of the test's locks, so that an interrupted test leaves nothing behind. Only huey's lock never expires.
+/// Time to live of the test's locks, so that an interrupted test leaves nothing behind. Only huey's lock
+/// never expires.
 const TTL_MS: &str = "10000";
 
 /// The result for one library.
@@ -19,7 +21,8 @@ pub(crate) struct Finding {
     pub library: &'static str,
     pub version: &'static str,
     pub what: &'static str,
-    /// Whether all requests are the library's own, byte for byte. Otherwise Tenure's own scripts stand in for the library's.
+    /// Whether all requests are the library's own, byte for byte. Otherwise Tenure's own scripts stand in for
+    /// the library's.
     pub as_sent: bool,
     pub works: bool,
     /// The first request whose answer the library does not accept.

@@ -1,7 +1,9 @@
-//! Permissions of the user who runs the doctor: whether it may lock, and whether it may delete every lock at once.
+//! Permissions of the user who runs the doctor: whether it may lock, and whether it may delete every lock at
+//! once.
 //!
-//! `FLUSHALL` and `FLUSHDB` are never sent, not even with wrong arguments or inside `MULTI`: a server or a proxy that differs
-//! from Redis could execute them. If the server does not say whether they are allowed, the report calls that unknown.
+//! `FLUSHALL` and `FLUSHDB` are never sent, not even with wrong arguments or inside `MULTI`: a server or a
+//! proxy that differs from Redis could execute them. If the server does not say whether they are allowed, the
+//! report calls that unknown.
 
 use std::io;
 

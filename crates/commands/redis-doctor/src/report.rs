@@ -1,7 +1,7 @@
 //! The doctor's report, as a table and as JSON.
 //!
-//! If a library does not work, or a warning is critical, the command exits with 1. What the doctor could not examine is listed
-//! apart from the warnings, and does not change the exit code.
+//! If a library does not work, or a warning is critical, the command exits with 1. What the doctor could not
+//! examine is listed apart from the warnings, and does not change the exit code.
 
 use std::fmt::Display;
 

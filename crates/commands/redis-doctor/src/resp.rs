@@ -1,7 +1,7 @@
 //! Minimal Redis client for RESP2 and RESP3. It is small, so that it is certain which bytes it sends.
 //!
-//! A request fails if there is no answer within 5 s, if the server closes the connection, or if the answer is not RESP. Nothing
-//! is retried here.
+//! A request fails if there is no answer within 5 s, if the server closes the connection, or if the answer is
+//! not RESP. Nothing is retried here.
 
 use std::io;
 
@@ -34,7 +34,8 @@ pub(crate) enum ServerError {
     Tls(io::Error),
     /// The login failed. With the server's error message.
     NotPermitted(String),
-    /// The user may not lock the keys of the test. With the server's error message, and the command that grants the permission.
+    /// The user may not lock the keys of the test. With the server's error message, and the command that
+    /// grants the permission.
     TooFewRights {
         said: String,
         grant: &'static str,

@@ -1,6 +1,7 @@
 //! Information about a server, and warnings for those who want to use it for locks.
 //!
-//! If the server cannot be reached or refuses the login, the command ends. A server without `INFO` is tested all the same.
+//! If the server cannot be reached or refuses the login, the command ends. A server without `INFO` is tested
+//! all the same.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -160,7 +161,8 @@ pub(crate) async fn setting(connection: &mut Connection, name: &str) -> io::Resu
     Ok(Err(answer))
 }
 
-/// Returns a warning if several addresses show the same keys. They are then one server, not several masters for Redlock.
+/// Returns a warning if several addresses show the same keys. They are then one server, not several masters
+/// for Redlock.
 pub(crate) async fn same_server_warning(
     addresses: &[String],
     login: &Login,

@@ -1,4 +1,5 @@
-//! The addresses of the nodes: their flags, their checks, and `tenure setup move`, which changes them in the folder.
+//! The addresses of the nodes: their flags, their checks, and `tenure setup move`, which changes them in the
+//! folder.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -130,7 +131,8 @@ pub(crate) fn check_together(nodes: &[NodeSettings]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns all nodes as their files have them, with the new hosts. Checks all that [`rewrite`] needs, and changes nothing.
+/// Returns all nodes as their files have them, with the new hosts. Checks all that [`rewrite`] needs, and
+/// changes nothing.
 pub(crate) fn plan(folder: &Folder, hosts: &Hosts) -> Result<Vec<NodeSettings>> {
     hosts.check()?;
     let known = folder.node_names();
@@ -209,7 +211,8 @@ pub(crate) fn rewrite(folder: &mut Folder, nodes: Vec<NodeSettings>) -> Result<(
     complete::seal_all(folder)
 }
 
-/// Puts the update of the operator's machine before the next commands, and returns a note on the other folders with endpoints.
+/// Puts the update of the operator's machine before the next commands, and returns a note on the other
+/// folders with endpoints.
 pub(crate) fn followers(folder: &Folder, next: &mut Vec<String>) -> Result<Vec<String>> {
     next.insert(
         0,

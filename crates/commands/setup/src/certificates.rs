@@ -1,7 +1,7 @@
 //! The CA of a set-up folder and the certificates of its nodes, and `tenure setup renew`.
 //!
-//! A key is written before its certificate, and is never replaced. So an interrupted command continues with the same key, and a
-//! renewal changes one file on each node.
+//! A key is written before its certificate, and is never replaced. So an interrupted command continues with
+//! the same key, and a renewal changes one file on each node.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -115,7 +115,8 @@ pub(crate) fn complete_node(folder: &Folder, name: &str) -> Result<()> {
     issue(folder, &authority, name, DAYS).map(drop)
 }
 
-/// Writes a certificate for the id and the addresses in a node's file. Returns false if that file names another certificate.
+/// Writes a certificate for the id and the addresses in a node's file. Returns false if that file names
+/// another certificate.
 fn issue(folder: &Folder, authority: &Pair, name: &str, days: u32) -> Result<bool> {
     let config = folder.node_config(name)?;
     if !uses_own_files(&config) {
@@ -150,7 +151,8 @@ fn key(folder: &Folder, relative: &Path) -> Result<String> {
     Ok(key)
 }
 
-/// Returns every name and address of a node: those that it advertises, those that it listens on, and those of its own machine.
+/// Returns every name and address of a node: those that it advertises, those that it listens on, and those of
+/// its own machine.
 pub fn hosts_of(config: &Config, more: &[String]) -> Vec<String> {
     let mut hosts: BTreeSet<String> = more.iter().cloned().collect();
     hosts.extend(["localhost".into(), "127.0.0.1".into()]);

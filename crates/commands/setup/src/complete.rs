@@ -1,7 +1,7 @@
 //! Writes the files that a set-up folder lacks. It replaces no key, token, password or config file.
 //!
-//! A missing file is restored from a copy in another sub-folder, and is only made anew if there is none. So the same steps create a
-//! folder, finish an interrupted command, and repair a folder that has lost files.
+//! A missing file is restored from a copy in another sub-folder, and is only made anew if there is none. So
+//! the same steps create a folder, finish an interrupted command, and repair a folder that has lost files.
 
 use std::path::{Path, PathBuf};
 
@@ -45,7 +45,8 @@ pub(crate) fn seal_all(folder: &Folder) -> Result<()> {
     folder.seal(BACKUP, Kind::Backup, BACKUP)?;
     folder.seal(OPERATOR, Kind::Operator, OPERATOR)?;
 
-    // A command that changes a node removes its manifest first, so the folder counts as unfinished until here.
+    // A command that changes a node removes its manifest first, so the folder counts as unfinished until
+    // here.
     folder.node_names().iter().try_for_each(|name| folder.seal(name, Kind::Node, name))
 }
 
@@ -105,7 +106,8 @@ fn first_token(folder: &Folder, file: &str, holders: &[&str]) -> Result<String> 
     Ok(token::hex_hash_of(text.trim()))
 }
 
-/// Writes a missing config file. It follows that of another node, which has the accounts, the receivers and the operator's edits.
+/// Writes a missing config file. It follows that of another node, which has the accounts, the receivers and
+/// the operator's edits.
 fn config_file(folder: &Folder, node: &NodeSettings, admins: &[(&str, String)]) -> Result<()> {
     let has_file = |name: &String| folder.path(name).join(NODE_FILE).exists();
     if has_file(&node.name) {

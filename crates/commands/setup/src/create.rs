@@ -1,7 +1,7 @@
 //! `tenure setup create`: writes the set-up folder of a new cluster.
 //!
-//! All arguments are checked before the first write. On an existing folder it only adds what is missing, and stops if an argument
-//! differs from the first run.
+//! All arguments are checked before the first write. On an existing folder it only adds what is missing, and
+//! stops if an argument differs from the first run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -32,7 +32,8 @@ pub struct Create {
     /// Name of the cluster and of its context. Default: the last part of DIR.
     #[arg(long)]
     pub name: Option<String>,
-    /// Receiver of notifications: json, slack, discord, telegram, pagerduty or heartbeat, and the file that has its URL.
+    /// Receiver of notifications: json, slack, discord, telegram, pagerduty or heartbeat, and the file that
+    /// has its URL.
     #[arg(long = "notify", value_name = "KIND=FILE")]
     pub receivers: Vec<String>,
     /// Another port for a listener of all nodes: api, peer, redis, sentinel or http.

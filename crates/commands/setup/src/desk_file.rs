@@ -1,7 +1,8 @@
-//! The desk file of a set-up folder: adds accounts, symbols and strategies to its text, and keeps all that the user has written.
+//! The desk file of a set-up folder: adds accounts, symbols and strategies to its text, and keeps all that
+//! the user has written.
 //!
-//! The file names the revision of the cluster's desk that it was last applied as. `tenure desk apply` keeps that line current, and
-//! refuses the file if the desk was changed in another way since.
+//! The file names the revision of the cluster's desk that it was last applied as. `tenure desk apply` keeps
+//! that line current, and refuses the file if the desk was changed in another way since.
 
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
@@ -32,7 +33,8 @@ const PROTECTION: &str =
 
 const STANDBY: &str = "standbys_min = 1                    # a missing standby is a problem\n";
 
-/// The first limits of a symbol, as multiples of the exchange's smallest notional. That scales them to any quote asset.
+/// The first limits of a symbol, as multiples of the exchange's smallest notional. That scales them to any
+/// quote asset.
 const LIMIT_FACTORS: [(&str, &str, &str); 3] = [
     ("notional_max", "20", "in one order"),
     ("daily_notional_max", "200", "traded in a day"),
@@ -58,7 +60,8 @@ pub fn tracked_revision(text: &str) -> Option<(&str, usize)> {
 }
 
 impl DeskFile {
-    /// Parses the text of the file, or begins a new one. The output of `tenure desk show` becomes a file that tracks its revision.
+    /// Parses the text of the file, or begins a new one. The output of `tenure desk show` becomes a file that
+    /// tracks its revision.
     pub(crate) fn open(path: String, text: Option<String>) -> Result<Self> {
         let text = match text {
             Some(text) if text.starts_with(SHOWN) => text.replacen(SHOWN, TRACKS, 1),
@@ -132,8 +135,8 @@ impl DeskFile {
         self.append(&tables)
     }
 
-    /// Adds a futures account with these lines of settings. `manual` would own all its symbols, so it gets a strategy of its own
-    /// name, which a bot can take over.
+    /// Adds a futures account with these lines of settings. `manual` would own all its symbols, so it gets a
+    /// strategy of its own name, which a bot can take over.
     pub(crate) fn add_futures_account(&mut self, name: &str, venue: &str, settings: &str) -> Result<()> {
         self.append(&self.account_tables(name, venue, settings, "")?)?;
         self.add_first_strategy(
@@ -168,8 +171,8 @@ impl DeskFile {
         self.append(&format!("\n{}{STANDBY}", strategy(name, account)))
     }
 
-    /// Asks for a standby of a strategy that was written before it had a bot, as the owner of a futures account is. Returns false if
-    /// the file lacks the strategy, or has its `standbys_min` already.
+    /// Asks for a standby of a strategy that was written before it had a bot, as the owner of a futures
+    /// account is. Returns false if the file lacks the strategy, or has its `standbys_min` already.
     pub(crate) fn add_standby(&mut self, name: &str) -> Result<bool> {
         let mut document: DocumentMut = self.text.parse()?;
         let table = document["strategies"].get_mut(name).and_then(|item| item.as_table_like_mut());
@@ -180,8 +183,8 @@ impl DeskFile {
         Ok(true)
     }
 
-    /// Turns `protect_positions` of the strategy that was just added into a comment, for a cluster that would refuse the key. Returns
-    /// the note for the operator.
+    /// Turns `protect_positions` of the strategy that was just added into a comment, for a cluster that would
+    /// refuse the key. Returns the note for the operator.
     pub(crate) fn postpone_protection(&mut self) -> Result<String> {
         let mut text = self.text.clone();
         text.insert_str(text.rfind(PROTECTION).expect("a new strategy has the line"), "# ");
@@ -194,12 +197,14 @@ impl DeskFile {
         ))
     }
 
-    /// Follows a change of the cluster's desk that this file has too. A file that was outdated before stays so.
+    /// Follows a change of the cluster's desk that this file has too. A file that was outdated before stays
+    /// so.
     pub(crate) fn follow(&mut self, before: &str, after: &str) {
         self.text = self.text.replacen(&format!("{TRACKS}{before}"), &format!("{TRACKS}{after}"), 1);
     }
 
-    /// Returns the tables of a gateway account with limits for every symbol of its venue, and these further lines.
+    /// Returns the tables of a gateway account with limits for every symbol of its venue, and these further
+    /// lines.
     fn account_tables(&self, name: &str, venue: &str, settings: &str, limits: &str) -> Result<String> {
         let key = Key::new(name);
         let mut tables = format!(

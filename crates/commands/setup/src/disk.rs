@@ -1,6 +1,7 @@
 //! Changes of files. Each one is atomic and durable, so a killed command leaves a file either old or new.
 //!
-//! A file has its owner and its mode before it has any content. Tests interrupt a command at each of these steps.
+//! A file has its owner and its mode before it has any content. Tests interrupt a command at each of these
+//! steps.
 
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
@@ -41,7 +42,8 @@ pub fn write(path: &Path, text: &str, mode: u32, owner: Option<Owner>) -> Result
     write_checked(path, text, mode, owner, |_| Ok(()))
 }
 
-/// Like [`write()`], but keeps the old file if `check` refuses the new one, which it gets under a temporary name.
+/// Like [`write()`], but keeps the old file if `check` refuses the new one, which it gets under a temporary
+/// name.
 pub fn write_checked(
     path: &Path,
     text: &str,

@@ -1,4 +1,5 @@
-//! The desk of a new set-up folder, without the folder. The simulation trades on it, so it tests the limits that users start with.
+//! The desk of a new set-up folder, without the folder. The simulation trades on it, so it tests the limits
+//! that users start with.
 
 use anyhow::Result;
 use tenure_json::desk::Desk;
@@ -6,8 +7,8 @@ use wire::v1;
 
 use crate::desk_file::{DeskFile, NAME};
 
-/// Returns the desk after `setup account`, and `setup bot` for each bot. `futures` has the lines with the settings of a futures
-/// account.
+/// Returns the desk after `setup account`, and `setup bot` for each bot. `futures` has the lines with the
+/// settings of a futures account.
 pub fn first_desk(
     venue: &str,
     symbols: &[v1::Instrument],

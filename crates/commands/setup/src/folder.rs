@@ -175,7 +175,8 @@ impl Folder {
         })
     }
 
-    /// Returns a node's settings as its file has them, with relative paths. Asks no name server, unless the file is wrong.
+    /// Returns a node's settings as its file has them, with relative paths. Asks no name server, unless the
+    /// file is wrong.
     pub fn node_config(&self, name: &str) -> Result<Config> {
         let relative = Path::new(name).join(NODE_FILE);
 
@@ -192,7 +193,8 @@ impl Folder {
         self.node_names().iter().map(endpoint).collect()
     }
 
-    /// Returns a client with the login of the first admin. It ignores flags, variables and contexts. Needs a Tokio runtime.
+    /// Returns a client with the login of the first admin. It ignores flags, variables and contexts. Needs a
+    /// Tokio runtime.
     pub fn client(&self) -> Result<Client> {
         self.client_with(&self.require(Path::new(OPERATOR).join(ADMIN_TOKEN))?)
     }
@@ -268,7 +270,8 @@ fn read_settings(directory: &Path) -> Result<Option<Settings>> {
     toml::from_str(&text).with_context(|| format!("{} is damaged", path.display()))
 }
 
-/// Refuses a directory with files of others: it would become private, and they could be taken for keys of this cluster.
+/// Refuses a directory with files of others: it would become private, and they could be taken for keys of
+/// this cluster.
 fn refuse_other_files(directory: &Path) -> Result<()> {
     let own_temporary = disk::temporary(&directory.join(settings::FILE));
     let mut entries =

@@ -1,9 +1,12 @@
 //! `tenure setup`: writes a folder for each machine of a cluster, and installs such a folder on its machine.
 //!
-//! The set-up folder on the operator's machine is the source of truth. Commands change it, and `install` makes a machine equal to
-//! one of its sub-folders. Every command can be repeated, also after it was killed, and prints no secret. In reading order:
-//! * [`folder`]: the set-up folder; [`manifest`]: the file by which a sub-folder is recognised; `settings`: the arguments of `create`;
-//! * `create`, `addresses` (`move`), `replace`, `receivers` (`notify`), [`certificates`] (`renew`): the commands that change it;
+//! The set-up folder on the operator's machine is the source of truth. Commands change it, and `install`
+//! makes a machine equal to one of its sub-folders. Every command can be repeated, also after it was killed,
+//! and prints no secret. In reading order:
+//! * [`folder`]: the set-up folder; [`manifest`]: the file by which a sub-folder is recognised; `settings`:
+//!   the arguments of `create`;
+//! * `create`, `addresses` (`move`), `replace`, `receivers` (`notify`), [`certificates`] (`renew`): the
+//!   commands that change it;
 //! * `account`, `bot`: add an account and a bot; [`desk_file`]: the desk file that they extend;
 //! * `complete`: writes the files that a folder lacks; `node_file`: a node's config file;
 //! * [`install`]: checks a machine, puts a sub-folder in place, and starts its services;
@@ -39,11 +42,14 @@ pub use first_desk::first_desk;
 
 #[derive(Subcommand, Debug)]
 pub enum SetupCommand {
-    /// Write a folder for each of three nodes and one for the operator: config files, certificates, passwords, the first admins.
+    /// Write a folder for each of three nodes and one for the operator: config files, certificates,
+    /// passwords, the first admins.
     Create(create::Create),
-    /// Put a folder in place on this machine, check it, and start its services. Never restarts a running node.
+    /// Put a folder in place on this machine, check it, and start its services. Never restarts a running
+    /// node.
     Install(install::Install),
-    /// Add an account at an exchange: its limits to the desk file, and its API key to the folder of each node.
+    /// Add an account at an exchange: its limits to the desk file, and its API key to the folder of each
+    /// node.
     Account(account::Account),
     /// Add a bot to the running cluster, and write a folder with its token and its systemd unit.
     Bot(bot::Bot),
@@ -70,7 +76,8 @@ pub fn run(command: &SetupCommand, format: Format) -> Result<()> {
     }
 }
 
-/// Returns the error of a command that stops because the folder, the machine or the cluster is not as it must be.
+/// Returns the error of a command that stops because the folder, the machine or the cluster is not as it must
+/// be.
 pub fn refusal(reason: &str, message: impl Into<String>, next: &str) -> anyhow::Error {
     Failure::new(Exit::Conflict, reason, message, next).into()
 }

@@ -1,4 +1,5 @@
-//! Names and hosts that the operator chooses. They become names of files, units and certificates, so few characters are allowed.
+//! Names and hosts that the operator chooses. They become names of files, units and certificates, so few
+//! characters are allowed.
 
 use std::net::IpAddr;
 

@@ -1,4 +1,5 @@
-//! The config file of a node in the set-up folder: its first text, and the edits that keep the operator's own.
+//! The config file of a node in the set-up folder: its first text, and the edits that keep the operator's
+//! own.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -74,7 +75,8 @@ profile = "{profile}"
     document
 }
 
-/// Gives a file the identity and the hosts of a node. Ports stay, and so do listeners on other hosts than gRPC's.
+/// Gives a file the identity and the hosts of a node. Ports stay, and so do listeners on other hosts than
+/// gRPC's.
 pub(crate) fn assign(document: &mut DocumentMut, old: &Config, node: &NodeSettings) {
     set(&mut document["node"], "id", node.id.cast_signed());
     set(&mut document["node"], "name", node.name.as_str());

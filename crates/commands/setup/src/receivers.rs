@@ -18,7 +18,8 @@ pub struct Notify {
     /// The set-up folder.
     #[arg(value_name = "DIR")]
     pub directory: PathBuf,
-    /// Receiver to add or replace: json, slack, discord, telegram, pagerduty or heartbeat, and the file that has its URL.
+    /// Receiver to add or replace: json, slack, discord, telegram, pagerduty or heartbeat, and the file that
+    /// has its URL.
     #[arg(value_name = "KIND=FILE", required_unless_present = "remove")]
     pub receivers: Vec<String>,
     /// Receiver to remove.

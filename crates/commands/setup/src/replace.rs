@@ -1,7 +1,8 @@
 //! `tenure setup replace`: prepares the folder of a machine that takes the place of a lost one.
 //!
-//! A node without its data has forgotten its votes, so the new machine is a new member with a new id. The cluster is changed first,
-//! and the folder follows it. A repeated command finds the member that it has added, and a node that works is never removed.
+//! A node without its data has forgotten its votes, so the new machine is a new member with a new id. The
+//! cluster is changed first, and the folder follows it. A repeated command finds the member that it has
+//! added, and a node that works is never removed.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The output of a set-up command: what it changed, and the next commands. It names files, and never shows their content.
+//! The output of a set-up command: what it changed, and the next commands. It names files, and never shows
+//! their content.
 
 use std::fmt;
 

@@ -1,6 +1,8 @@
-//! `setup.toml`: the identity of a set-up folder, and the arguments of `create`. A repeated `create` is compared with it.
+//! `setup.toml`: the identity of a set-up folder, and the arguments of `create`. A repeated `create` is
+//! compared with it.
 //!
-//! It is the first file of a folder. The nodes' config files can be edited later, so addresses in use are read from those.
+//! It is the first file of a folder. The nodes' config files can be edited later, so addresses in use are
+//! read from those.
 
 use std::collections::BTreeMap;
 

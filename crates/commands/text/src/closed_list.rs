@@ -4,8 +4,9 @@ use std::marker::PhantomData;
 
 use serde::de::{Deserializer, Error, IntoDeserializer, Visitor};
 
-/// Implements `Deserialize` for enums without fields, ignoring case. With `and Serialize` it implements that, too. Each enum derives
-/// these traits with `#[serde(remote = "Self")]`, which turns them into plain functions.
+/// Implements `Deserialize` for enums without fields, ignoring case. With `and Serialize` it implements that,
+/// too. Each enum derives these traits with `#[serde(remote = "Self")]`, which turns them into plain
+/// functions.
 #[macro_export]
 macro_rules! any_case {
     ($($list:ident),+) => {$(

@@ -18,13 +18,14 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     escaped.into()
 }
 
-/// Returns whether a character must be escaped: a control character, a Unicode separator of lines or paragraphs, or one that
-/// changes the direction of text.
+/// Returns whether a character must be escaped: a control character, a Unicode separator of lines or
+/// paragraphs, or one that changes the direction of text.
 fn is_control(character: char) -> bool {
     character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Returns the cell with an apostrophe before it if a spreadsheet would take it for a formula. A negative number stays as it is.
+/// Returns the cell with an apostrophe before it if a spreadsheet would take it for a formula. A negative
+/// number stays as it is.
 pub fn csv_cell(text: &str) -> Cow<'_, str> {
     let is_digits = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     let is_number = text.strip_prefix('-').is_some_and(is_digits);

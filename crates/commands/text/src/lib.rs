@@ -1,7 +1,9 @@
-//! Text as people write and read it. Every edge uses these functions, so that the same text means the same everywhere.
+//! Text as people write and read it. Every edge uses these functions, so that the same text means the same
+//! everywhere.
 //!
-//! Input: [`file`](mod@file) (byte order marks), [`parse_time`], [`any_case!`] (words of closed lists), [`nearest`] (typing errors).
-//! Output: [`printable`] (control characters), [`csv_cell`] (formulas), [`rfc3339`] (times).
+//! Input: [`file`](mod@file) (byte order marks), [`parse_time`], [`any_case!`] (words of closed lists),
+//! [`nearest`] (typing errors). Output: [`printable`] (control characters), [`csv_cell`] (formulas),
+//! [`rfc3339`] (times).
 
 pub mod closed_list;
 mod escape;

@@ -24,8 +24,8 @@ pub fn rfc3339_clamped(unix_ms: i64) -> String {
     humantime::format_rfc3339_millis(SystemTime::UNIX_EPOCH + since).to_string()
 }
 
-/// Parses a date, or a date and a time with an optional offset: `2026-12-01T08:00:00+02:00`. Seconds are optional, and the default
-/// offset is UTC.
+/// Parses a date, or a date and a time with an optional offset: `2026-12-01T08:00:00+02:00`. Seconds are
+/// optional, and the default offset is UTC.
 pub fn parse_time(text: &str) -> Option<SystemTime> {
     let text = text.to_ascii_uppercase();
 

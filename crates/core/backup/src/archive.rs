@@ -1,8 +1,8 @@
 //! Adds a restore point: decides what the repository lacks, stores it, and writes the point last.
 //!
-//! An [`Archive`] is the work of one run: each file that it stores is durable at once, and the next run uses it. If a run is
-//! killed, its last restore point is that of the run before. A run reads the files on which it builds, and fetches anew what is
-//! damaged or missing.
+//! An [`Archive`] is the work of one run: each file that it stores is durable at once, and the next run uses
+//! it. If a run is killed, its last restore point is that of the run before. A run reads the files on which
+//! it builds, and fetches anew what is damaged or missing.
 
 use std::sync::Arc;
 
@@ -61,8 +61,8 @@ pub struct Archive {
 }
 
 impl Repository {
-    /// Begins a run. Creates the repository if it does not exist. Refuses a cluster that is neither in the repository nor a
-    /// successor of one that is.
+    /// Begins a run. Creates the repository if it does not exist. Refuses a cluster that is neither in the
+    /// repository nor a successor of one that is.
     pub fn archive(&self, offer: Offer) -> Result<Archive, Error> {
         let held = self.cluster_ids()?;
         let is_known = |id: &ClusterId| held.contains(id);
@@ -102,8 +102,8 @@ impl Repository {
 }
 
 impl Archive {
-    /// Takes over the sound files of the last restore point, if the node still has the log after them. Records a gap if it no longer
-    /// has the entry after that point.
+    /// Takes over the sound files of the last restore point, if the node still has the log after them.
+    /// Records a gap if it no longer has the entry after that point.
     fn build_on(&mut self, last: &Point) {
         let first_on_node = self.offer.first_log_index;
         let first_needed = last.index + 1;
@@ -205,7 +205,8 @@ impl Archive {
     /// Returns the first and the last log entry that the repository lacks. Call it after the snapshot is
     /// stored.
     pub fn wanted_log(&self) -> Option<(u64, u64)> {
-        // The log before a new snapshot is archived too, so that every serial between two runs can be restored.
+        // The log before a new snapshot is archived too, so that every serial between two runs can be
+        // restored.
         let after_snapshot = self.snapshot.map(|snapshot| snapshot.index + 1);
         let from = self.next.or(after_snapshot).unwrap_or(0);
         let to = self.offer.position.index;

@@ -1,8 +1,10 @@
-//! Where the fencing tokens and the serials of a restored cluster begin, so that it never repeats one of another cluster.
+//! Where the fencing tokens and the serials of a restored cluster begin, so that it never repeats one of
+//! another cluster.
 //!
-//! A restore makes the beginning durable here before any node gets the state. So the same backup can be restored twice, and the
-//! second cluster has greater tokens and greater order ids than the first, even if that one made no backup. If the repository
-//! cannot be written, the operator passes the greatest token instead.
+//! A restore makes the beginning durable here before any node gets the state. So the same backup can be
+//! restored twice, and the second cluster has greater tokens and greater order ids than the first, even if
+//! that one made no backup. If the repository cannot be written, the operator passes the greatest token
+//! instead.
 
 use domain::{Epoch, Serial, Token};
 
@@ -54,7 +56,8 @@ impl Repository {
         // Each restore with a damaged record has skipped serials too, like this one.
         let serials_skipped = (unreadable_restores + 1) * SERIALS_SKIPPED;
 
-        // The numbers are from files. A sum that wraps around would repeat tokens; one that saturates is refused.
+        // The numbers are from files. A sum that wraps around would repeat tokens; one that saturates is
+        // refused.
         let serials_above = Serial(greatest_serial.saturating_add(serials_skipped));
         match Epoch::new(greatest_epoch.saturating_add(1)) {
             Some(epoch) if serials_above.0 <= SERIALS_MAX => Ok(Beginning { epoch, serials_above }),
@@ -62,8 +65,8 @@ impl Repository {
         }
     }
 
-    /// Reserves the beginning of a cluster that is about to be restored, durably. No other restore from this repository gets the
-    /// same epoch or a lower one.
+    /// Reserves the beginning of a cluster that is about to be restored, durably. No other restore from this
+    /// repository gets the same epoch or a lower one.
     pub fn begin(
         &self,
         id: ClusterId,

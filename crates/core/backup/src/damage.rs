@@ -1,7 +1,7 @@
 //! Finds damaged and missing files without reading the data, and the restore points that they cost.
 //!
-//! Restoring and pruning depend on the results. Only a verification and a backup run find damage in the middle of a snapshot or a
-//! log file.
+//! Restoring and pruning depend on the results. Only a verification and a backup run find damage in the
+//! middle of a snapshot or a log file.
 
 use std::collections::BTreeMap;
 
@@ -61,7 +61,8 @@ impl Repository {
         None
     }
 
-    /// Returns the number of history files of a restore point that do not exist. Its state can be restored without them.
+    /// Returns the number of history files of a restore point that do not exist. Its state can be restored
+    /// without them.
     pub fn history_files_missing(&self, point: &Point) -> Result<usize, Error> {
         let names = self.list(&point.cluster_id.to_string())?;
         Ok((1..=point.history_files)

@@ -1,7 +1,8 @@
-//! JSON files with a checksum: the restore points and the list of clusters. People can read them, and tools like `jq`.
+//! JSON files with a checksum: the restore points and the list of clusters. People can read them, and tools
+//! like `jq`.
 //!
-//! The last field is `checksum`, the 64-bit xxh3 of all text before it. A wrong checksum, or a format that this build does not
-//! know, is an error that names the file.
+//! The last field is `checksum`, the 64-bit xxh3 of all text before it. A wrong checksum, or a format that
+//! this build does not know, is an error that names the file.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

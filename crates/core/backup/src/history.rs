@@ -1,7 +1,7 @@
 //! History files of a repository, verified against the hash chain of a state.
 //!
-//! The state lists only the latest files. An older one is described by its own head, and the file after it must continue its
-//! chain. A damaged file is an error; the others are still returned.
+//! The state lists only the latest files. An older one is described by its own head, and the file after it
+//! must continue its chain. A damaged file is an error; the others are still returned.
 
 use bytes::Bytes;
 use domain::{HistoryRecord, State};

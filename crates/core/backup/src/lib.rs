@@ -1,10 +1,11 @@
-//! Repositories of backups: one directory with the restore points, snapshots, archived log and history files of a cluster and of
-//! its successors.
+//! Repositories of backups: one directory with the restore points, snapshots, archived log and history files
+//! of a cluster and of its successors.
 //!
-//! `command/backup` in `tenure` asks a node for the data and writes it here, and restores a state from here. This crate does no
-//! network and reads no clock: the time and a random number come in as arguments. It never changes a sound file that has its final
-//! name, so any number of processes and machines can use one repository at a time. A damaged or missing file costs only the restore
-//! points that need it, and the error names it.
+//! `command/backup` in `tenure` asks a node for the data and writes it here, and restores a state from here.
+//! This crate does no network and reads no clock: the time and a random number come in as arguments. It never
+//! changes a sound file that has its final name, so any number of processes and machines can use one
+//! repository at a time. A damaged or missing file costs only the restore points that need it, and the error
+//! names it.
 //!
 //! ```text
 //! clusters/<epoch>-<cluster id>.json       one for each cluster, with the token epoch that its restore began; 000 for none
@@ -15,13 +16,13 @@
 //! <cluster id>/latest.json                 the name of the last restore point, so that a missing one is noticed
 //! ```
 //!
-//! Every file has checksums over all of its bytes, and every JSON file a `format`. Later builds read format 1 for ever: new fields
-//! have a default, and what an older build must not ignore gets the next number.
+//! Every file has checksums over all of its bytes, and every JSON file a `format`. Later builds read format 1
+//! for ever: new fields have a default, and what an older build must not ignore gets the next number.
 //!
-//! In reading order: `repository` (directory, clusters), `point` (restore points), `log_file`, `archive` (adds a restore
-//! point), `target` and `replay` (the state at any position), `beginning` (tokens and order ids after a restore), `logins` (revocations),
-//! `history`, `damage`, `verify`, `prune`; `document` (JSON with a checksum), `error`,
-//! [`limits`].
+//! In reading order: `repository` (directory, clusters), `point` (restore points), `log_file`, `archive`
+//! (adds a restore point), `target` and `replay` (the state at any position), `beginning` (tokens and order
+//! ids after a restore), `logins` (revocations), `history`, `damage`, `verify`, `prune`; `document` (JSON
+//! with a checksum), `error`, [`limits`].
 
 mod archive;
 mod beginning;

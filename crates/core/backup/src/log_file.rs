@@ -4,7 +4,8 @@
 //! entry   term u64 | index u64 | length u32 | payload, as the log of a node holds it      (little-endian)
 //! ```
 //!
-//! The id of the block file is that of the first entry. An entry that does not follow on the one before is refused.
+//! The id of the block file is that of the first entry. An entry that does not follow on the one before is
+//! refused.
 
 use bytes::{Buf, Bytes, BytesMut};
 use store::limits::SNAPSHOT_BLOCK_BYTES_MAX;

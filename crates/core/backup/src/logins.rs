@@ -1,6 +1,7 @@
 //! Keeps revoked logins out of a state that is restored from before their revocation.
 //!
-//! A restore does this before it sends the state. A revocation after the last restore point is unknown here, and is lost.
+//! A restore does this before it sends the state. A revocation after the last restore point is unknown here,
+//! and is lost.
 
 use std::sync::Arc;
 
@@ -15,12 +16,14 @@ use crate::{Error, Replayed, Target};
 pub struct KeptOut {
     /// One line for each user, password and access token that has changed.
     pub changes: Vec<String>,
-    /// Causes for which the last state of a cluster is unknown, so that logins which were revoked in it can work again.
+    /// Causes for which the last state of a cluster is unknown, so that logins which were revoked in it can
+    /// work again.
     pub unknown: Vec<Error>,
 }
 
 impl Repository {
-    /// Removes the users, passwords and access tokens that the last state of the same cluster, or of a later one, no longer has.
+    /// Removes the users, passwords and access tokens that the last state of the same cluster, or of a later
+    /// one, no longer has.
     pub fn keep_out_revoked(&self, restored: &mut Replayed) -> Result<KeptOut, Error> {
         let origins = self.origins()?;
         let restored_serial = restored.state.serial();
@@ -99,8 +102,8 @@ fn with_access(state: &State, access: Access) -> State {
     State::from_image(image, digest).expect("the digest was just computed")
 }
 
-/// Applies the revocations of `later` to the logins up to the serial `inherited`. Returns the changes. With `has_forked`, `later`
-/// descends from an earlier state, so its password of a user can be the older one.
+/// Applies the revocations of `later` to the logins up to the serial `inherited`. Returns the changes. With
+/// `has_forked`, `later` descends from an earlier state, so its password of a user can be the older one.
 fn revoke(access: &mut Access, later: &Access, inherited: Serial, has_forked: bool) -> Vec<String> {
     let has_admin = |access: &Access| access.users.values().any(|user| user.rights.role == Role::Admin);
     let had_admin = has_admin(access);

@@ -1,7 +1,7 @@
 //! Restore points: each names a position of the log, and the files that lead to it.
 //!
-//! A restore point is written at the end of each run, after all files that it names. Only the parsing of ids, numbers and times
-//! can fail.
+//! A restore point is written at the end of each run, after all files that it names. Only the parsing of ids,
+//! numbers and times can fail.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,9 +1,9 @@
 //! Removes old restore points, and the files that no other one needs.
 //!
-//! The last restore point of each cluster stays, and the last one that has all its files. So does every file on which a run that
-//! works at the same time can build. Points are removed first, and their files after that: if it is interrupted, the next call
-//! goes on. Sealed history files stay as long as their cluster: they hold the closed orders and the audit, and every later state
-//! names them.
+//! The last restore point of each cluster stays, and the last one that has all its files. So does every file
+//! on which a run that works at the same time can build. Points are removed first, and their files after
+//! that: if it is interrupted, the next call goes on. Sealed history files stay as long as their cluster:
+//! they hold the closed orders and the audit, and every later state names them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The state of a cluster at any archived position: a snapshot, and the log after it, applied as every node applied it.
+//! The state of a cluster at any archived position: a snapshot, and the log after it, applied as every node
+//! applied it.
 //!
 //! On the way, the state is compared with the last restore point at or before the target. A difference is an
 //! error: a wrong state is never restored.

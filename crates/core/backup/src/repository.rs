@@ -1,8 +1,8 @@
 //! The directory of a repository: the clusters in it and their restore points.
 //!
-//! All other files of this crate read and write through it. A file gets its final name only when it is complete and durable, so a
-//! run that is killed at any point leaves nothing but a temporary file, which a later run removes. A JSON file that cannot be
-//! read is skipped, and reported as damage.
+//! All other files of this crate read and write through it. A file gets its final name only when it is
+//! complete and durable, so a run that is killed at any point leaves nothing but a temporary file, which a
+//! later run removes. A JSON file that cannot be read is skipped, and reported as damage.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,7 +1,7 @@
 //! The position to restore, and the restore points from which it is reached.
 //!
-//! The result is the [`Route`] that a replay follows. A target that no backup holds is refused, and the error names what there
-//! is.
+//! The result is the [`Route`] that a replay follows. A target that no backup holds is refused, and the error
+//! names what there is.
 
 use std::fmt;
 
@@ -20,8 +20,8 @@ pub enum Target {
     Time(Timestamp),
 }
 
-/// Route to a target: the state of `base`, then the log of `end` up to the target. Both are the same if the target is a restore
-/// point.
+/// Route to a target: the state of `base`, then the log of `end` up to the target. Both are the same if the
+/// target is a restore point.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Route<'a> {
     pub(crate) base: &'a Point,
@@ -39,8 +39,8 @@ impl fmt::Display for Target {
 }
 
 impl Target {
-    /// Finds the route to the target. If two clusters hold a time, the later one is chosen. `clusters` is not empty, and sorted
-    /// like those of a repository.
+    /// Finds the route to the target. If two clusters hold a time, the later one is chosen. `clusters` is not
+    /// empty, and sorted like those of a repository.
     pub(crate) fn route<'a>(&self, clusters: &'a [Cluster]) -> Result<Route<'a>, Error> {
         let Some(cluster) = clusters.iter().rev().find(|cluster| self.is_within(&cluster.points)) else {
             let ranges: Vec<String> = clusters.iter().filter_map(describe_range).collect();

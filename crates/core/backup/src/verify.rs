@@ -1,7 +1,9 @@
-//! Verifies a repository: reads every byte of every file, replays the whole archived log, and compares digests.
+//! Verifies a repository: reads every byte of every file, replays the whole archived log, and compares
+//! digests.
 //!
-//! `tenure backup verify` can run, for example, after each run on a machine that serves no clients. The first fault ends it, and
-//! the error names the file. A run that was killed leaves files that no restore point names. They are no fault, and are counted.
+//! `tenure backup verify` can run, for example, after each run on a machine that serves no clients. The first
+//! fault ends it, and the error names the file. A run that was killed leaves files that no restore point
+//! names. They are no fault, and are counted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +44,8 @@ impl Repository {
         Ok(verified)
     }
 
-    /// Checks that all JSON files can be read, and that every cluster from which another was restored is listed.
+    /// Checks that all JSON files can be read, and that every cluster from which another was restored is
+    /// listed.
     fn verify_origins(&self) -> Result<(), Error> {
         if let Some(error) = self.unreadable()?.into_iter().next() {
             return Err(error);

@@ -2,8 +2,8 @@
 //!
 //! No crate below `node` creates any of these by itself, so that a simulation can supply its own.
 //!
-//! The node implements them, and passes them in at the start. The end of the process is `crash`: this crate and the log writer
-//! call it when the node cannot go on. A supervisor then restarts the node.
+//! The node implements them, and passes them in at the start. The end of the process is `crash`: this crate
+//! and the log writer call it when the node cannot go on. A supervisor then restarts the node.
 
 use std::fmt;
 use std::future::Future;
@@ -22,8 +22,8 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 pub trait Clock: Send + Sync + 'static {
     /// Returns nanoseconds of CLOCK_MONOTONIC_RAW. No time daemon adjusts it, so leases are measured with it.
     fn monotonic_ns(&self) -> u64;
-    /// Returns nanoseconds since 1970. For people, for the audit, and to convert a client's wall-clock expiry into a
-    /// duration and back.
+    /// Returns nanoseconds since 1970. For people, for the audit, and to convert a client's wall-clock expiry
+    /// into a duration and back.
     fn wall_ns(&self) -> i64;
     /// Returns milliseconds since 1970, rounded down.
     fn wall_ms(&self) -> i64 {
@@ -63,7 +63,8 @@ pub struct Remote {
     pub requested: Requested,
 }
 
-/// Whether a connection has sent a request. Its server sets it; a listener at its limit closes only connections without one.
+/// Whether a connection has sent a request. Its server sets it; a listener at its limit closes only
+/// connections without one.
 #[derive(Clone, Debug, Default)]
 pub struct Requested(Arc<AtomicBool>);
 
@@ -119,8 +120,8 @@ pub trait Spawn: Send + Sync + 'static {
     fn task(&self, name: &'static str, task: BoxFuture<'static, ()>);
     /// Runs work that keeps a CPU or a disk busy for long, such as reading and writing snapshots.
     fn blocking(&self, name: &'static str, work: Box<dyn FnOnce() + Send>);
-    /// Runs the log writer, the single owner of the log's files. It gets a thread of its own, so that a sync holds up
-    /// nothing else.
+    /// Runs the log writer, the single owner of the log's files. It gets a thread of its own, so that a sync
+    /// holds up nothing else.
     fn log_writer(&self, writer: store::Writer);
 }
 
@@ -139,8 +140,8 @@ impl Environment {
         self.spawn.task(name, Box::pin(task));
     }
 
-    /// Runs `work` in the background and returns its result; `None` if the work was dropped, which happens only when
-    /// the process ends.
+    /// Runs `work` in the background and returns its result; `None` if the work was dropped, which happens
+    /// only when the process ends.
     pub(crate) async fn blocking<T: Send + 'static>(
         &self,
         name: &'static str,

@@ -1,12 +1,12 @@
 //! Errors of this crate. A variant tells the caller what to do next.
 //!
-//! `api`, `http` and `redis` turn the first three types into answers to their clients, with a reason code or a Redis
-//! error. An [`Error`] ends the start of a node, or a command on a stopped node.
+//! `api`, `http` and `redis` turn the first three types into answers to their clients, with a reason code or
+//! a Redis error. An [`Error`] ends the start of a node, or a command on a stopped node.
 
 use domain::{FeatureLevel, NodeId};
 
-/// A proposal without an outcome. Every error but [`ProposeError::Unknown`] means that the command was certainly not
-/// executed.
+/// A proposal without an outcome. Every error but [`ProposeError::Unknown`] means that the command was
+/// certainly not executed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     #[error("no leader was reachable in time; the command was not executed")]

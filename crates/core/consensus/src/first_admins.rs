@@ -14,7 +14,8 @@ use domain::{
     TokenHash, User, UserName,
 };
 
-/// Action of the audit record by which a history remembers the token of a first admin. It is stored, and must not change.
+/// Action of the audit record by which a history remembers the token of a first admin. It is stored, and must
+/// not change.
 pub(crate) const AUDIT_ACTION: &str = "first admin";
 
 /// Feature level of the first build that knows first admins. An initial member with an older build would be
@@ -68,8 +69,8 @@ impl FirstAdmins {
 
     /// Returns the actions that add the admins to `access`, and enforce permissions.
     ///
-    /// `remembered` has the subjects of the history's records of [`AUDIT_ACTION`]. If the history is incomplete it is `None`,
-    /// and no token is added: each may have been revoked.
+    /// `remembered` has the subjects of the history's records of [`AUDIT_ACTION`]. If the history is
+    /// incomplete it is `None`, and no token is added: each may have been revoked.
     pub(crate) fn admission(
         &self,
         access: &Access,
@@ -87,7 +88,8 @@ impl FirstAdmins {
             let is_valid = access.tokens.contains_key(hash);
             let is_new = !is_valid && remembered.is_some_and(|subjects| !subjects.contains(&subject));
 
-            // A user of the same name with a lower role is another person, and its logins must not become an admin's.
+            // A user of the same name with a lower role is another person, and its logins must not become an
+            // admin's.
             let role = access.users.get(user).map(|namesake| namesake.rights.role);
             let is_added = is_new && role.is_none_or(|role| role == Role::Admin);
 
@@ -119,7 +121,8 @@ impl FirstAdmins {
     }
 }
 
-/// Returns the name of a token in the audit history: the beginning of its hash. It is stored, and must not change.
+/// Returns the name of a token in the audit history: the beginning of its hash. It is stored, and must not
+/// change.
 fn audit_subject(hash: &TokenHash) -> String {
     let beginning = hash.0.first_chunk().expect("a hash has 32 bytes");
     format!("token with the SHA-256 {:016x}…", u64::from_be_bytes(*beginning))

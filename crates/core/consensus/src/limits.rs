@@ -1,7 +1,8 @@
 //! Every limit and timeout of this crate, with its reason.
 //!
-//! The other files of this crate apply them. A client that meets a limit gets *overloaded* or *too large*, and its
-//! command was not executed. After a timeout it gets *no quorum*, or *unknown* if the command may have been executed.
+//! The other files of this crate apply them. A client that meets a limit gets *overloaded* or *too large*,
+//! and its command was not executed. After a timeout it gets *no quorum*, or *unknown* if the command may
+//! have been executed.
 
 use std::time::Duration;
 
@@ -18,8 +19,8 @@ pub const ENTRIES_IN_FLIGHT_MAX: usize = 2;
 /// Commands that entered at this node and have no answer yet. Beyond this a proposal is refused as overload.
 pub const COMMANDS_WAITING_MAX: usize = 65_536;
 
-/// Bytes of those commands, counted as for [`BATCH_BYTES_MAX`]: enough for the most commands at 1 KiB each. As many
-/// commands with the longest values would take 4 GiB.
+/// Bytes of those commands, counted as for [`BATCH_BYTES_MAX`]: enough for the most commands at 1 KiB each.
+/// As many commands with the longest values would take 4 GiB.
 pub const COMMANDS_WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Submissions in the queue for a leader's next entry.
@@ -28,12 +29,13 @@ pub const SUBMISSIONS_WAITING_MAX: usize = 4096;
 /// Bytes of the commands in that queue: 64 full entries, about a second of a leader's work.
 pub const SUBMISSIONS_WAITING_BYTES_MAX: usize = 64 * BATCH_BYTES_MAX;
 
-/// Authorised orders and cancels that the controller has not taken yet. It takes them at once; if it does not, proposals wait.
+/// Authorised orders and cancels that the controller has not taken yet. It takes them at once; if it does
+/// not, proposals wait.
 pub const AUTHORIZED_WAITING_MAX: usize = 4096;
 
-/// How long a command without room in the deduplication table waits before it is refused as overload. A desk that
-/// writes more than 100,000 times a second for ten seconds is slowed down; one that writes twice as much is refused.
-/// The wait is so short that most of [`LEADER_WAIT`] is left for a change of leader.
+/// How long a command without room in the deduplication table waits before it is refused as overload. A desk
+/// that writes more than 100,000 times a second for ten seconds is slowed down; one that writes twice as much
+/// is refused. The wait is so short that most of [`LEADER_WAIT`] is left for a change of leader.
 pub const ROOM_WAIT: Duration = Duration::from_secs(1);
 
 /// Pause between two checks for room in the deduplication table.
@@ -42,30 +44,30 @@ pub const ROOM_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// Quorum rounds for reads in flight at a time. Each serves every read that waited when it began.
 pub const READ_ROUNDS_MAX: usize = 2;
 
-/// Quorum rounds sent to one voter before it has answered the first of them. Of the rounds after these only the newest
-/// is sent, which stands for all.
+/// Quorum rounds sent to one voter before it has answered the first of them. Of the rounds after these only
+/// the newest is sent, which stands for all.
 pub const CONFIRMS_UNANSWERED_MAX: usize = 2;
 
 /// Reads waiting for a quorum round.
 pub const READS_WAITING_MAX: usize = 16_384;
 
-/// How long a request that was certainly not executed waits for a leader: about two slow elections. A node that has reached no leader
-/// for this time refuses new requests at once.
+/// How long a request that was certainly not executed waits for a leader: about two slow elections. A node
+/// that has reached no leader for this time refuses new requests at once.
 pub const LEADER_WAIT: Duration = Duration::from_secs(3);
 
-/// How long the log may take for an operator's act that restricts trading before all trading at this node stops: longer than
-/// an election, so that an act under a quorum stops nothing else.
+/// How long the log may take for an operator's act that restricts trading before all trading at this node
+/// stops: longer than an election, so that an act under a quorum stops nothing else.
 pub const ACT_WAIT: Duration = Duration::from_secs(1);
 
-/// How long a command that may have been executed is followed up before its outcome is reported as unknown. By then its
-/// `valid_until` has passed too, unless the log's clock stood still.
+/// How long a command that may have been executed is followed up before its outcome is reported as unknown.
+/// By then its `valid_until` has passed too, unless the log's clock stood still.
 pub const OUTCOME_WAIT: Duration = Duration::from_millis(domain::limits::VALID_MS);
 
 /// How long a member may take to describe itself. After that it counts as silent, and no change relies on it.
 pub const DESCRIBE_WAIT: Duration = Duration::from_secs(1);
 
-/// How long an empty node refuses to initialise a cluster after another one has called it as a member. Every member calls once in
-/// [`SURVEY_INTERVAL`].
+/// How long an empty node refuses to initialise a cluster after another one has called it as a member. Every
+/// member calls once in [`SURVEY_INTERVAL`].
 pub const CLAIM_TIMEOUT: Duration = SURVEY_INTERVAL.saturating_mul(2);
 
 /// Time for a member's status, beyond its quorum round. After that a diagnosis reports it as silent.
@@ -83,7 +85,8 @@ pub const SILENT_HEARTBEATS_MAX: u32 = 6;
 /// Interval at which a follower that suspects its leader asks the other voters.
 pub const SUSPICION_INTERVAL: Duration = Duration::from_millis(10);
 
-/// First pause between two probes of a leader whose stream has ended. It doubles until the leader is heard again.
+/// First pause between two probes of a leader whose stream has ended. It doubles until the leader is heard
+/// again.
 pub const PROBE_PAUSE_MIN: Duration = Duration::from_millis(1);
 
 /// Time limit for a new connection to a peer.
@@ -93,15 +96,17 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 pub const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Requests on one connection that a peer has canceled before this node handled them. Beyond this the connection is
-/// closed as an attack. A node that was frozen for ten seconds finds some 200 canceled heartbeats.
+/// Requests on one connection that a peer has canceled before this node handled them. Beyond this the
+/// connection is closed as an attack. A node that was frozen for ten seconds finds some 200 canceled
+/// heartbeats.
 pub const RESET_STREAMS_MAX: usize = 2000;
 
-/// Largest message between peers: one replicated batch of entries, each at most one payload of the log, or the answers
-/// to one batch of commands.
+/// Largest message between peers: one replicated batch of entries, each at most one payload of the log, or
+/// the answers to one batch of commands.
 pub const PEER_MESSAGE_BYTES_MAX: usize = 96 * 1024 * 1024;
 
-/// Maximum bytes of the values in the answers to one forwarded batch. Only a single client's commands may exceed it.
+/// Maximum bytes of the values in the answers to one forwarded batch. Only a single client's commands may
+/// exceed it.
 pub const BATCH_ANSWER_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// Entries in one message to a follower.
@@ -113,22 +118,23 @@ pub const REPLICATION_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Time for which a commit waits for the next entries to a follower, unless a client there waits for it.
 pub const COMMIT_NEWS_DELAY: Duration = Duration::from_millis(1);
 
-/// Pause between two messages with entries, or two quorum rounds, to a follower that a majority did not need last time. It is the
-/// longest delay of a request if the faster follower stalls.
+/// Pause between two messages with entries, or two quorum rounds, to a follower that a majority did not need
+/// last time. It is the longest delay of a request if the faster follower stalls.
 pub const SPARE_FOLLOWER_PAUSE: Duration = Duration::from_millis(2);
 
-/// Both of these last until this long after the last message while nobody needs the next one. A longer pause would save little more,
-/// and leave more acknowledged writes on only a majority of the nodes.
+/// Both of these last until this long after the last message while nobody needs the next one. A longer pause
+/// would save little more, and leave more acknowledged writes on only a majority of the nodes.
 pub const LONG_FOLLOWER_PAUSE: Duration = Duration::from_millis(10);
 
-/// Time after which a commit or a quorum round is late, and ends that long pause. The timers of the runtime are no finer.
+/// Time after which a commit or a quorum round is late, and ends that long pause. The timers of the runtime
+/// are no finer.
 pub const MAJORITY_LATE_AFTER: Duration = Duration::from_millis(1);
 
 /// Bytes of log read at once to be applied.
 pub const APPLY_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// Bytes of events that wait to be handed out on this node. Another thread takes them within milliseconds. Beyond this
-/// limit that thread is stuck, and listeners lose the events.
+/// Bytes of events that wait to be handed out on this node. Another thread takes them within milliseconds.
+/// Beyond this limit that thread is stuck, and listeners lose the events.
 pub const JOURNAL_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// A snapshot install may take this long. It must exceed the worst install: a sender that gives up earlier
@@ -154,15 +160,16 @@ pub const RESTORE_ELECTION_WAIT: Duration = Duration::from_secs(10);
 pub const HISTORY_PAUSE_MIN: Duration = Duration::from_secs(1);
 pub const HISTORY_PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// Files of closed orders that were sealed here and not yet indexed, and whose orders are kept in memory: 8 MiB each,
-/// by the size that orders count for. Beyond this, queries of the history fail until the oldest files are indexed.
+/// Files of closed orders that were sealed here and not yet indexed, and whose orders are kept in memory: 8
+/// MiB each, by the size that orders count for. Beyond this, queries of the history fail until the oldest
+/// files are indexed.
 pub const ARCHIVE_FILES_AT_HAND_MAX: usize = 16;
 
 /// Bytes of history that are read for one page, which also limits the size of a page.
 pub const ARCHIVE_PAGE_BYTES_MAX: usize = 1024 * 1024;
 
-/// Files that are read whole to find the changes after a serial, or for one page of the audit history: up to 65,536
-/// records.
+/// Files that are read whole to find the changes after a serial, or for one page of the audit history: up to
+/// 65,536 records.
 pub const ARCHIVE_FILES_AFTER_MAX: usize = 16;
 
 /// Orders that are read to find the one for a key: orders that were denied under the key came before it.
@@ -171,17 +178,17 @@ pub const ARCHIVE_KEY_ORDERS_MAX: usize = 16;
 /// Pause before the history index is tried again, after the index or a file could not be used.
 pub const INDEX_PAUSE: Duration = Duration::from_secs(5);
 
-/// Interval between two updates of the state store. A restart applies what was applied since the last one, and up to
-/// another second after a kill, because the store flushes that often. At full load, applying one second of entries
-/// takes less than a second.
+/// Interval between two updates of the state store. A restart applies what was applied since the last one,
+/// and up to another second after a kill, because the store flushes that often. At full load, applying one
+/// second of entries takes less than a second.
 pub const STATE_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Changed rows in one interval above which the state store lags. Writing this number was measured to take 0.1 to
-/// 0.15 s of CPU time, 5 ms of it on the thread of Raft.
+/// Changed rows in one interval above which the state store lags. Writing this number was measured to take
+/// 0.1 to 0.15 s of CPU time, 5 ms of it on the thread of Raft.
 pub const STATE_ROWS_PER_WRITE_MAX: u64 = 8192;
 
-/// Entries without a changed row, mostly idle ticks, after which the state store gets the new log position. Applying
-/// them again takes no noticeable time.
+/// Entries without a changed row, mostly idle ticks, after which the state store gets the new log position.
+/// Applying them again takes no noticeable time.
 pub const STATE_ENTRIES_BEHIND_MAX: u64 = 64;
 
 /// Rows of the state that are encoded and written at a time. A million at once would take some 300 MB.
@@ -196,12 +203,12 @@ pub const STATE_REBUILD_INTERVAL: Duration = Duration::from_secs(60);
 /// Assumed speed of such a write: half of that which was measured for [`STATE_ROWS_PER_WRITE_MAX`].
 pub const STATE_REBUILD_ROWS_PER_SECOND: u64 = 32_768;
 
-/// Rows above which a node that stops does not write its whole state: that would take more than a second of CPU
-/// time, which may be scarce.
+/// Rows above which a node that stops does not write its whole state: that would take more than a second of
+/// CPU time, which may be scarce.
 pub const STATE_ROWS_LAST_MAX: usize = domain::limits::TOUCHED_ROWS_MAX;
 
-/// How long a node that stops waits for its state store. After that the store stays behind, and the next start applies
-/// more of the log.
+/// How long a node that stops waits for its state store. After that the store stays behind, and the next
+/// start applies more of the log.
 pub const STATE_FINISH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Longest time between two ticks of the leader.
@@ -217,15 +224,16 @@ const _: () = assert!(TICK_LEASES.as_millis() < domain::limits::PAUSE_MS_MAX as 
 /// How often the leader compares its wall clock with the one in the log.
 pub const WALL_CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Drift of the wall clock in the log at which the leader corrects it. A quartz that is off by 50 ppm reaches it in 83 minutes.
+/// Drift of the wall clock in the log at which the leader corrects it. A quartz that is off by 50 ppm reaches
+/// it in 83 minutes.
 pub const WALL_CLOCK_DRIFT_MS_MAX: u64 = 250;
 
 /// Entries, and time of activity, between two checkpoints.
 pub const CHECKPOINT_ENTRIES: u64 = 10_000;
 pub const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A voter is down if it has acknowledged no entry that is younger than this. An idle leader proposes an entry each
-/// [`TICK_IDLE`].
+/// A voter is down if it has acknowledged no entry that is younger than this. An idle leader proposes an
+/// entry each [`TICK_IDLE`].
 pub const VOTER_SILENT_MAX: Duration = Duration::from_secs(3);
 
 /// How long a new leader reports nothing about the voters: their first acknowledgements are on their way.
@@ -246,7 +254,8 @@ pub const SURVEY_INTERVAL: Duration = Duration::from_secs(5);
 /// Wall clocks that differ by more are not set by a time service.
 pub const CLOCK_DIFFERENCE_MAX_MS: u64 = 250;
 
-/// Timeout of a member's answer if it must first try its routes and keys. A probe of an exchange fails after 2 s.
+/// Timeout of a member's answer if it must first try its routes and keys. A probe of an exchange fails after
+/// 2 s.
 pub const VERIFY_WAIT: Duration = Duration::from_secs(3);
 
 /// Time for a new leader to take over in a planned hand-over before the next follower is tried.
@@ -255,20 +264,24 @@ pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a leader that hands over waits for the exchange's answers to the orders that it has sent.
 pub const HAND_OVER_ANSWER_WAIT: Duration = Duration::from_secs(1);
 
-/// How long its successor holds back orders whose account or symbol it has not opened yet. Both waits end within [`LEADER_WAIT`], so
-/// that such an order is refused for its trading block, and not for lack of a leader.
+/// How long its successor holds back orders whose account or symbol it has not opened yet. Both waits end
+/// within [`LEADER_WAIT`], so that such an order is refused for its trading block, and not for lack of a
+/// leader.
 pub const HAND_OVER_OPENING_WAIT: Duration = Duration::from_millis(1800);
 
 const _: () =
     assert!(HAND_OVER_ANSWER_WAIT.as_millis() + HAND_OVER_OPENING_WAIT.as_millis() < LEADER_WAIT.as_millis());
 
-/// Time for which a node that was handed leadership keeps it, however slow it is: each hand-over delays all clients.
+/// Time for which a node that was handed leadership keeps it, however slow it is: each hand-over delays all
+/// clients.
 pub const HAND_OVER_COOLDOWN: Duration = Duration::from_secs(60);
 
-/// Commit time from which a leader is slow, in heartbeat intervals. These grow with the distance between the nodes.
+/// Commit time from which a leader is slow, in heartbeat intervals. These grow with the distance between the
+/// nodes.
 pub const SLOW_COMMIT_HEARTBEATS: u32 = 2;
 
-/// How long a leader must be slow before it hands over, or is named in the status. Each follower has measured its own times by then.
+/// How long a leader must be slow before it hands over, or is named in the status. Each follower has measured
+/// its own times by then.
 pub const SLOW_FOR: Duration = Duration::from_secs(6);
 
 /// Factor by which a follower must be faster than a slow leader to get leadership.
@@ -283,10 +296,12 @@ pub const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 /// Time without a finished write after which the disk counts as hung: the node does not lead any more.
 pub const DISK_STALL_MAX: Duration = Duration::from_secs(2);
 
-/// Time without a finished write after which the node ends its process, so that its supervisor and its clients notice.
+/// Time without a finished write after which the node ends its process, so that its supervisor and its
+/// clients notice.
 pub const DISK_STALL_FATAL: Duration = Duration::from_secs(60);
 
-/// Time without a newly applied entry after which a node serves no requests. An idle leader commits one each [`TICK_IDLE`].
+/// Time without a newly applied entry after which a node serves no requests. An idle leader commits one each
+/// [`TICK_IDLE`].
 pub const COMMIT_PAUSE_MAX: Duration = Duration::from_secs(3);
 
 /// Interval at which a node tells the others of its standbys, while it has any.
@@ -304,46 +319,56 @@ pub const STANDBY_NAME_BYTES_MAX: usize = 256;
 /// Length of a text with which a standby or a holder describes its condition. A longer one is cut.
 pub const STANDBY_TEXT_BYTES_MAX: usize = 512;
 
-/// Pause between two attempts to fill the gaps in a node's samples from the other members, and the wait for each of them.
+/// Pause between two attempts to fill the gaps in a node's samples from the other members, and the wait for
+/// each of them.
 pub const SAMPLE_FETCH_INTERVAL: Duration = Duration::from_secs(15);
 pub const SAMPLE_FETCH_WAIT: Duration = Duration::from_secs(5);
 
 /// Maximum size of the samples in one answer to another member. The rest follows with its next attempt.
 pub const SAMPLE_FETCH_BYTES_MAX: usize = 1024 * 1024;
 
-/// Maximum size of the file in which a node keeps its samples for charts. Beyond it the finest steps are left out.
+/// Maximum size of the file in which a node keeps its samples for charts. Beyond it the finest steps are left
+/// out.
 pub const SAMPLE_FILE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Maximum number of unanswered orders whose latency a node measures. Beyond it the oldest is not counted.
 pub const TIMED_ORDERS_MAX: usize = 16_384;
 
-/// How long there may be entries to apply without progress, while the process runs and installs no snapshot. After
-/// that, apply is stuck and the node ends itself.
+/// How long there may be entries to apply without progress, while the process runs and installs no snapshot.
+/// After that, apply is stuck and the node ends itself.
 pub const APPLY_STUCK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Pause between two checks whether the desk's trading day has begun: daily limits are reset within this time.
+/// Pause between two checks whether the desk's trading day has begun: daily limits are reset within this
+/// time.
 pub const DAY_LOOK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Maximum number of orders whose trace a node remembers, some 5 MB. Closed ones count too, because fills can follow the status.
+/// Maximum number of orders whose trace a node remembers, some 5 MB. Closed ones count too, because fills can
+/// follow the status.
 pub const TRACED_ORDERS_MAX: usize = 65_536;
 
-/// Memory that a busy node needs beside its state: for recent log entries, queues, and the cache of the state store.
+/// Memory that a busy node needs beside its state: for recent log entries, queues, and the cache of the state
+/// store.
 pub const MEMORY_BASE_BYTES: usize = 512 * 1024 * 1024;
 
-/// Memory that a node needs for each byte of the capacity of the state. With the three shares below the state can be half as large
-/// again, and a node has held up to 3.3 times its state while snapshots were written and installed.
+/// Memory that a node needs for each byte of the capacity of the state. With the three shares below the state
+/// can be half as large again, and a node has held up to 3.3 times its state while snapshots were written and
+/// installed.
 pub const MEMORY_PER_STATE_BYTE: usize = 5;
 
-/// The capacity is at least one of so many parts of a node's memory, so that a small node under little load keeps working.
+/// The capacity is at least one of so many parts of a node's memory, so that a small node under little load
+/// keeps working.
 pub const CAPACITY_PARTS_MAX: usize = 16;
 
-/// Writes in flight, exits and deduplication entries can each exceed the capacity by one of so many parts of it.
+/// Writes in flight, exits and deduplication entries can each exceed the capacity by one of so many parts of
+/// it.
 pub const IN_FLIGHT_PARTS: usize = 8;
 pub const EXIT_PARTS: usize = 4;
 pub const OUTCOME_PARTS: usize = 4;
 
-/// While the memory is full, a bot's exits can take as much of their reserve as is left free, and its state so many times as much.
+/// While the memory is full, a bot's exits can take as much of their reserve as is left free, and its state
+/// so many times as much.
 pub const STATE_ROOM_FACTOR: usize = 2;
 
-/// The same factor for a bot's stops. It is the larger one, so that a bot's saves leave room for its next stop.
+/// The same factor for a bot's stops. It is the larger one, so that a bot's saves leave room for its next
+/// stop.
 pub const STOP_ROOM_FACTOR: usize = 4;

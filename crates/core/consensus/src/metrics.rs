@@ -1,7 +1,7 @@
 //! Counters and gauges of this crate. The crate `node` exports them.
 //!
-//! The other files of this crate count here, and `metrics` in `node` reads the numbers whenever Prometheus asks. A restart begins
-//! at zero.
+//! The other files of this crate count here, and `metrics` in `node` reads the numbers whenever Prometheus
+//! asks. A restart begins at zero.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -86,8 +86,8 @@ pub struct Metrics {
     pub state_writes_put_off: Counter,
     /// Times that the whole state was written to the state store.
     pub state_rebuilds: Counter,
-    /// Times that the contents of the state store were discarded: at a start, because they could not be used, or
-    /// because this node's state is wrong.
+    /// Times that the contents of the state store were discarded: at a start, because they could not be used,
+    /// or because this node's state is wrong.
     pub state_discarded: Counter,
     /// Requests of peers that were refused because they were damaged, or meant for another cluster or node.
     pub peer_requests_refused: Counter,

@@ -1,7 +1,8 @@
-//! Settings of a node, such as heartbeat and election timeout, and the openraft configuration that follows from them.
+//! Settings of a node, such as heartbeat and election timeout, and the openraft configuration that follows
+//! from them.
 //!
-//! They come from the configuration file, and are converted for openraft at every start. If openraft rejects them, the node does
-//! not start.
+//! They come from the configuration file, and are converted for openraft at every start. If openraft rejects
+//! them, the node does not start.
 
 use std::time::Duration;
 
@@ -17,24 +18,26 @@ pub struct Options {
     pub timeouts: Timeouts,
     /// A snapshot is taken after this many entries.
     pub snapshot_entries: u64,
-    /// A snapshot is taken after this many bytes of log, or after as many as the last snapshot has if that is more.
+    /// A snapshot is taken after this many bytes of log, or after as many as the last snapshot has if that is
+    /// more.
     pub snapshot_bytes: u64,
     /// Memory that this node may use.
     pub memory_limit_bytes: usize,
     /// Version of the program, shown in the status.
     pub version: String,
-    /// The newest feature level that this node reports as readable. It is below [`FeatureLevel::NEWEST`] only in tests
-    /// of upgrades.
+    /// The newest feature level that this node reports as readable. It is below [`FeatureLevel::NEWEST`] only
+    /// in tests of upgrades.
     pub newest_level: FeatureLevel,
     /// Process id, shown in the status.
     pub pid: u32,
-    /// The admins of a cluster that this node initialises. If there are any, the node is closed until it is a member.
+    /// The admins of a cluster that this node initialises. If there are any, the node is closed until it is a
+    /// member.
     pub first_admins: FirstAdmins,
 }
 
-/// Timeouts that detect a failed leader. A follower suspects it after six heartbeats of silence. Unless a majority agrees, the
-/// follower stands for election after `election_max` plus a random time between `election_min` and `election_max`, so after
-/// 0.6 to 0.8 s with [`Timeouts::LAN`].
+/// Timeouts that detect a failed leader. A follower suspects it after six heartbeats of silence. Unless a
+/// majority agrees, the follower stands for election after `election_max` plus a random time between
+/// `election_min` and `election_max`, so after 0.6 to 0.8 s with [`Timeouts::LAN`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
     pub heartbeat: Duration,
@@ -68,8 +71,8 @@ impl Timeouts {
 }
 
 impl Options {
-    /// Returns the configuration of openraft. openraft must never purge the log by itself: entries below the last
-    /// snapshot are kept as long as the log's own limit in bytes allows. `housekeeping` purges them.
+    /// Returns the configuration of openraft. openraft must never purge the log by itself: entries below the
+    /// last snapshot are kept as long as the log's own limit in bytes allows. `housekeeping` purges them.
     pub(crate) fn raft_config(&self) -> Result<Config, Error> {
         let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let Timeouts { heartbeat, election_min, election_max } = self.timeouts;
@@ -82,7 +85,8 @@ impl Options {
             election_timeout_max: ms(election_max),
             // A node that alone has lost the leader must not raise the term, which would depose that leader.
             enable_pre_vote: Some(true),
-            // `leader/heartbeats.rs` sends the heartbeats, and `failover/timer.rs` switches the election timer on.
+            // `leader/heartbeats.rs` sends the heartbeats, and `failover/timer.rs` switches the election
+            // timer on.
             enable_tick: false,
             enable_elect: false,
             // A restarted leader has lost its stopwatch and its promises in flight: it must be elected again.

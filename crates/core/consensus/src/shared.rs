@@ -1,7 +1,7 @@
 //! State that the tasks of one node share.
 //!
-//! `Shared::crash` ends the process. `Shared::withdraw` takes the node out of service without ending it: its clients get an
-//! error, and it no longer leads.
+//! `Shared::crash` ends the process. `Shared::withdraw` takes the node out of service without ending it: its
+//! clients get an error, and it no longer leads.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
@@ -67,17 +67,19 @@ pub(crate) struct ExchangeAnswer {
     pub(crate) round_trip: Duration,
 }
 
-/// Counts this node's subscribers for each name. The number selects the family of names, whose meaning only the calling
-/// edge knows.
+/// Counts this node's subscribers for each name. The number selects the family of names, whose meaning only
+/// the calling edge knows.
 pub type SubscriberCounter = Arc<dyn Fn(u32, &[Arc<[u8]>]) -> Vec<u64> + Send + Sync>;
 
-/// The source of this node's status. It knows more than this crate: the desk, the exchanges and the certificates.
+/// The source of this node's status. It knows more than this crate: the desk, the exchanges and the
+/// certificates.
 pub trait StatusSource: Send + Sync {
     /// Returns the status, after a quorum round of at most `quorum_wait`.
     fn status(&self, quorum_wait: Duration) -> BoxFuture<'_, v1::StatusResponse>;
 }
 
-/// The part of a node that sends notifications. This crate carries its bytes between members, and does not read them.
+/// The part of a node that sends notifications. This crate carries its bytes between members, and does not
+/// read them.
 pub trait IncidentSource: Send + Sync {
     /// Takes the incidents that another member knows, and returns those of this node.
     fn share(&self, incidents: Vec<u8>) -> BoxFuture<'_, Vec<u8>>;
@@ -239,8 +241,8 @@ impl Shared {
         peer::Route { cluster_id: Bytes::copy_from_slice(&cluster_id), from: self.node.0, to: target }
     }
 
-    /// Returns the address of a member's peer port: the one that an operator has set, or else the one in the latest
-    /// membership applied here.
+    /// Returns the address of a member's peer port: the one that an operator has set, or else the one in the
+    /// latest membership applied here.
     pub(crate) fn peer_address(&self, node: NodeId) -> Option<String> {
         if let Some(contact) = self.moved.read().contacts.get(&node) {
             return Some(contact.peer.clone());
@@ -290,7 +292,8 @@ impl Shared {
         self.withdrawal.borrow().draining
     }
 
-    /// Returns whether a request would wait for a leader in vain: this node belongs to no cluster, or has reached none for 3 s.
+    /// Returns whether a request would wait for a leader in vain: this node belongs to no cluster, or has
+    /// reached none for 3 s.
     ///
     /// A joining node counts too: a request that was admitted with a token from its config file must never
     /// reach a running cluster.

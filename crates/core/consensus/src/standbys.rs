@@ -1,5 +1,5 @@
-//! Standbys, the clients that wait for a lease, and the reports of holders. They are not in the log, because each client gives a
-//! sign of life every few seconds.
+//! Standbys, the clients that wait for a lease, and the reports of holders. They are not in the log, because
+//! each client gives a sign of life every few seconds.
 //!
 //! A client announces itself at any node, which informs the others. So every node lists them all, also
 //! without a leader, and forgets one that has been silent for [`STANDBY_TIMEOUT`]. No grant of a lease
@@ -172,7 +172,8 @@ impl<K: Ord, T> Signs<K, T> {
         has_room
     }
 
-    /// Returns a message for each sign that the other nodes lack. `message` also gets the age of the sign in milliseconds.
+    /// Returns a message for each sign that the other nodes lack. `message` also gets the age of the sign in
+    /// milliseconds.
     fn take_news<M>(&self, message: impl Fn(&K, &T, u64) -> M) -> Vec<M> {
         let mut news = Vec::new();
         for (key, sign) in self.0.lock().iter_mut() {

@@ -30,8 +30,8 @@ impl Role {
     }
 }
 
-/// The status of a node in its own view. Leadership in it is a belief; [`Replica::read`](crate::Replica::read) proves
-/// it.
+/// The status of a node in its own view. Leadership in it is a belief;
+/// [`Replica::read`](crate::Replica::read) proves it.
 #[derive(Clone, Debug)]
 pub struct Status {
     pub node: NodeId,
@@ -53,11 +53,13 @@ pub struct Status {
     pub digest: Option<(u64, Digest)>,
     /// Last index at which each peer's log matches this leader's; `None` unless this node leads.
     pub replication: Option<BTreeMap<NodeId, Option<u64>>>,
-    /// Nodes that have durably acknowledged an entry of the last seconds to this leader; `None` unless this node leads.
+    /// Nodes that have durably acknowledged an entry of the last seconds to this leader; `None` unless this
+    /// node leads.
     pub up: Option<BTreeSet<NodeId>>,
     /// Whether this node leads a majority that is up, or hears from its leader.
     pub connected: bool,
-    /// Milliseconds by which the wall clocks of others are ahead of this leader's; empty unless this node leads.
+    /// Milliseconds by which the wall clocks of others are ahead of this leader's; empty unless this node
+    /// leads.
     pub clocks: BTreeMap<NodeId, i64>,
     pub members: Vec<Member>,
     pub draining: bool,

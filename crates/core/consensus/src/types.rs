@@ -1,7 +1,8 @@
-//! Types that openraft needs from this crate, and their conversion to our own formats. No type of openraft leaves this
-//! crate.
+//! Types that openraft needs from this crate, and their conversion to our own formats. No type of openraft
+//! leaves this crate.
 //!
-//! An entry that cannot be decoded is an error: from the log it ends the process, and from a peer it is refused.
+//! An entry that cannot be decoded is an error: from the log it ends the process, and from a peer it is
+//! refused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -31,8 +32,8 @@ pub(crate) type Entry = EntryOf<TypeConfig>;
 pub(crate) type StoredMembership = StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = SnapshotMetaOf<TypeConfig>;
 
-/// A batch of commands with its timestamp. It is encoded once, where it was proposed: the same bytes go to the log,
-/// over the wire, and into `apply`.
+/// A batch of commands with its timestamp. It is encoded once, where it was proposed: the same bytes go to
+/// the log, over the wire, and into `apply`.
 #[derive(Clone)]
 pub(crate) struct Batch(pub(crate) Bytes);
 

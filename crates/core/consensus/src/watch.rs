@@ -1,7 +1,8 @@
 //! Signals of changes on this node, for callers outside this crate.
 //!
-//! `api` and `redis` wait here for new state while a client follows orders or leases or waits for an element of a list. `api` and
-//! the controller wait for a change of leader. Several changes may become one signal, and none is missed.
+//! `api` and `redis` wait here for new state while a client follows orders or leases or waits for an element
+//! of a list. `api` and the controller wait for a change of leader. Several changes may become one signal,
+//! and none is missed.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Measures the state at its limits: the memory of each row, the time of `apply`, and how long a snapshot blocks it.
+//! Measures the state at its limits: the memory of each row, the time of `apply`, and how long a snapshot
+//! blocks it.
 //!
 //! Run each kind in a process of its own, because the memory is read from `/proc`:
 //!
@@ -166,8 +167,8 @@ fn command(kind: &str, number: usize) -> Command {
     Command { once: (kind != "keys").then_some(once), action }
 }
 
-/// Measures `orders`, `filled` or `tombstones`. Tombstones are made from a thousand orders at a time, after a first round that
-/// is not measured: the memory of the orders is then reused and does not count.
+/// Measures `orders`, `filled` or `tombstones`. Tombstones are made from a thousand orders at a time, after a
+/// first round that is not measured: the memory of the orders is then reused and does not count.
 fn trade(kind: &str, rows: usize) {
     let (most, round) =
         if kind == "tombstones" { (TOMBSTONES_MAX - 2000, 1000) } else { (ORDERS_MAX, ORDERS_MAX) };

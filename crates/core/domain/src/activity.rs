@@ -1,6 +1,7 @@
 //! Activity: the changes and refusals that a desk wants in its log lines and counters.
 //!
-//! It is recorded only on request. It is no part of the replicated state: no digest covers it, and no decision depends on it.
+//! It is recorded only on request. It is no part of the replicated state: no digest covers it, and no
+//! decision depends on it.
 
 use crate::orders::table::Row;
 use crate::orders::{ClientOrderId, Intent, OrderId, Reason, Status};
@@ -36,7 +37,8 @@ pub enum Activity {
         change: Total,
         quantity: Total,
     },
-    /// A renewal or release came from a client that does not hold the lease. `current` is `None` if the lease is free.
+    /// A renewal or release came from a client that does not hold the lease. `current` is `None` if the lease
+    /// is free.
     Fenced {
         lease: Key,
         token: Option<Token>,

@@ -1,4 +1,5 @@
-//! Commands that let a standby take over from a bot: they write the state of its lease, and ask it to give way.
+//! Commands that let a standby take over from a bot: they write the state of its lease, and ask it to give
+//! way.
 //!
 //! A *standby* is a second bot that waits for the lease. The *state of a lease* is a set of named values that
 //! outlive its holders. An order is *unclaimed* if its bot has ended before it saved the order.

@@ -1,7 +1,7 @@
 //! Change tracking of one table: the names of the rows that changed since the changes were last taken.
 //!
-//! Each table of the state has a tracker, and [`Changes`](crate::Changes) collects them for the copy on disk. Beyond
-//! [`TOUCHED_ROWS_MAX`] rows the tracker forgets the names, and the whole table is copied instead.
+//! Each table of the state has a tracker, and [`Changes`](crate::Changes) collects them for the copy on disk.
+//! Beyond [`TOUCHED_ROWS_MAX`] rows the tracker forgets the names, and the whole table is copied instead.
 
 use std::collections::BTreeSet;
 use std::mem::replace;
@@ -27,7 +27,8 @@ enum Rows<K> {
 /// Amount of changes that have not been taken yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Extent {
-    /// Number of row changes since tracking began, including repeated ones. Its growth in a second is the load.
+    /// Number of row changes since tracking began, including repeated ones. Its growth in a second is the
+    /// load.
     pub noted: u64,
     /// Number of rows that [`State::take_changes`](crate::State::take_changes) would return.
     pub rows: usize,

@@ -1,11 +1,12 @@
 //! Change tracking for incremental copies of the state: `store` keeps such a copy on disk.
 //!
-//! Only the names of changed rows are recorded, and the rows are read when the changes are taken: a key that was written a
-//! thousand times is one row. If too many rows have changed, the whole state is returned instead. The tracking is not part of the
-//! replicated state: no digest covers it, no snapshot contains it, and it is off unless the state is copied.
+//! Only the names of changed rows are recorded, and the rows are read when the changes are taken: a key that
+//! was written a thousand times is one row. If too many rows have changed, the whole state is returned
+//! instead. The tracking is not part of the replicated state: no digest covers it, no snapshot contains it,
+//! and it is off unless the state is copied.
 //!
-//! The state writer takes the changes about every second. If it cannot write them, it stops, and the next start rebuilds the
-//! state from snapshot and log.
+//! The state writer takes the changes about every second. If it cannot write them, it stops, and the next
+//! start rebuilds the state from snapshot and log.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -336,7 +337,8 @@ mod tests {
         copy.follow(&mut log.state);
         assert_eq!(log.state.extent().rows, 0);
 
-        // One less than the limit: the outcome of the command above expires in between, which is a change too.
+        // One less than the limit: the outcome of the command above expires in between, which is a change
+        // too.
         for number in 1..TOUCHED_ROWS_MAX as u64 {
             log.apply(set(number, Expiry::Never));
             assert!(!log.state.extent().everything);

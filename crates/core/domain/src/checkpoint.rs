@@ -1,15 +1,17 @@
-//! Checkpoints detect nodes whose state has diverged. At each checkpoint every node computes the digest of its state and reports
-//! it in the log. A node that differs from the majority of the voters goes out of service; while there is no majority, no order
-//! is authorised.
+//! Checkpoints detect nodes whose state has diverged. At each checkpoint every node computes the digest of
+//! its state and reports it in the log. A node that differs from the majority of the voters goes out of
+//! service; while there is no majority, no order is authorised.
 //!
-//! The leader commits a checkpoint every 10,000 entries or 10 s of activity, and each node reports its digest.
+//! The leader commits a checkpoint every 10,000 entries or 10 s of activity, and each node reports its
+//! digest.
 
 use std::collections::BTreeMap;
 
 use crate::digest::Hasher;
 use crate::{Members, NodeId};
 
-/// Latest checkpoint and the digests reported for it. A digest is that of the state just before the checkpoint was applied.
+/// Latest checkpoint and the digests reported for it. A digest is that of the state just before the
+/// checkpoint was applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Checkpoint {
     /// Log index of the checkpoint; 0 before the first.
@@ -31,7 +33,8 @@ pub enum Integrity {
 }
 
 impl Checkpoint {
-    /// Records a report and returns whether it is new. Ignores reports for other checkpoints and of unknown nodes.
+    /// Records a report and returns whether it is new. Ignores reports for other checkpoints and of unknown
+    /// nodes.
     pub(crate) fn report(&mut self, node: NodeId, index: u64, digest: u128, members: &Members) -> bool {
         let is_expected =
             index == self.index && (members.voters.contains(&node) || members.learners.contains(&node));

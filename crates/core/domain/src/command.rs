@@ -1,10 +1,11 @@
-//! [`Command`]: an operation that [`State::apply`](crate::State::apply) executes. One entry of the log can hold many commands.
+//! [`Command`]: an operation that [`State::apply`](crate::State::apply) executes. One entry of the log can
+//! hold many commands.
 //!
-//! `apply` has no clock and no random numbers. Times and random values are therefore part of the command: the node or the leader
-//! sets them before it proposes the command.
+//! `apply` has no clock and no random numbers. Times and random values are therefore part of the command: the
+//! node or the leader sets them before it proposes the command.
 //!
-//! The edges and the elected node pass their commands to `Replica::propose`. A command that `apply` refuses changes nothing, and
-//! its outcome contains the reason.
+//! The edges and the elected node pass their commands to `Replica::propose`. A command that `apply` refuses
+//! changes nothing, and its outcome contains the reason.
 
 use crate::AccessAction;
 use crate::Audit;
@@ -22,8 +23,8 @@ use crate::{
     Key, LogTime, NodeId, Published, Script, Side, Tenure, Token,
 };
 
-/// Command with an optional idempotency key. With the key it runs once, however often it is in the log. Without, it must be
-/// harmless to repeat, like ticks, checkpoints and digest reports.
+/// Command with an optional idempotency key. With the key it runs once, however often it is in the log.
+/// Without, it must be harmless to repeat, like ticks, checkpoints and digest reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Command {
     pub once: Option<IdempotencyKey>,
@@ -66,7 +67,8 @@ pub enum Action {
 
     /// Writes one key.
     Set { key: Key, value: Arc<[u8]>, condition: SetCondition, expiry: Expiry, previous: bool },
-    /// Writes several keys of one database; with `if_none_exist`, all or none. Removes their expiry, like `MSET`.
+    /// Writes several keys of one database; with `if_none_exist`, all or none. Removes their expiry, like
+    /// `MSET`.
     SetMany { pairs: Vec<(Key, Arc<[u8]>)>, if_none_exist: bool },
     /// Removes keys; with `holder`, only those with that value.
     Remove { keys: Vec<Key>, holder: Option<Arc<[u8]>> },
@@ -78,8 +80,8 @@ pub enum Action {
     Touch { key: Key, expiry: Expiry },
     /// Adds to a decimal integer and returns the sum. An absent key counts as 0.
     Increment { key: Key, by: i64 },
-    /// Copies the value and expiry of `from` to `to`. With `moves`, removes `from`, which must exist. With `if_absent`, does
-    /// nothing if `to` exists.
+    /// Copies the value and expiry of `from` to `to`. With `moves`, removes `from`, which must exist. With
+    /// `if_absent`, does nothing if `to` exists.
     Copy { from: Key, to: Key, if_absent: bool, moves: bool },
     /// Changes the elements of a hash, a list, a set or a sorted set.
     Alter { key: Key, alteration: Alteration },
@@ -90,12 +92,15 @@ pub enum Action {
 
     /// Acquires a free lease; with `take_over`, also one that the same holder has, under a new token.
     Acquire { key: Key, holder: Arc<[u8]>, ttl_ms: u64, take_over: bool },
-    /// Renews a lease that `holder` still has, under `token` if given. Uses the last TTL unless `ttl_ms` is given.
+    /// Renews a lease that `holder` still has, under `token` if given. Uses the last TTL unless `ttl_ms` is
+    /// given.
     Renew { key: Key, holder: Arc<[u8]>, token: Option<Token>, ttl_ms: Option<u64> },
-    /// Releases a lease that `holder` still has, under `token` if given. `is_failure`: the holder's program has failed.
+    /// Releases a lease that `holder` still has, under `token` if given. `is_failure`: the holder's program
+    /// has failed.
     Release { key: Key, holder: Arc<[u8]>, token: Option<Token>, is_failure: bool },
 
-    /// Publishes a message to the subscribers of a channel on every node, in the order of the log. It is not stored.
+    /// Publishes a message to the subscribers of a channel on every node, in the order of the log. It is not
+    /// stored.
     Publish(Published),
 
     /// Stores a script under its SHA-1. An existing script stays.
@@ -103,8 +108,9 @@ pub enum Action {
     /// Removes all loaded scripts.
     FlushScripts,
 
-    /// Runs actions in order as one command, if all guards hold; otherwise none of them. Each action takes its own serial, and a
-    /// refused one does not undo the others. [`Action::is_allowed_in_transaction`] tells which actions are allowed.
+    /// Runs actions in order as one command, if all guards hold; otherwise none of them. Each action takes
+    /// its own serial, and a refused one does not undo the others. [`Action::is_allowed_in_transaction`]
+    /// tells which actions are allowed.
     Transaction { guards: Vec<Guard>, actions: Vec<Action> },
 
     /// Submits, cancels or replaces an order, or reports its state.
@@ -118,7 +124,8 @@ pub enum Action {
     /// Changes users, their rights and their access tokens.
     Access(Box<AccessAction>),
 
-    /// Records the members of a Raft membership entry. Each node creates this action itself when it applies that entry.
+    /// Records the members of a Raft membership entry. Each node creates this action itself when it applies
+    /// that entry.
     Members { voters: Vec<NodeId>, learners: Vec<NodeId> },
     /// Reserves the id of a future member: the serial of this command.
     ReserveNode { audit: Box<Audit> },
@@ -126,7 +133,8 @@ pub enum Action {
     RecordTenure(Box<Tenure>),
     /// Accepts that the cluster has fewer voters than it needs to tolerate a failure.
     AcceptFewerVoters { audit: Box<Audit> },
-    /// Records whether no majority of the voters has disk space, so that new orders are refused before they reach the log.
+    /// Records whether no majority of the voters has disk space, so that new orders are refused before they
+    /// reach the log.
     RecordDiskLow(bool),
     /// Records the leader's wall clock, by which outages are dated.
     RecordClock(Box<ClockReading>),
@@ -140,8 +148,9 @@ pub enum Action {
     Audit(Box<Audit>),
     /// Raises the feature level of the group. A level that the group already has changes nothing.
     RaiseLevel { level: FeatureLevel, audit: Box<Audit> },
-    /// Begins an epoch after the present one and after `after`: new tokens are greater than all earlier ones. Existing leases
-    /// stay blocked, without a holder, for their whole TTL, because their last holder may be unknown.
+    /// Begins an epoch after the present one and after `after`: new tokens are greater than all earlier ones.
+    /// Existing leases stay blocked, without a holder, for their whole TTL, because their last holder may be
+    /// unknown.
     BeginEpoch { after: Epoch, share: EpochShare, audit: Box<Audit> },
 }
 
@@ -164,8 +173,9 @@ impl Action {
         }
     }
 
-    /// Sets the time that the sender of an order signs: that of the exchange if the cluster sends the order and `exchange_ms` knows
-    /// it, and else `majority_ms`. A new configuration gets `majority_ms` too, because the trading day depends on its time.
+    /// Sets the time that the sender of an order signs: that of the exchange if the cluster sends the order
+    /// and `exchange_ms` knows it, and else `majority_ms`. A new configuration gets `majority_ms` too,
+    /// because the trading day depends on its time.
     pub fn resolve_signing_clock(
         &mut self,
         majority_ms: i64,
@@ -311,12 +321,14 @@ impl Action {
         named.into_iter().flatten().chain(pairs.iter().map(|(key, _)| key)).chain(keys)
     }
 
-    /// Whether the action is more than the cluster's own routine: ticks, readings of the clock, checkpoints and digest reports.
+    /// Whether the action is more than the cluster's own routine: ticks, readings of the clock, checkpoints
+    /// and digest reports.
     pub fn is_activity(&self) -> bool {
         !matches!(self, Self::Tick | Self::RecordClock(_) | Self::Checkpoint | Self::ReportDigest { .. })
     }
 
-    /// Whether the action needs no additional space. Such actions are accepted even when the disk is almost full.
+    /// Whether the action needs no additional space. Such actions are accepted even when the disk is almost
+    /// full.
     pub fn frees_space(&self) -> bool {
         if let Self::Transaction { actions, .. } = self {
             // A client that releases a lock can notify the waiting ones.
@@ -342,7 +354,8 @@ impl Action {
                 | Self::Release { .. }
                 | Self::Flush { .. }
                 | Self::FlushScripts
-                // Refusing renewals would cost holders their leases and save nothing: the next snapshot frees the space.
+                // Refusing renewals would cost holders their leases and save nothing: the next snapshot frees
+                // the space.
                 | Self::Renew { .. }
                 | Self::Expire { .. }
                 | Self::Touch { .. }

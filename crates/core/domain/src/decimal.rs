@@ -1,11 +1,12 @@
-//! [`Decimal`]: exact decimal numbers for quantities and prices. They are never converted to floating point on the way from a bot
-//! to a venue.
+//! [`Decimal`]: exact decimal numbers for quantities and prices. They are never converted to floating point
+//! on the way from a bot to a venue.
 //!
-//! A number keeps its trailing zeros, so that it is sent as it was submitted. Comparisons and the digest treat `1.0` and `1.00`
-//! as equal.
+//! A number keeps its trailing zeros, so that it is sent as it was submitted. Comparisons and the digest
+//! treat `1.0` and `1.00` as equal.
 //!
-//! The API, the venue adapters and `wire` parse them from text. The API refuses a request with an invalid number, and names the
-//! field. A result that is too large is `None` or the greatest number, as each function documents.
+//! The API, the venue adapters and `wire` parse them from text. The API refuses a request with an invalid
+//! number, and names the field. A result that is too large is `None` or the greatest number, as each function
+//! documents.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,16 +14,19 @@ use std::str::FromStr;
 use crate::digest::Hasher;
 use crate::limits::{DECIMAL_DIGITS_MAX, DECIMAL_SCALE_MAX};
 
-/// Exact decimal number. Parsed numbers have at most [`DECIMAL_DIGITS_MAX`] digits; sums and products have up to 28.
+/// Exact decimal number. Parsed numbers have at most [`DECIMAL_DIGITS_MAX`] digits; sums and products have up
+/// to 28.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Decimal(rust_decimal::Decimal);
 
 /// Error for a text that is not a valid decimal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InvalidDecimal {
-    /// The text is not a sequence of digits with at most one decimal point between them and an optional leading minus.
+    /// The text is not a sequence of digits with at most one decimal point between them and an optional
+    /// leading minus.
     Grammar,
-    /// The number has more than [`DECIMAL_DIGITS_MAX`] digits, or more than [`DECIMAL_SCALE_MAX`] decimal places.
+    /// The number has more than [`DECIMAL_DIGITS_MAX`] digits, or more than [`DECIMAL_SCALE_MAX`] decimal
+    /// places.
     TooLong,
 }
 
@@ -88,8 +92,8 @@ impl Decimal {
         self.0.checked_sub(other.0).map(Self)
     }
 
-    /// Multiplies two numbers. Returns `None` if the integer part exceeds 96 bits. Decimal places that do not fit are rounded,
-    /// half to even.
+    /// Multiplies two numbers. Returns `None` if the integer part exceeds 96 bits. Decimal places that do not
+    /// fit are rounded, half to even.
     pub fn times(self, other: Self) -> Option<Self> {
         self.0.checked_mul(other.0).map(Self)
     }
@@ -106,8 +110,8 @@ impl Decimal {
         Self(self.0.saturating_sub(other.0))
     }
 
-    /// Divides by `other`. Returns `None` for a division by zero and on overflow. Decimal places that do not fit are rounded,
-    /// half to even.
+    /// Divides by `other`. Returns `None` for a division by zero and on overflow. Decimal places that do not
+    /// fit are rounded, half to even.
     pub fn divided_by(self, other: Self) -> Option<Self> {
         self.0.checked_div(other.0).map(Self)
     }
@@ -133,14 +137,15 @@ impl Decimal {
         self.saturating_minus(Self(self.0.checked_rem(step.0).unwrap_or_default()))
     }
 
-    /// Returns `bps` basis points of the number, without trailing zeros: 10,050 bps of 100 are 100.5. Returns `None` on overflow.
+    /// Returns `bps` basis points of the number, without trailing zeros: 10,050 bps of 100 are 100.5. Returns
+    /// `None` on overflow.
     pub(crate) fn basis_points(self, bps: u64) -> Option<Self> {
         let part = self.times(Self(rust_decimal::Decimal::from_i128_with_scale(bps.into(), 4)))?;
         Some(Self(part.0.normalize()))
     }
 
-    /// Returns the bound that `other` exceeds, if it is more than `bps` basis points away from this number: for 100 and 500 bps,
-    /// the bounds are 95 and 105. A bound that overflows does not apply.
+    /// Returns the bound that `other` exceeds, if it is more than `bps` basis points away from this number:
+    /// for 100 and 500 bps, the bounds are 95 and 105. A bound that overflows does not apply.
     pub fn bound(self, other: Self, bps: u32) -> Option<Self> {
         let bps = u64::from(bps);
         let upper = self.basis_points(10_000 + bps).filter(|upper| other > *upper);
@@ -148,8 +153,8 @@ impl Decimal {
         upper.or_else(|| lower().filter(|lower| other < *lower))
     }
 
-    /// Splits the number into the next lower integer and the rest in units of 10^-18 ([`DECIMAL_SCALE_MAX`]), rounded up.
-    /// Example: -1.5 gives -2 and 5 × 10^17.
+    /// Splits the number into the next lower integer and the rest in units of 10^-18 ([`DECIMAL_SCALE_MAX`]),
+    /// rounded up. Example: -1.5 gives -2 and 5 × 10^17.
     pub(crate) fn split(self) -> (i128, u64) {
         // The number is `mantissa / 10^scale`. Euclidean division keeps the rest positive.
         let mantissa = self.0.mantissa();

@@ -1,15 +1,18 @@
-//! Deduplication of commands: a command that is sent twice under the same id runs once. The second copy gets the outcome of the
-//! first. Another request under that id is refused. When the table is full, new commands are refused before they run.
+//! Deduplication of commands: a command that is sent twice under the same id runs once. The second copy gets
+//! the outcome of the first. Another request under that id is refused. When the table is full, new commands
+//! are refused before they run.
 //!
-//! `State::apply` calls this for every command with an id. The leader checks the room before it proposes a command, and refuses
-//! one that has found no room for 1 s as overload.
+//! `State::apply` calls this for every command with an id. The leader checks the room before it proposes a
+//! command, and refuses one that has found no room for 1 s as overload.
 //!
 //! Invariants:
 //! * Every id in the table belongs to a command that ran, and its row has the outcome.
-//! * A row stays until no copy of its command can still be applied. A node's own command: until its `valid_until`. A client's:
-//!   for [`CLIENT_OUTCOME_MS`] after it ran, because the client retries for 30 s and a copy is valid for 10 s.
-//! * The row of a command that set a switch, or of a take-over, is *lasting*: a frozen or cut-off node can hold a copy for any time. The
-//!   newest [`LASTING_OUTCOMES_MAX`] of each kind do not expire. They are in `lasting`, and all other rows in `by_end`.
+//! * A row stays until no copy of its command can still be applied. A node's own command: until its
+//!   `valid_until`. A client's: for [`CLIENT_OUTCOME_MS`] after it ran, because the client retries for 30 s
+//!   and a copy is valid for 10 s.
+//! * The row of a command that set a switch, or of a take-over, is *lasting*: a frozen or cut-off node can
+//!   hold a copy for any time. The newest [`LASTING_OUTCOMES_MAX`] of each kind do not expire. They are in
+//!   `lasting`, and all other rows in `by_end`.
 //! * `bytes` is the sum of [`StoredOutcome::bytes`] over all rows.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,20 +50,22 @@ impl StoredOutcome {
         usize::from(matches!(self.answer, Answer::Lease { .. }))
     }
 
-    /// Whether the outcome belongs to another request. A retry can span the raise of the feature level, so a missing fingerprint
-    /// matches any.
+    /// Whether the outcome belongs to another request. A retry can span the raise of the feature level, so a
+    /// missing fingerprint matches any.
     pub(crate) fn is_of_other_request(&self, fingerprint: Option<Fingerprint>) -> bool {
         self.fingerprint.zip(fingerprint).is_some_and(|(first, second)| first != second)
     }
 }
 
-/// Deduplication table. The rows are in a copy-on-write slab, so that a snapshot hardly delays `apply`; the maps are indexes.
+/// Deduplication table. The rows are in a copy-on-write slab, so that a snapshot hardly delays `apply`; the
+/// maps are indexes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DeduplicationTable {
     rows: Slab<(RequestId, StoredOutcome)>,
     by_id: BTreeMap<RequestId, RowId>,
     by_end: BTreeSet<(LogTime, RowId)>,
-    /// One set for each [`StoredOutcome::lasting_kind`], so that no bot's take-overs push out the commands of operators.
+    /// One set for each [`StoredOutcome::lasting_kind`], so that no bot's take-overs push out the commands of
+    /// operators.
     lasting: [BTreeSet<(Serial, RequestId)>; 2],
     bytes: usize,
     sum: Sum,
@@ -80,14 +85,14 @@ impl DeduplicationTable {
         self.bytes
     }
 
-    /// Whether the table has room for `more` outcomes without a value. The answer of a command is known only after it has run, so
-    /// the last answers can exceed the limit by their values.
+    /// Whether the table has room for `more` outcomes without a value. The answer of a command is known only
+    /// after it has run, so the last answers can exceed the limit by their values.
     pub(crate) fn has_room(&self, more: usize) -> bool {
         self.len() + more <= OUTCOMES_MAX && self.bytes + more * OUTCOME_BYTES <= OUTCOMES_BYTES_MAX
     }
 
-    /// Whether the table has room for `more` commands that stop trading. They can use the reserved rows, and answer without a
-    /// value.
+    /// Whether the table has room for `more` commands that stop trading. They can use the reserved rows, and
+    /// answer without a value.
     pub(crate) fn has_room_for_stops(&self, more: usize) -> bool {
         self.len() + more <= OUTCOMES_MAX + OUTCOMES_RESERVED
     }
@@ -109,7 +114,8 @@ impl DeduplicationTable {
     ) {
         let until = match once.id {
             _ if planted::is_active(Bug::OutcomesTrimmed) => now.plus_ms(100),
-            // Commands are valid for a far shorter time. `max` ensures that the row outlives every copy in any case.
+            // Commands are valid for a far shorter time. `max` ensures that the row outlives every copy in
+            // any case.
             RequestId::Client(_) => now.plus_ms(CLIENT_OUTCOME_MS).max(once.valid_until),
             RequestId::Node { .. } => once.valid_until,
         };

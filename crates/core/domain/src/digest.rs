@@ -1,17 +1,19 @@
-//! Digest of the whole state, cheap enough to update with every command. Two nodes with different digests at the same log index
-//! have diverged.
+//! Digest of the whole state, cheap enough to update with every command. Two nodes with different digests at
+//! the same log index have diverged.
 //!
-//! Each large table, such as keys and outcomes, keeps a `Sum` of the hashes of its rows and updates it row by row. The rest of
-//! the state is small and is hashed when the digest is needed.
+//! Each large table, such as keys and outcomes, keeps a `Sum` of the hashes of its rows and updates it row by
+//! row. The rest of the state is small and is hashed when the digest is needed.
 //!
-//! The digest is computed at each checkpoint, for each snapshot, and for each write of the state store. A node that differs from
-//! the majority goes out of service. An image with another digest than the recorded one is refused.
+//! The digest is computed at each checkpoint, for each snapshot, and for each write of the state store. A
+//! node that differs from the majority goes out of service. An image with another digest than the recorded
+//! one is refused.
 
 use std::fmt;
 
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
-/// Size of the buffer that collects small pieces before they are hashed: hashing each piece by itself costs more. Most rows fit.
+/// Size of the buffer that collects small pieces before they are hashed: hashing each piece by itself costs
+/// more. Most rows fit.
 const GATHERED_BYTES_MAX: usize = 512;
 
 /// 128-bit hash of everything in `State`. It detects bugs and bit rot, not an attacker.
@@ -24,8 +26,8 @@ impl fmt::Display for Digest {
     }
 }
 
-/// Input of a hash. Every part of variable length is preceded by its length, so that no two different states feed the same
-/// bytes.
+/// Input of a hash. Every part of variable length is preceded by its length, so that no two different states
+/// feed the same bytes.
 pub(crate) struct Hasher {
     gathered: [u8; GATHERED_BYTES_MAX],
     gathered_bytes: usize,

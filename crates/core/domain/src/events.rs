@@ -1,8 +1,10 @@
-//! Events for the subscribers of this node: published messages and keyspace notifications, with the event names of Redis.
+//! Events for the subscribers of this node: published messages and keyspace notifications, with the event
+//! names of Redis.
 //!
-//! The functions of the keyspace record them, `consensus` queues them, and the Redis endpoint delivers them. Events are not part
-//! of the replicated state: no digest covers them and no snapshot contains them. Without subscribers nothing is recorded. If the
-//! queue is full, its events are dropped, and all subscribers of the node are disconnected.
+//! The functions of the keyspace record them, `consensus` queues them, and the Redis endpoint delivers them.
+//! Events are not part of the replicated state: no digest covers them and no snapshot contains them. Without
+//! subscribers nothing is recorded. If the queue is full, its events are dropped, and all subscribers of the
+//! node are disconnected.
 
 use std::fmt;
 use std::mem::take;

@@ -1,11 +1,11 @@
 //! Audit log: operators' actions and closed orders, appended to history files. A sealed file never changes.
 //!
-//! The end of a file depends only on the log, so that the files have the same bytes on every node. `State` holds the records of
-//! the open file and the chained hashes of the latest sealed ones; `store` writes a file once it is sealed. An older file is
-//! described by its own head, and the chain of the next file covers it.
+//! The end of a file depends only on the log, so that the files have the same bytes on every node. `State`
+//! holds the records of the open file and the chained hashes of the latest sealed ones; `store` writes a file
+//! once it is sealed. An older file is described by its own head, and the chain of the next file covers it.
 //!
-//! `State::apply` appends a record for each audited command and each archived order. Sealed files are taken and written after
-//! each entry. If a file cannot be written, the process ends.
+//! `State::apply` appends a record for each audited command and each archived order. Sealed files are taken
+//! and written after each entry. If a file cannot be written, the process ends.
 
 use std::sync::Arc;
 
@@ -36,8 +36,8 @@ pub enum HistoryEvent {
     Order(Arc<Order>),
 }
 
-/// Sealed history file. `chain` is a hash over its records and the `chain` of the previous file, so that it covers everything
-/// older too.
+/// Sealed history file. `chain` is a hash over its records and the `chain` of the previous file, so that it
+/// covers everything older too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SealedHistory {
     /// Number of the file, from 1.
@@ -48,8 +48,8 @@ pub struct SealedHistory {
     pub chain: u128,
 }
 
-/// Returns the chained hash after these records. `previous` is the hash of the previous file, 0 for the first. A file copied from
-/// another node is verified with it.
+/// Returns the chained hash after these records. `previous` is the hash of the previous file, 0 for the
+/// first. A file copied from another node is verified with it.
 pub fn chain<'a>(previous: u128, records: impl IntoIterator<Item = &'a HistoryRecord>) -> u128 {
     records.into_iter().fold(previous, |chain, record| {
         let mut hasher = Hasher::new(record.event.kind());
@@ -68,7 +68,8 @@ pub(crate) struct History {
     /// Running digest of the open file.
     tail_sum: Sum,
     pub(crate) chain: u128,
-    /// Files sealed but not yet taken for writing. Not part of the replicated state, and therefore not of its digest.
+    /// Files sealed but not yet taken for writing. Not part of the replicated state, and therefore not of its
+    /// digest.
     pub(crate) unwritten: Vec<(SealedHistory, Vec<HistoryRecord>)>,
     /// Numbers of the sealed files that have changed.
     pub(crate) sealed_touched: ChangeTracker<u64>,

@@ -1,8 +1,9 @@
-//! [`Image`]: the state as flat data for snapshots and restarts, without indexes and sums that can be computed from it.
+//! [`Image`]: the state as flat data for snapshots and restarts, without indexes and sums that can be
+//! computed from it.
 //!
-//! Each snapshot is made from an image. `State::from_image` restores the state when a node starts or installs a snapshot, and
-//! refuses an image whose digest differs. The node then discards its state store; if the image is from a snapshot, the process
-//! ends.
+//! Each snapshot is made from an image. `State::from_image` restores the state when a node starts or installs
+//! a snapshot, and refuses an image whose digest differs. The node then discards its state store; if the
+//! image is from a snapshot, the process ends.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -78,8 +79,8 @@ pub struct Configured {
     pub configuration: Arc<Configuration>,
 }
 
-/// Trading records besides the configuration: switches, reconciliations, counters, circuit breakers, ledgers, market prices,
-/// profits and balances.
+/// Trading records besides the configuration: switches, reconciliations, counters, circuit breakers, ledgers,
+/// market prices, profits and balances.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TradingRecords {
     pub switches: Switches,
@@ -103,7 +104,8 @@ pub struct TradingRecords {
 /// Consistent copy of the state, from which an image can be made in the background while `apply` continues.
 #[derive(Clone, Debug)]
 pub struct StateSnapshot {
-    /// Everything except outcomes and tombstones. There can be a million of each, so they are shared and not copied.
+    /// Everything except outcomes and tombstones. There can be a million of each, so they are shared and not
+    /// copied.
     pub(crate) image: Image,
     pub(crate) outcomes: SlabSnapshot<(RequestId, StoredOutcome)>,
     pub(crate) tombstones: TombstoneMap,

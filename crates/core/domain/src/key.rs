@@ -1,5 +1,5 @@
-//! The name of a key: one of the 16 databases, and the bytes that clients use. Names and database numbers beyond the limits
-//! are refused by the commands that write them.
+//! The name of a key: one of the 16 databases, and the bytes that clients use. Names and database numbers
+//! beyond the limits are refused by the commands that write them.
 //!
 //! The Redis endpoint and the API create one for each key or lease in a request.
 

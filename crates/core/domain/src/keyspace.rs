@@ -1,18 +1,20 @@
-//! Keys and leases. A lease is a string key whose value is the holder, usually with an expiry. The Redis endpoint and the gRPC
-//! lease service use the same keys. A key with another type of value is not a lease.
+//! Keys and leases. A lease is a string key whose value is the holder, usually with an expiry. The Redis
+//! endpoint and the gRPC lease service use the same keys. A key with another type of value is not a lease.
 //!
-//! `State::apply` calls this for each command on keys or leases, and for each key that expires. A command beyond a limit, or on a
-//! value of another type, is refused and changes nothing.
+//! `State::apply` calls this for each command on keys or leases, and for each key that expires. A command
+//! beyond a limit, or on a value of another type, is refused and changes nothing.
 //!
-//! Modules, in reading order: [`value`] (types), this file (keys of any type), [`strings`], [`leases`], [`alteration`] (changes
-//! of collections), [`hash`], [`list`], [`set`], [`sorted_set`] with their parts [`insertion_order_map`], [`index_range`] and
-//! [`score`], [`list_move`] (from one list to another), and [`scan`] (listing keys in small steps).
+//! Modules, in reading order: [`value`] (types), this file (keys of any type), [`strings`], [`leases`],
+//! [`alteration`] (changes of collections), [`hash`], [`list`], [`set`], [`sorted_set`] with their parts
+//! [`insertion_order_map`], [`index_range`] and [`score`], [`list_move`] (from one list to another), and
+//! [`scan`] (listing keys in small steps).
 //!
 //! Invariants:
 //! * `due` has exactly the keys with an expiry, sorted by it.
 //! * `counts` equals a full count of the keys of each database.
 //! * `desk_lease_count` equals the number of `desk_leases` that exist.
-//! * No command takes the number of other keys above [`KEYS_MAX`]. It is higher only after a lease has left the desk.
+//! * No command takes the number of other keys above [`KEYS_MAX`]. It is higher only after a lease has left
+//!   the desk.
 //! * `scan_order` has exactly the existing keys.
 //! * Keys that are due at `now` have been removed: a read never finds an expired key.
 //! * The token of a key changes whenever the key appears or its value changes, and only then.
@@ -72,7 +74,8 @@ impl Entry {
         Ok(Lease { holder, token, ttl_ms, remaining_ms: self.remaining_ms(now) })
     }
 
-    /// Returns the memory of the key. The size of a collection counts only half of the overhead of its elements.
+    /// Returns the memory of the key. The size of a collection counts only half of the overhead of its
+    /// elements.
     pub(crate) fn memory_bytes(&self, key: &Key) -> usize {
         let factor = if matches!(self.value, Value::String(_)) { 1 } else { 2 };
         crate::limits::KEY_ROW_BYTES + key.name.len() + factor * self.value.bytes()
@@ -102,7 +105,8 @@ pub struct KeyCounts {
 }
 
 impl KeyCounts {
-    /// Returns the average remaining time of the keys with an expiry at the log time `now`, or 0 without such keys.
+    /// Returns the average remaining time of the keys with an expiry at the log time `now`, or 0 without such
+    /// keys.
     pub fn average_ttl_ms(&self, now: LogTime) -> u64 {
         let average_ns = self.expiries_ns.checked_div(self.ending as u128).unwrap_or(0);
         LogTime::from_ns(u64::try_from(average_ns).unwrap_or(u64::MAX)).remaining_ms(now)
@@ -123,7 +127,8 @@ pub(crate) struct Keyspace {
     pub(crate) touched: ChangeTracker<Key>,
     /// Keyspace notifications and published messages.
     pub(crate) events: Events,
-    /// Leases that the desk names. They do not count towards [`KEYS_MAX`], so that no Redis client can lock a bot out.
+    /// Leases that the desk names. They do not count towards [`KEYS_MAX`], so that no Redis client can lock a
+    /// bot out.
     desk_leases: BTreeSet<Key>,
     /// Number of them that exist.
     desk_lease_count: usize,
@@ -480,7 +485,8 @@ impl Keyspace {
         Ok(())
     }
 
-    /// Changes the expiry of an existing key. Removes the key if the new expiry is not in the future, as in Redis.
+    /// Changes the expiry of an existing key. Removes the key if the new expiry is not in the future, as in
+    /// Redis.
     fn put_back(&mut self, change: Change, key: Key, entry: Entry) {
         let had_end = self.entries.get(&key).is_some_and(|before| before.expires_at.is_some());
         match entry.expires_at {

@@ -1,10 +1,12 @@
-//! The state of leases: named values that outlive the grants, so that a standby continues where its predecessor has ended.
+//! The state of leases: named values that outlive the grants, so that a standby continues where its
+//! predecessor has ended.
 //!
 //! This table only stores them. [`State`](crate::State) decides who may write.
 //!
 //! Invariants of [`LeaseStates`]:
 //! * A change happens whole or not at all.
-//! * No change takes a lease's state or all state beyond its limit, except by the reserve of exits. No value is ever evicted.
+//! * No change takes a lease's state or all state beyond its limit, except by the reserve of exits. No value
+//!   is ever evicted.
 //! * It is empty below feature level 7.
 //!
 //! A *grant* is one holding of a lease, and a *standby* is a bot that waits for the next one. An *exit* is an
@@ -139,7 +141,8 @@ impl LeaseStates {
 
 // Writes.
 impl LeaseStates {
-    /// Returns whether a change exceeds no limit by more than `reserve`. One that needs no more room passes even a full table.
+    /// Returns whether a change exceeds no limit by more than `reserve`. One that needs no more room passes
+    /// even a full table.
     pub(crate) fn has_room(&self, lease: &LeaseName, change: &StateChange, reserve: usize) -> bool {
         let growth = self.growth(lease, change);
         let own_size = self.sizes.get(lease).copied().unwrap_or_default();

@@ -1,19 +1,21 @@
 //! Feature level of the group: the newest format of log entries that all of its nodes can read.
 //!
-//! During an upgrade, nodes of two builds apply the same log and must reach the same state. A new build therefore uses new
-//! behavior only from a certain level on, and an operator raises the level once every node supports it. `tenure upgrade finish`
-//! does so, and fails while a member does not support the level or does not answer.
+//! During an upgrade, nodes of two builds apply the same log and must reach the same state. A new build
+//! therefore uses new behavior only from a certain level on, and an operator raises the level once every node
+//! supports it. `tenure upgrade finish` does so, and fails while a member does not support the level or does
+//! not answer.
 //!
 //! To add a feature to the newest level:
-//! * A change of what a command does: name it here as a constant, for example `pub const TRADE_FEES: FeatureLevel =
-//!   FeatureLevel(4);`, and ask `self.level() >= level::TRADE_FEES` in [`State::apply`](crate::State::apply).
-//! * A new part of the state: it is empty below its level. Feed it into the digest, and write it to images and rows, only if
-//!   it is not empty.
-//! * A new kind of command, or a new field of an old one: give it its format in `format_of` of `wire::payload`. Nodes refuse to
-//!   propose it below that level.
+//! * A change of what a command does: name it here as a constant, for example
+//!   `pub const TRADE_FEES: FeatureLevel = FeatureLevel(4);`, and ask `self.level() >= level::TRADE_FEES` in
+//!   [`State::apply`](crate::State::apply).
+//! * A new part of the state: it is empty below its level. Feed it into the digest, and write it to images
+//!   and rows, only if it is not empty.
+//! * A new kind of command, or a new field of an old one: give it its format in `format_of` of
+//!   `wire::payload`. Nodes refuse to propose it below that level.
 //!
-//! After a release, add nothing more to its newest level: raise [`FeatureLevel::NEWEST`] by one, and add the first version that
-//! reads it to `FIRST_VERSIONS`.
+//! After a release, add nothing more to its newest level: raise [`FeatureLevel::NEWEST`] by one, and add the
+//! first version that reads it to `FIRST_VERSIONS`.
 
 use std::fmt;
 
@@ -37,8 +39,8 @@ impl FeatureLevel {
     /// Newest level that this build can read.
     pub const NEWEST: Self = Self(7);
 
-    /// Returns the oldest version that can read this level, or `None` for a level that this build does not know: the data itself
-    /// names its version then.
+    /// Returns the oldest version that can read this level, or `None` for a level that this build does not
+    /// know: the data itself names its version then.
     pub fn first_version(self) -> Option<&'static str> {
         FIRST_VERSIONS.iter().find(|(level, _)| *level == self).map(|(_, version)| *version)
     }
@@ -58,39 +60,46 @@ pub const SHOWN_IS_NOT_ABSENT: FeatureLevel = FeatureLevel(4);
 /// From this level on, a digest report also confirms that the node's log is durable up to the checkpoint.
 pub const REPORTS_ARE_DURABLE: FeatureLevel = FeatureLevel(4);
 
-/// From this level on, a new reference price replaces the price of earlier trades, and the first configuration begins the trading
-/// day.
+/// From this level on, a new reference price replaces the price of earlier trades, and the first
+/// configuration begins the trading day.
 pub const DESK_BEGINS_WELL: FeatureLevel = FeatureLevel(4);
 
 /// From this level on, denied orders use at most half of a message rate, so that cancels pass.
 pub const CANCELS_HAVE_ROOM: FeatureLevel = FeatureLevel(4);
 
-/// From this level on, deletions of keys are traced from the start, so that the first transaction on a new cluster succeeds.
+/// From this level on, deletions of keys are traced from the start, so that the first transaction on a new
+/// cluster succeeds.
 pub const TRACED_FROM_START: FeatureLevel = FeatureLevel(4);
 
-/// From this level on, limits use the venue's market price, and a refusal names the price with which an order was compared.
+/// From this level on, limits use the venue's market price, and a refusal names the price with which an order
+/// was compared.
 pub const MARKET_PRICES: FeatureLevel = FeatureLevel(4);
 
-/// From this level on, an order keeps the wall time of its last change, because log time stands still while the cluster is
-/// stopped.
+/// From this level on, an order keeps the wall time of its last change, because log time stands still while
+/// the cluster is stopped.
 pub const CHANGES_HAVE_WALL_TIME: FeatureLevel = FeatureLevel(4);
 
 /// From this level on, a transaction can have 2,048 actions instead of 1,024.
 pub const LONG_TRANSACTIONS: FeatureLevel = FeatureLevel(4);
 
-/// From this level on, single symbols and accounts are closed with a cause, and a take-over compares balances with the log.
+/// From this level on, single symbols and accounts are closed with a cause, and a take-over compares balances
+/// with the log.
 pub const BLOCKS: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, a symbol outside the desk has a cursor of trades too, so that no trade counts twice once it is added.
+/// From this level on, a symbol outside the desk has a cursor of trades too, so that no trade counts twice
+/// once it is added.
 pub const CURSORS_OF_ALL_SYMBOLS: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, the log keeps the ledger of each account: its number at the venue, and the last trade read.
+/// From this level on, the log keeps the ledger of each account: its number at the venue, and the last trade
+/// read.
 pub const LEDGERS: FeatureLevel = FeatureLevel(4);
 
-/// From this level on, an order keeps 10,000 fills instead of 1,024, and their digest is a sum that is updated fill by fill.
+/// From this level on, an order keeps 10,000 fills instead of 1,024, and their digest is a sum that is
+/// updated fill by fill.
 pub const MANY_FILLS: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, an order records why it was not sent, that its venue has forgotten it, and how an operator resolved it.
+/// From this level on, an order records why it was not sent, that its venue has forgotten it, and how an
+/// operator resolved it.
 pub const RESOLUTIONS: FeatureLevel = FeatureLevel(5);
 
 /// From this level on, a cancel counts towards a message rate, but is never refused for it.
@@ -99,47 +108,56 @@ pub const CANCELS_PASS_RATE: FeatureLevel = FeatureLevel(5);
 /// From this level on, symbols and assets can have characters beyond ASCII.
 pub const UNICODE_NAMES: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, fills count with their fees and their cost, and trades by hand lower what a strategy may reduce.
+/// From this level on, fills count with their fees and their cost, and trades by hand lower what a strategy
+/// may reduce.
 pub const POSITIONS: FeatureLevel = FeatureLevel(5);
 
 /// From this level on, the log keeps the balances of each account that the leader follows.
 pub const BALANCES: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, an external order keeps its order list, and the client order id that a lost cluster gave it.
+/// From this level on, an external order keeps its order list, and the client order id that a lost cluster
+/// gave it.
 pub const EXTERNAL_ORIGINS: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, the cluster cancels orders by itself: for a kill switch, and after the loss of a lease.
+/// From this level on, the cluster cancels orders by itself: for a kill switch, and after the loss of a
+/// lease.
 pub const MASS_CANCELS: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, a bot's report adopts an orphaned order, and a fill without a usable time counts from its arrival.
+/// From this level on, a bot's report adopts an orphaned order, and a fill without a usable time counts from
+/// its arrival.
 pub const BOT_REPORTS_ARE_DATED: FeatureLevel = FeatureLevel(5);
 
 /// From this level on, outages, backups and drills are recorded.
 pub const RELIABILITY: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, a full key store evicts the keys with the oldest timestamps, and archiving keeps pace with new orders.
+/// From this level on, a full key store evicts the keys with the oldest timestamps, and archiving keeps pace
+/// with new orders.
 pub const KEY_EVICTION: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, history files are larger, the state lists only the latest ones, and the open file has a running digest.
+/// From this level on, history files are larger, the state lists only the latest ones, and the open file has
+/// a running digest.
 pub const BOUNDED_HISTORY: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, the rules of `docs/risk.md` hold: limits leave a way out, only the exchange loosens a limit, the books
-/// match the coins, and cancels can keep protective stops.
+/// From this level on, the rules of `docs/risk.md` hold: limits leave a way out, only the exchange loosens a
+/// limit, the books match the coins, and cancels can keep protective stops.
 pub const RISK_RULES: FeatureLevel = FeatureLevel(6);
 
-/// From this level on, an order that is unknown after a failover closes its symbol only until the exchange was asked once.
+/// From this level on, an order that is unknown after a failover closes its symbol only until the exchange
+/// was asked once.
 pub const UNKNOWN_ORDERS_CLOSE_NOTHING: FeatureLevel = FeatureLevel(6);
 
 /// From this level on, stops of trading and the loss of the third voter are recorded.
 pub const TRADING_STOPS: FeatureLevel = FeatureLevel(6);
 
-/// From this level on, a fill can carry the amount that the venue has booked in the quote asset, and balances count that amount.
+/// From this level on, a fill can carry the amount that the venue has booked in the quote asset, and balances
+/// count that amount.
 pub const QUOTE_QUANTITIES: FeatureLevel = FeatureLevel(6);
 
 /// From this level on, a finding stops an account only in an asset of the desk's symbols, or of its fees.
 pub const FOREIGN_ASSETS_STOP_NOTHING: FeatureLevel = FeatureLevel(6);
 
-/// From this level on, an order that its venue shows as filled with less than was ordered is complete with that quantity.
+/// From this level on, an order that its venue shows as filled with less than was ordered is complete with
+/// that quantity.
 pub const FILLED_WITH_LESS: FeatureLevel = FeatureLevel(6);
 
 /// From this level on, an order can have [`Options`](crate::orders::options::Options).
@@ -148,19 +166,23 @@ pub const ORDER_OPTIONS: FeatureLevel = FeatureLevel(6);
 /// From this level on, two orders can be submitted as an OCO list.
 pub const ORDER_LISTS: FeatureLevel = FeatureLevel(6);
 
-/// From this level on, a client's request id is bound to the [`Fingerprint`](crate::Fingerprint) of its request.
+/// From this level on, a client's request id is bound to the [`Fingerprint`](crate::Fingerprint) of its
+/// request.
 pub const FINGERPRINTS: FeatureLevel = FeatureLevel(6);
 
 /// A transaction that has room for its keys at its start has it for each of its actions.
 pub const TRANSACTIONS_RESERVE_ROOM: FeatureLevel = FeatureLevel(6);
 
-/// From this level on, an account can trade futures, an order can be amended, and a kill switch can close positions.
+/// From this level on, an account can trade futures, an order can be amended, and a kill switch can close
+/// positions.
 pub const FUTURES: FeatureLevel = FeatureLevel(6);
 
-/// From this level on, the rules of `docs/protection.md` hold: the cluster's own controls never make a position worse.
+/// From this level on, the rules of `docs/protection.md` hold: the cluster's own controls never make a
+/// position worse.
 pub const PROTECTION: FeatureLevel = FeatureLevel(7);
 
-/// From this level on, a lease has state, an order can change it, and the log records how the grants of strategies end.
+/// From this level on, a lease has state, an order can change it, and the log records how the grants of
+/// strategies end.
 pub const STANDBYS: FeatureLevel = FeatureLevel(7);
 
 /// From this level on, a copy of a take-over of a lease does not run again, however late it arrives.

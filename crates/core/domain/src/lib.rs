@@ -1,19 +1,22 @@
 //! The replicated state machine: keys, leases, orders, trading limits and the audit history.
 //!
-//! [`State::apply`] is the only function that changes the state. Every node applies the same log with it and must reach the same
-//! state. It is therefore pure, synchronous and total: it reads no clock, draws no random numbers, iterates no hash map and never
-//! panics on input. It uses floating point only to add and compare the scores of sorted sets, which gives the same result on
-//! every processor. A refusal is an [`Outcome`] like any other.
+//! [`State::apply`] is the only function that changes the state. Every node applies the same log with it and
+//! must reach the same state. It is therefore pure, synchronous and total: it reads no clock, draws no random
+//! numbers, iterates no hash map and never panics on input. It uses floating point only to add and compare
+//! the scores of sorted sets, which gives the same result on every processor. A refusal is an [`Outcome`]
+//! like any other.
 //!
 //! Modules, in reading order:
 //! * Commands: [`time`] (log time), [`token`] (serials, epochs, fencing tokens), [`command`], [`outcome`].
-//! * State: [`state`] (records and `apply`), [`keyspace`] (keys and leases), [`transaction`] (guards), [`scratch`] (dry runs),
-//!   [`deduplication`] (a command sent twice runs once), `slab` (copy-on-write), [`scripts`] (loaded Redis scripts),
-//!   [`membership`], [`tenures`] (history of leaders), [`orders`], [`trading`] (limits, switches, configuration), [`access`]
-//!   (users and their rights), [`reliability`] (outages, backups, drills), [`lease_state`] and [`bot`] (for a standby that takes over).
-//! * Output: [`events`] (for subscribers), [`history`] (audit trail), [`image`] (snapshots), [`changes`] (incremental copies),
-//!   [`activity`] (for log lines).
-//! * Consistency: [`digest`], [`checkpoint`] (comparison of the nodes), [`level`] (features that need all nodes upgraded).
+//! * State: [`state`] (records and `apply`), [`keyspace`] (keys and leases), [`transaction`] (guards),
+//!   [`scratch`] (dry runs), [`deduplication`] (a command sent twice runs once), `slab` (copy-on-write),
+//!   [`scripts`] (loaded Redis scripts), [`membership`], [`tenures`] (history of leaders), [`orders`],
+//!   [`trading`] (limits, switches, configuration), [`access`] (users and their rights), [`reliability`]
+//!   (outages, backups, drills), [`lease_state`] and [`bot`] (for a standby that takes over).
+//! * Output: [`events`] (for subscribers), [`history`] (audit trail), [`image`] (snapshots), [`changes`]
+//!   (incremental copies), [`activity`] (for log lines).
+//! * Consistency: [`digest`], [`checkpoint`] (comparison of the nodes), [`level`] (features that need all
+//!   nodes upgraded).
 
 pub mod access;
 pub mod activity;

@@ -1,7 +1,7 @@
 //! Members of the group by the log, and all node ids ever assigned. A node id is never reused.
 //!
-//! `State::apply` calls this for each membership entry, each reserved id and each digest report. A voter's log is compared with
-//! [`Members::durable`], and a voter that has lost entries goes out of service.
+//! `State::apply` calls this for each membership entry, each reserved id and each digest report. A voter's
+//! log is compared with [`Members::durable`], and a voter that has lost entries goes out of service.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,11 +13,11 @@ use crate::{NodeId, Serial};
 pub struct Members {
     pub voters: BTreeSet<NodeId>,
     pub learners: BTreeSet<NodeId>,
-    /// Every id that was ever a member or reserved. None is reused: a node that returns without data under an old id would have
-    /// lost the votes that it cast.
+    /// Every id that was ever a member or reserved. None is reused: a node that returns without data under an
+    /// old id would have lost the votes that it cast.
     pub known: BTreeSet<NodeId>,
-    /// Log index up to which each voter last reported its log as durable. A voter whose log ends earlier has lost acknowledged
-    /// entries.
+    /// Log index up to which each voter last reported its log as durable. A voter whose log ends earlier has
+    /// lost acknowledged entries.
     pub durable: BTreeMap<NodeId, u64>,
 }
 
@@ -38,8 +38,8 @@ impl Members {
         }
     }
 
-    /// Reserves and returns a new id: the serial, or the next unused number after it. The initial members are numbered from 1 and
-    /// already have the first serials as ids.
+    /// Reserves and returns a new id: the serial, or the next unused number after it. The initial members are
+    /// numbered from 1 and already have the first serials as ids.
     pub(crate) fn reserve(&mut self, serial: Serial) -> NodeId {
         let mut node = NodeId(serial.0);
         while !self.known.insert(node) {

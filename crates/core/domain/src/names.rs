@@ -1,8 +1,8 @@
-//! Names of venues, accounts, strategies, orders and so on: one type for each, so that they cannot be confused. A name is checked
-//! when it is parsed.
+//! Names of venues, accounts, strategies, orders and so on: one type for each, so that they cannot be
+//! confused. A name is checked when it is parsed.
 //!
-//! The API parses them from requests, and refuses an invalid one with the name of its field. An invalid name in a log entry ends
-//! the process, because the entry cannot be applied.
+//! The API parses them from requests, and refuses an invalid one with the name of its field. An invalid name
+//! in a log entry ends the process, because the entry cannot be applied.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -88,8 +88,8 @@ names! {
     TradeCursor;
     /// Id of a row in the income history of a futures account, unique in that account.
     IncomeId;
-    /// Idempotency key of an order, chosen by the bot and unique in its strategy. Submitting the same key again refers to the
-    /// same order.
+    /// Idempotency key of an order, chosen by the bot and unique in its strategy. Submitting the same key
+    /// again refers to the same order.
     OrderKey;
     /// Name with which a person or a program logs in.
     UserName;
@@ -112,8 +112,9 @@ enum Alphabet {
     Unicode,
 }
 
-/// Control, space, bidirectional and zero-width characters beyond ASCII, with which a name could pass for another or garble a line
-/// of output. The list is part of the format of the log. The tables of `char` are not used: they change with the compiler.
+/// Control, space, bidirectional and zero-width characters beyond ASCII, with which a name could pass for
+/// another or garble a line of output. The list is part of the format of the log. The tables of `char` are
+/// not used: they change with the compiler.
 const INVISIBLE: [RangeInclusive<char>; 19] = [
     '\u{80}'..='\u{a0}',       // controls, no-break space
     '\u{ad}'..='\u{ad}',       // soft hyphen
@@ -163,10 +164,12 @@ impl Asset {
 }
 
 impl VenueOrderId {
-    /// Marks the ids of stops. A futures exchange numbers them apart from its orders, so the same number can occur in both series.
+    /// Marks the ids of stops. A futures exchange numbers them apart from its orders, so the same number can
+    /// occur in both series.
     const STOP_PREFIX: &str = "stop:";
 
-    /// Returns the id of a stop that has this id in the venue's series of stops; `None` if that is no valid name.
+    /// Returns the id of a stop that has this id in the venue's series of stops; `None` if that is no valid
+    /// name.
     pub fn of_stop(id: &str) -> Option<Self> {
         format!("{}{id}", Self::STOP_PREFIX).parse().ok().filter(|_| !id.is_empty())
     }
@@ -178,8 +181,8 @@ impl VenueOrderId {
 }
 
 impl OrderKey {
-    /// Returns the timestamp in the key, in milliseconds since 1970. Only two forms have one: a UUID of version 7, and a key that
-    /// begins with thirteen digits and a `-`, such as `1764534000123-7`.
+    /// Returns the timestamp in the key, in milliseconds since 1970. Only two forms have one: a UUID of
+    /// version 7, and a key that begins with thirteen digits and a `-`, such as `1764534000123-7`.
     pub fn made_ms(&self) -> Option<i64> {
         let bytes = self.0.as_bytes();
         let is_digits = |part: &[u8]| part.iter().all(u8::is_ascii_digit);

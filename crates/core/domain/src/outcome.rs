@@ -1,7 +1,8 @@
-//! [`Outcome`]: result of a command, returned by [`State::apply`](crate::State::apply). Refusals are outcomes too.
+//! [`Outcome`]: result of a command, returned by [`State::apply`](crate::State::apply). Refusals are outcomes
+//! too.
 //!
-//! `Replica::propose` returns it to the edge or the controller that proposed the command. Overload and a late command become
-//! errors there.
+//! `Replica::propose` returns it to the edge or the controller that proposed the command. Overload and a late
+//! command become errors there.
 
 use crate::AccessAnswer;
 use crate::Refusal;
@@ -14,7 +15,8 @@ use crate::{Lease, NodeId, Score, Scored, Serial};
 /// Answer to a command, with the position at which the command ran.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// Position at which the command first ran. Only an outcome of the present term may cause a request to a venue.
+    /// Position at which the command first ran. Only an outcome of the present term may cause a request to a
+    /// venue.
     pub made: Made,
     /// Whether the command had already run under the same id. The answer is then that of the first run.
     pub repeated: bool,
@@ -73,8 +75,8 @@ pub enum Answer {
 }
 
 impl Answer {
-    /// Whether the reply to the client contains an order from the state. The node must then have applied the command first. A new
-    /// order is known from the answer itself, and a refusal has no order to show.
+    /// Whether the reply to the client contains an order from the state. The node must then have applied the
+    /// command first. A new order is known from the answer itself, and a refusal has no order to show.
     pub fn is_shown(&self) -> bool {
         let needs_no_read = |answer: &OrderAnswer| {
             matches!(

@@ -1,20 +1,21 @@
 //! Why a command was refused. A refused command changes nothing, and every node refuses it alike.
 //!
-//! `State::apply` returns it in the outcome. The edges turn it into a gRPC or HTTP status, or into a Redis error. Orders have
-//! refusals of their own: [`Reason`](crate::orders::Reason).
+//! `State::apply` returns it in the outcome. The edges turn it into a gRPC or HTTP status, or into a Redis
+//! error. Orders have refusals of their own: [`Reason`](crate::orders::Reason).
 
 /// Reason why a command was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// The timestamp of the entry is from a leader of another term.
     StaleStamp,
-    /// The command's turn in the log came after its `valid_until`. If it was sent more than once, an earlier copy may have run.
+    /// The command's turn in the log came after its `valid_until`. If it was sent more than once, an earlier
+    /// copy may have run.
     Late,
     /// The deduplication table is full: [`limits::OUTCOMES_MAX`](crate::limits::OUTCOMES_MAX) or
     /// [`limits::OUTCOMES_BYTES_MAX`](crate::limits::OUTCOMES_BYTES_MAX).
     Overload,
-    /// The command would exceed the maximum number of keys ([`limits::KEYS_MAX`](crate::limits::KEYS_MAX)) or the limits on
-    /// scripts ([`limits::SCRIPTS_MAX`](crate::limits::SCRIPTS_MAX),
+    /// The command would exceed the maximum number of keys ([`limits::KEYS_MAX`](crate::limits::KEYS_MAX)) or
+    /// the limits on scripts ([`limits::SCRIPTS_MAX`](crate::limits::SCRIPTS_MAX),
     /// [`limits::SCRIPTS_BYTES_MAX`](crate::limits::SCRIPTS_BYTES_MAX)).
     Full,
     /// The value is not a 64-bit decimal integer.
@@ -29,7 +30,8 @@ pub enum Refusal {
     WallClock,
     /// The key to be renamed or changed does not exist.
     NoSuchKey,
-    /// The transaction has an action that is not allowed in one. Allowed are actions on keys, scripts and orders, and messages.
+    /// The transaction has an action that is not allowed in one. Allowed are actions on keys, scripts and
+    /// orders, and messages.
     NotOnKeys,
     /// The key has another type of value than the action needs.
     WrongKind,

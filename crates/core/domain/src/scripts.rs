@@ -1,13 +1,13 @@
-//! Scripts loaded by Redis clients (`SCRIPT LOAD`). They are replicated, so that every node finds them by their SHA-1 until they
-//! are flushed.
+//! Scripts loaded by Redis clients (`SCRIPT LOAD`). They are replicated, so that every node finds them by
+//! their SHA-1 until they are flushed.
 //!
-//! The state does not check whether the bytes are a valid program: the Redis endpoint does. Each load and flush goes through the
-//! log. The client whose load is refused gets an error.
+//! The state does not check whether the bytes are a valid program: the Redis endpoint does. Each load and
+//! flush goes through the log. The client whose load is refused gets an error.
 //!
 //! Invariants of [`Scripts`]:
 //! * Each script is stored under the SHA-1 of its bytes. If two have the same SHA-1, the first stays.
-//! * Their number and total size never exceed the limits. A load beyond them is refused. No script is evicted: some client relies
-//!   on it.
+//! * Their number and total size never exceed the limits. A load beyond them is refused. No script is
+//!   evicted: some client relies on it.
 
 use std::collections::BTreeMap;
 use std::fmt;

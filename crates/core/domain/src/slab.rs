@@ -1,8 +1,9 @@
 //! Copy-on-write slab: snapshots are cheap while rows are added and removed.
 //!
-//! Rows are stored in chunks of 128. A snapshot shares the chunks, and a chunk is copied only if a row is added to it while a
-//! snapshot exists: a snapshot of a million rows increments some thousand reference counts. Removed rows free their memory only
-//! when their whole chunk is empty. Rows with different lifetimes therefore use different chunks (`kind`).
+//! Rows are stored in chunks of 128. A snapshot shares the chunks, and a chunk is copied only if a row is
+//! added to it while a snapshot exists: a snapshot of a million rows increments some thousand reference
+//! counts. Removed rows free their memory only when their whole chunk is empty. Rows with different lifetimes
+//! therefore use different chunks (`kind`).
 //!
 //! Each command with an id adds a row. The slab has no limits; the deduplication table has them.
 

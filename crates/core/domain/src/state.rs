@@ -1,7 +1,9 @@
-//! Replicated state machine: everything that the log has decided, and [`State::apply`], the only function that changes it.
+//! Replicated state machine: everything that the log has decided, and [`State::apply`], the only function
+//! that changes it.
 //!
-//! `apply` is deterministic and total. It reads no clock and no random numbers, does no I/O, and never panics on input; a
-//! rejected command is an outcome. The state machine of `consensus` calls it for each committed command; edges only read.
+//! `apply` is deterministic and total. It reads no clock and no random numbers, does no I/O, and never panics
+//! on input; a rejected command is an outcome. The state machine of `consensus` calls it for each committed
+//! command; edges only read.
 //!
 //! The *serial* is the sequence number of the changes of the state. *Log time* is the clock that the
 //! timestamps of the entries set. New behaviour waits for its *feature level*, so that nodes of two builds
@@ -86,8 +88,9 @@ pub use stop_cancels::CancelRepetition;
 /// State of the cluster.
 ///
 /// Invariants:
-/// * `serial` grows by one with every command applied, every action of a transaction, every key that expires, every held order
-///   that is denied at its deadline, every order that goes to the history, and every order that the raise of a level corrects.
+/// * `serial` grows by one with every command applied, every action of a transaction, every key that expires,
+///   every held order that is denied at its deadline, every order that goes to the history, and every order
+///   that the raise of a level corrects.
 /// * `now` never runs backwards, and moves only by a timestamp of its own entry's term.
 /// * No key is present that expires at or before `now`. Held orders are denied at their deadline, but only
 ///   `HOLDS_ENDED_PER_COMMAND_MAX` of them with one command.
@@ -109,7 +112,8 @@ pub struct State {
     tenures: Tenures,
     checkpoint: Checkpoint,
     history: History,
-    /// Tag that distinguishes the orders of this cluster from those of any other, since the first configuration.
+    /// Tag that distinguishes the orders of this cluster from those of any other, since the first
+    /// configuration.
     tag: Option<Tag>,
     trading: Trading,
     orders: Orders,
@@ -136,8 +140,8 @@ struct TradingTouched {
 }
 
 impl State {
-    /// Applies one command at its position in the log. Total: every command has an outcome, and a rejected command changes
-    /// nothing but the time and the serial.
+    /// Applies one command at its position in the log. Total: every command has an outcome, and a rejected
+    /// command changes nothing but the time and the serial.
     pub fn apply(&mut self, at: Position, command: Command) -> Outcome {
         // A timestamp counts only in the term of its entry. Otherwise its leader was deposed in between.
         let is_stale = at.stamp.is_some_and(|stamp| stamp.term != at.term);
@@ -202,8 +206,8 @@ impl State {
         fresh_outcome(answer)
     }
 
-    /// Moves the clock and handles everything that is due: expires keys in the order of (expiry, database, name), then denies
-    /// held orders in the order of (deadline, id), then archives settled orders.
+    /// Moves the clock and handles everything that is due: expires keys in the order of (expiry, database,
+    /// name), then denies held orders in the order of (deadline, id), then archives settled orders.
     fn advance(&mut self, at: Position, time: LogTime) {
         // Both checks compare the new time with `self.now`, so they come before the clock moves.
         self.check_for_stops(time);
@@ -437,8 +441,8 @@ impl State {
         self.history.append(record, self.level);
     }
 
-    /// Returns the outcome of a command that ran before. A lease is reported as it is now: a grant that has been lost since must
-    /// not look like one.
+    /// Returns the outcome of a command that ran before. A lease is reported as it is now: a grant that has
+    /// been lost since must not look like one.
     fn repeat(&self, stored: &StoredOutcome, action: &Action) -> Outcome {
         Outcome { made: stored.made, repeated: true, answer: self.as_of_now(&stored.answer, action) }
     }
@@ -468,8 +472,8 @@ impl State {
         }
     }
 
-    /// Returns the lease as it is now; `None` if the key holds a value of another type by now. That does not turn the repeated
-    /// answer into an error.
+    /// Returns the lease as it is now; `None` if the key holds a value of another type by now. That does not
+    /// turn the repeated answer into an error.
     fn lease_now(&self, key: &Key) -> Option<Lease> {
         self.keys.lease(key, self.now).unwrap_or_default()
     }

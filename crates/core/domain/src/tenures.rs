@@ -1,7 +1,7 @@
 //! History of leaders: which node was elected, why, and how long each phase of the failover took.
 //!
-//! The new leader records each change as soon as it can act, and `tenure history` shows it. A repeated record is ignored, and the
-//! oldest one is dropped beyond the limit.
+//! The new leader records each change as soon as it can act, and `tenure history` shows it. A repeated record
+//! is ignored, and the oldest one is dropped beyond the limit.
 
 use std::collections::VecDeque;
 
@@ -10,8 +10,8 @@ use crate::change_tracker::ChangeTracker;
 use crate::digest::Hasher;
 use crate::limits::TENURES_MAX;
 
-/// One change of the leader, recorded by the new leader once it can act. The offsets count from the last message of the old
-/// leader to the new one.
+/// One change of the leader, recorded by the new leader once it can act. The offsets count from the last
+/// message of the old leader to the new one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tenure {
     pub term: u64,
@@ -55,8 +55,8 @@ impl Cause {
     }
 }
 
-/// Last [`TENURES_MAX`] tenures, oldest first. Terms only grow: a record of a recorded or earlier term is ignored, so that a
-/// repeated command is harmless.
+/// Last [`TENURES_MAX`] tenures, oldest first. Terms only grow: a record of a recorded or earlier term is
+/// ignored, so that a repeated command is harmless.
 #[derive(Clone, Debug, Default)]
 pub struct Tenures {
     rows: VecDeque<Tenure>,

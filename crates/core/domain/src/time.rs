@@ -1,12 +1,13 @@
-//! Log time: the clock by which leases and keys expire. It is the same on every node, because it comes from the timestamps of log
-//! entries.
+//! Log time: the clock by which leases and keys expire. It is the same on every node, because it comes from
+//! the timestamps of log entries.
 //!
-//! A leader reads the log time after it has applied the first entry of its term, starts a monotonic stopwatch, and gives each
-//! entry a timestamp. Log time therefore never runs backwards and never jumps with a wall clock. It stands still while there is
-//! no leader: a failover of 2 s extends every lease by 2 s and never shortens one.
+//! A leader reads the log time after it has applied the first entry of its term, starts a monotonic
+//! stopwatch, and gives each entry a timestamp. Log time therefore never runs backwards and never jumps with
+//! a wall clock. It stands still while there is no leader: a failover of 2 s extends every lease by 2 s and
+//! never shortens one.
 //!
-//! `State::apply` advances it with each entry. If the leader has lost its term before an entry is committed, the commands in the
-//! entry are refused, and the router sends them again.
+//! `State::apply` advances it with each entry. If the leader has lost its term before an entry is committed,
+//! the commands in the entry are refused, and the router sends them again.
 
 use std::fmt;
 
@@ -42,15 +43,15 @@ impl LogTime {
         Self(self.0.saturating_add(ns))
     }
 
-    /// Returns the milliseconds from `now` to this instant, rounded up: a held lease never shows 0, and a client overestimates
-    /// its remaining time by less than 1 ms.
+    /// Returns the milliseconds from `now` to this instant, rounded up: a held lease never shows 0, and a
+    /// client overestimates its remaining time by less than 1 ms.
     pub const fn remaining_ms(self, now: Self) -> u64 {
         self.0.saturating_sub(now.0).div_ceil(NS_PER_MS)
     }
 }
 
-/// Wall time at log time zero, computed from one reading of both clocks by a leader. It converts a log time to a wall time for
-/// people; no decision depends on it.
+/// Wall time at log time zero, computed from one reading of both clocks by a leader. It converts a log time
+/// to a wall time for people; no decision depends on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WallClockOffset(i64);
 
@@ -68,15 +69,15 @@ impl WallClockOffset {
         self.0
     }
 
-    /// Returns the wall time at this log time, in milliseconds since 1970. Rounds down, like the conversion of a wall-clock
-    /// expiry to a TTL, so that both give the same millisecond.
+    /// Returns the wall time at this log time, in milliseconds since 1970. Rounds down, like the conversion
+    /// of a wall-clock expiry to a TTL, so that both give the same millisecond.
     pub fn wall_ms(self, time: LogTime) -> i64 {
         self.0.saturating_add_unsigned(time.0).div_euclid(NS_PER_MS.cast_signed())
     }
 }
 
-/// Wall clock of the leader of a term, from the last command that contained it. It is valid only in its own term, because log
-/// time stands still between two terms and wall time does not.
+/// Wall clock of the leader of a term, from the last command that contained it. It is valid only in its own
+/// term, because log time stands still between two terms and wall time does not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TermClock {
     pub term: u64,
@@ -89,8 +90,9 @@ impl fmt::Display for LogTime {
     }
 }
 
-/// Timestamp of an entry: the term of the leader that set it, and the log time. If the term differs from that of the entry, the
-/// leader had lost its leadership before the entry was committed, and the entry's commands are refused.
+/// Timestamp of an entry: the term of the leader that set it, and the log time. If the term differs from that
+/// of the entry, the leader had lost its leadership before the entry was committed, and the entry's commands
+/// are refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stamp {
     pub term: u64,

@@ -1,13 +1,13 @@
-//! Sequence numbers that only grow: serials, epochs, and the fencing tokens made of both. Example: serial 5 gives token 5 in
-//! epoch 0, and token 2^44 + 5 in epoch 1.
+//! Sequence numbers that only grow: serials, epochs, and the fencing tokens made of both. Example: serial 5
+//! gives token 5 in epoch 0, and token 2^44 + 5 in epoch 1.
 //!
-//! Each command takes the next serial, and a key gets a new token when it appears or changes its value. A serial beyond 44 bits
-//! panics, which ends the process: no token may be granted twice.
+//! Each command takes the next serial, and a key gets a new token when it appears or changes its value. A
+//! serial beyond 44 bits panics, which ends the process: no token may be granted twice.
 
 use std::fmt;
 
-/// Sequence number of every applied command and every expiry. A log index would not be unique: one entry can contain many
-/// commands, and thus two grants.
+/// Sequence number of every applied command and every expiry. A log index would not be unique: one entry can
+/// contain many commands, and thus two grants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Serial(pub u64);
 
@@ -17,14 +17,14 @@ impl fmt::Display for Serial {
     }
 }
 
-/// Epoch of the cluster. Every restore and every recovery without a majority raises it, so that earlier tokens are never granted
-/// again.
+/// Epoch of the cluster. Every restore and every recovery without a majority raises it, so that earlier
+/// tokens are never granted again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Epoch(u16);
 
 impl Epoch {
-    /// Last epoch. With 9 bits for the epoch and 44 for the serial, a token stays below 2^53, which Lua and JavaScript represent
-    /// exactly.
+    /// Last epoch. With 9 bits for the epoch and 44 for the serial, a token stays below 2^53, which Lua and
+    /// JavaScript represent exactly.
     pub const MAX: Self = Self((1 << 9) - 1);
 
     /// Returns `None` above [`Epoch::MAX`].
@@ -43,8 +43,8 @@ impl Epoch {
     }
 }
 
-/// Share of the epochs: every `of`-th one. Each survivor of a cluster has its own share, so that two survivors which are
-/// recovered separately never grant the same token.
+/// Share of the epochs: every `of`-th one. Each survivor of a cluster has its own share, so that two
+/// survivors which are recovered separately never grant the same token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EpochShare {
     pub number: u16,
@@ -55,8 +55,8 @@ impl EpochShare {
     pub const ALL: Self = Self { number: 0, of: 1 };
 }
 
-/// Fencing token of a lease. A resource that sees two tokens accepts only requests with the greater one. The epoch is in the
-/// upper 9 bits, the serial in the lower 44.
+/// Fencing token of a lease. A resource that sees two tokens accepts only requests with the greater one. The
+/// epoch is in the upper 9 bits, the serial in the lower 44.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Token(u64);
 
@@ -64,8 +64,8 @@ impl Token {
     const SERIAL_BITS: u32 = 44;
     const SERIAL_MAX: u64 = (1 << Self::SERIAL_BITS) - 1;
 
-    /// Creates the token of a grant. Panics if the serial exceeds 44 bits, because a token must never be granted twice. At a
-    /// million commands a second, that takes half a year of full load in one epoch.
+    /// Creates the token of a grant. Panics if the serial exceeds 44 bits, because a token must never be
+    /// granted twice. At a million commands a second, that takes half a year of full load in one epoch.
     pub fn new(epoch: Epoch, serial: Serial) -> Self {
         assert!(
             serial.0 <= Self::SERIAL_MAX,
@@ -99,7 +99,8 @@ impl fmt::Display for Token {
     }
 }
 
-/// Id of a node. The initial members are 1 to N. A later id is the serial of the command that reserved it. No id is ever reused.
+/// Id of a node. The initial members are 1 to N. A later id is the serial of the command that reserved it. No
+/// id is ever reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeId(pub u64);
 

@@ -1,12 +1,15 @@
-//! Guards of transactions: optimistic locking, like `WATCH` in Redis. They make a transaction a compare-and-set.
+//! Guards of transactions: optimistic locking, like `WATCH` in Redis. They make a transaction a
+//! compare-and-set.
 //!
-//! A client reads the state, decides, and then writes; the state can have changed in between. A guard names a key that was read
-//! and the serial at which it was read. `apply` runs a transaction only if no guarded key has changed since, and answers with a
-//! conflict otherwise. Example: a guard on key `k` as of serial 7 fails if serial 8 changed `k`. The Redis endpoint makes the
-//! guards, and runs a transaction again after a conflict. If a watched key has changed, `EXEC` returns null instead.
+//! A client reads the state, decides, and then writes; the state can have changed in between. A guard names a
+//! key that was read and the serial at which it was read. `apply` runs a transaction only if no guarded key
+//! has changed since, and answers with a conflict otherwise. Example: a guard on key `k` as of serial 7 fails
+//! if serial 8 changed `k`. The Redis endpoint makes the guards, and runs a transaction again after a
+//! conflict. If a watched key has changed, `EXEC` returns null instead.
 //!
 //! Invariants of [`Traces`]:
-//! * For every key removed since the traces began, its bucket has the serial of that removal or of a later one.
+//! * For every key removed since the traces began, its bucket has the serial of that removal or of a later
+//!   one.
 //! * For every database changed since the traces began, the serial of its last change is known.
 
 use std::collections::BTreeMap;
@@ -40,11 +43,13 @@ impl Guard {
     }
 }
 
-/// Serials of the last removals and changes, because an absent key has no row that would show when it was removed.
+/// Serials of the last removals and changes, because an absent key has no row that would show when it was
+/// removed.
 ///
-/// Traces have a fixed maximum size, because keys share buckets. A guard can therefore fail although its key has not changed, but
-/// it never holds although the key has changed. Traces begin with the first transaction that has a guard, or when the group
-/// reaches the feature level [`TRACED_FROM_START`](crate::level::TRACED_FROM_START).
+/// Traces have a fixed maximum size, because keys share buckets. A guard can therefore fail although its key
+/// has not changed, but it never holds although the key has changed. Traces begin with the first transaction
+/// that has a guard, or when the group reaches the feature level
+/// [`TRACED_FROM_START`](crate::level::TRACED_FROM_START).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Traces {
     /// Serial at which the traces began. Earlier changes are unknown.

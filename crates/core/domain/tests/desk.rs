@@ -1,5 +1,5 @@
-//! Test desk: one venue, one account and one strategy under a lease, and what a test adds. It updates the trading records like
-//! `State::apply`.
+//! Test desk: one venue, one account and one strategy under a lease, and what a test adds. It updates the
+//! trading records like `State::apply`.
 //!
 //! A *desk* is a trading configuration with its records. This one has no log and no order store, so it tests
 //! the pre-trade check alone. Its orders are numbered from 1.
@@ -82,8 +82,8 @@ impl Default for TestDesk {
 }
 
 impl TestDesk {
-    /// Creates a desk that accepts orders: venue `sim` with BTCUSDT at 100, account `main`, strategy `mm` under the lease `desk`
-    /// with token 7.
+    /// Creates a desk that accepts orders: venue `sim` with BTCUSDT at 100, account `main`, strategy `mm`
+    /// under the lease `desk` with token 7.
     pub(crate) fn standard() -> Self {
         let mut desk = Self { draft: standard_draft(), ..Self::default() };
         desk.configure();

@@ -700,7 +700,8 @@ pub(crate) fn answers() -> Vec<Answer> {
     orders.chain(trading.map(|answer| Answer::Trading(Box::new(answer)))).collect()
 }
 
-/// Does nothing. It stops compiling when a field is added; [`CHANGES`] or `futures_digest.rs` must then change it too.
+/// Does nothing. It stops compiling when a field is added; [`CHANGES`] or `futures_digest.rs` must then
+/// change it too.
 pub(crate) fn no_field_is_forgotten(image: Image) {
     let Image { configured, trading, orders, tombstones, .. } = image;
     if let Some(Configured { tag: _, configuration: _ }) = configured {}

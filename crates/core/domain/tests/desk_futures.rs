@@ -1,5 +1,5 @@
-//! Commands of the scripts in `tests/desk_log` on futures accounts and on closing positions. All concern `main`, and BTCUSDT unless
-//! they have `symbol=S`.
+//! Commands of the scripts in `tests/desk_log` on futures accounts and on closing positions. All concern
+//! `main`, and BTCUSDT unless they have `symbol=S`.
 //!
 //! | command | meaning |
 //! |---|---|
@@ -207,7 +207,8 @@ fn symbol(args: &mut ArgumentConsumer<'_>) -> Symbol {
     name(args.take_key("symbol").unwrap_or("BTCUSDT"))
 }
 
-/// Parses the scope of a kill switch: by default all, or else the account, a symbol or a strategy by its name.
+/// Parses the scope of a kill switch: by default all, or else the account, a symbol or a strategy by its
+/// name.
 fn scope(args: &mut ArgumentConsumer<'_>) -> Subject {
     match args.take_key("scope") {
         None => Subject::All,

@@ -1,10 +1,11 @@
 //! Golden scripts of a desk in the log: orders under leases, limits, switches and changes of the leader.
 //!
-//! A script is commands, `---`, and their results; `UPDATE_GOLDENFILES=1 cargo test -p domain` rewrites the results. Each
-//! command is an entry of the log. After each entry one state is rebuilt from its image and compared with one that is never
-//! rebuilt: answers, digests and sums must be equal. Every script begins with the configuration of `tests/desk.rs` (venue `sim`
-//! with BTCUSDT at 100, account `main`, strategy `mm` under the lease `desk`). `bot` holds the lease for an hour, and `main` is
-//! reconciled. The first order is order 4.
+//! A script is commands, `---`, and their results; `UPDATE_GOLDENFILES=1 cargo test -p domain` rewrites the
+//! results. Each command is an entry of the log. After each entry one state is rebuilt from its image and
+//! compared with one that is never rebuilt: answers, digests and sums must be equal. Every script begins with
+//! the configuration of `tests/desk.rs` (venue `sim` with BTCUSDT at 100, account `main`, strategy `mm` under
+//! the lease `desk`). `bot` holds the lease for an hour, and `main` is reconciled. The first order is
+//! order 4.
 //!
 //! An order is named by its key. Without `key=` the keys are `k1`, `k2`, …
 //!

@@ -1,6 +1,7 @@
 //! Tests that the digest covers every field of the state: changing any field changes the digest.
 //!
-//! A new field breaks the build until [`no_field_is_forgotten`] names it; [`CHANGES`] must then change it too.
+//! A new field breaks the build until [`no_field_is_forgotten`] names it; [`CHANGES`] must then change it
+//! too.
 //!
 //! An *image* is the state as flat data. The *digest* is the hash by which nodes compare their states.
 

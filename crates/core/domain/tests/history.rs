@@ -1,4 +1,5 @@
-//! Limits of the history in the state: the size of a file, the list of files, and the digest of the open file.
+//! Limits of the history in the state: the size of a file, the list of files, and the digest of the open
+//! file.
 //!
 //! The history is written in files. The state has the records of the *open* file, and lists the *sealed*
 //! ones, which are complete.

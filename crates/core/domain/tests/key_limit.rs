@@ -1,5 +1,5 @@
-//! The limit on keys at its value. The leases of the desk do not count, no command takes the other keys above the limit, and a
-//! transaction is refused for room as a whole or not at all.
+//! The limit on keys at its value. The leases of the desk do not count, no command takes the other keys above
+//! the limit, and a transaction is refused for room as a whole or not at all.
 //!
 //! The *desk* is the trading configuration, which names the leases of its bots. A *place* is room for one key
 //! under [`KEYS_MAX`].
@@ -127,7 +127,8 @@ fn desk_lease_takes_no_place() {
     assert_eq!(store.check(rename("k")), FULL);
     assert_eq!(store.check(rename("last")), Answer::Changed(true));
 
-    // A script frees a place and takes it again, also when the former lease has put the store above its limit.
+    // A script frees a place and takes it again, also when the former lease has put the store above its
+    // limit.
     for lease in ["k", "l"] {
         store.configure(lease);
         let script =

@@ -1,4 +1,5 @@
-//! The key store at its limit: which keys are evicted, which are refused, and that none is ever authorised twice.
+//! The key store at its limit: which keys are evicted, which are refused, and that none is ever authorised
+//! twice.
 //!
 //! The key is an order's idempotency key, and a *tombstone* remembers it after the order is archived. A full
 //! store evicts the keys with the oldest timestamps. The newest evicted timestamp is the strategy's

@@ -1,4 +1,5 @@
-//! Commands on switches and take-overs of leases run once however late a copy comes, within the limits of what the state keeps for that.
+//! Commands on switches and take-overs of leases run once however late a copy comes, within the limits of
+//! what the state keeps for that.
 //!
 //! The outcome of an ordinary command is forgotten after [`CLIENT_OUTCOME_MS`], and a copy then runs again. A
 //! *take-over* is a holder's acquisition of its own lease under a new token.

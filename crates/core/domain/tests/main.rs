@@ -1,5 +1,5 @@
-//! Tests of `domain` through its public interface: golden scripts, the digest of every field, every refusal, random logs,
-//! and random reports of an order.
+//! Tests of `domain` through its public interface: golden scripts, the digest of every field, every refusal,
+//! random logs, and random reports of an order.
 
 /// Generates one test for each golden script of a folder, and one that checks that the list is complete.
 macro_rules! scripts {

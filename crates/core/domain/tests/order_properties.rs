@@ -19,7 +19,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-/// Number of random cases. Each has few reports with few different values, so that they often conflict, in every way.
+/// Number of random cases. Each has few reports with few different values, so that they often conflict, in
+/// every way.
 const CASES: u32 = 10_000;
 const REPORTS_MAX: usize = 7;
 
@@ -71,7 +72,8 @@ fn order() -> Order {
     order
 }
 
-/// Random number that makes a series of choices. Small numbers choose the first items, so that cases can shrink.
+/// Random number that makes a series of choices. Small numbers choose the first items, so that cases can
+/// shrink.
 struct Choices(u64);
 
 impl Choices {
@@ -255,7 +257,8 @@ proptest! {
         prop_assert!(!forth.join(&back), "joining known evidence changes nothing");
     }
 
-    /// An order that was open at the venue never becomes rejected or never placed, and a settled order has no open quantity.
+    /// An order that was open at the venue never becomes rejected or never placed, and a settled order has no
+    /// open quantity.
     #[test]
     fn later_reports_never_hide_earlier_ones(reports in vec(report(ANYONE), 1..=REPORTS_MAX)) {
         let mut was_shown = false;

@@ -1,7 +1,8 @@
 //! Golden scripts of the life cycle of one order: its status after each report.
 //!
-//! A script is commands and reports, `---`, and the status of the order after each. `UPDATE_GOLDENFILES=1 cargo test -p domain`
-//! rewrites the results. A script begins in term 1 at time zero; each command and each report takes a serial, from 1.
+//! A script is commands and reports, `---`, and the status of the order after each.
+//! `UPDATE_GOLDENFILES=1 cargo test -p domain` rewrites the results. A script begins in term 1 at time zero;
+//! each command and each report takes a serial, from 1.
 //!
 //! | command | meaning |
 //! |---|---|
@@ -13,10 +14,12 @@
 //! | `term N`, `time TIME` | changes the leader or the log time |
 //! | `show` | prints all data of the order |
 //!
-//! Facts: `ack`; `open FILLED`, `filled FILLED`, `canceled FILLED`, `expired FILLED [WHY]`, `rejected [CODE]`, which are a status with
-//! the cumulative filled quantity; `trade ID QUANTITY`, `bust ID QUANTITY`, each with `[at=PRICE] [fee=AMOUNT/ASSET] [maker|taker]
-//! [order=VENUE_ORDER_ID]`; `refused [CODE]`; `unknown CAUSE`; `absent`; `notsent`; `cancel SERIAL unknown|done|refused [CODE]`. Each can
-//! have `id=VENUE_ORDER_ID`, `ms=N` (the venue's time), and `terms=SIDE/QUANTITY[/PRICE]` (the order's terms at the venue).
+//! Facts: `ack`; `open FILLED`, `filled FILLED`, `canceled FILLED`, `expired FILLED [WHY]`,
+//! `rejected [CODE]`, which are a status with the cumulative filled quantity; `trade ID QUANTITY`,
+//! `bust ID QUANTITY`, each with `[at=PRICE] [fee=AMOUNT/ASSET] [maker|taker] [order=VENUE_ORDER_ID]`;
+//! `refused [CODE]`; `unknown CAUSE`; `absent`; `notsent`; `cancel SERIAL unknown|done|refused [CODE]`. Each
+//! can have `id=VENUE_ORDER_ID`, `ms=N` (the venue's time), and `terms=SIDE/QUANTITY[/PRICE]` (the order's
+//! terms at the venue).
 
 use std::fmt::Write as _;
 

@@ -1,5 +1,5 @@
-//! Property tests of `State::apply`: two states apply random commands at random times. After each command the states must be
-//! equal and all invariants must hold.
+//! Property tests of `State::apply`: two states apply random commands at random times. After each command the
+//! states must be equal and all invariants must hold.
 //!
 //! The *serial* is the sequence number of the changes of the state. In each check, `before` is a copy of the
 //! state from before the command.
@@ -113,8 +113,8 @@ impl Run {
         Command { once, action }
     }
 
-    /// Checks that only a timestamp of the right term advances log time, never back, and that each expiry and each command takes
-    /// a serial.
+    /// Checks that only a timestamp of the right term advances log time, never back, and that each expiry and
+    /// each command takes a serial.
     fn check_time_and_serial(&self, before: &Image, outcome: &Outcome) {
         let expected = match self.at.stamp {
             Some(Stamp { term, time }) if term == self.at.term => before.now.max(time),
@@ -142,8 +142,8 @@ impl Run {
         assert_eq!(self.state.key_count(), self.state.keys().count());
     }
 
-    /// Checks that a key keeps its token while it keeps its value. A new token must be greater than all earlier ones of the key,
-    /// and be that of the command or of an action in it.
+    /// Checks that a key keeps its token while it keeps its value. A new token must be greater than all
+    /// earlier ones of the key, and be that of the command or of an action in it.
     fn check_tokens(&mut self, before: &Image, outcome: &Outcome) {
         for (key, entry) in self.state.keys() {
             let was = find(before, key);
@@ -210,7 +210,8 @@ impl Run {
         assert!(!ran || bound_to == fingerprint);
     }
 
-    /// Checks that a lease is granted only if it was free or its own holder takes it over, and for the requested TTL.
+    /// Checks that a lease is granted only if it was free or its own holder takes it over, and for the
+    /// requested TTL.
     fn check_lease(&self, before: &Image, command: &Command, outcome: &Outcome) {
         let now = self.state.now();
         let (key, holder) = match (&command.action, &outcome.answer) {
@@ -243,8 +244,8 @@ impl Run {
         }
     }
 
-    /// Checks that no collection is empty or too large, that a change for one type is refused on every other type, and that it
-    /// does not move the expiry.
+    /// Checks that no collection is empty or too large, that a change for one type is refused on every other
+    /// type, and that it does not move the expiry.
     fn check_values(&self, before: &Image, command: &Command, outcome: &Outcome) {
         for (key, entry) in self.state.keys() {
             let bytes = value_bytes(&entry.value);
@@ -330,8 +331,8 @@ impl Run {
         assert!(none.copied().all(|counts| counts == KeyCounts::default()));
     }
 
-    /// Checks that a guard holds only if its key has not changed since. The reverse cannot be checked: a guard can also fail
-    /// because another key shares the bucket.
+    /// Checks that a guard holds only if its key has not changed since. The reverse cannot be checked: a
+    /// guard can also fail because another key shares the bucket.
     fn check_guards(&mut self, before: &Image, command: &Command, outcome: &Outcome) {
         if let (Action::Transaction { guards, .. }, Answer::All(_), false) =
             (&command.action, &outcome.answer, outcome.repeated)
@@ -353,7 +354,8 @@ impl Run {
         let then: BTreeMap<&Key, &Entry> = before.keys.iter().map(|(key, entry)| (key, entry)).collect();
         for key in now.keys().chain(then.keys()) {
             if now.get(key) != then.get(key) {
-                // An expired key changed with the first serial of this step, any other key at the latest with the command.
+                // An expired key changed with the first serial of this step, any other key at the latest with
+                // the command.
                 let ended =
                     self.state.now() >= then.get(key).and_then(|was| was.expires_at).unwrap_or(LogTime::MAX);
                 let serial = if ended { Serial(before.serial.0 + 1) } else { outcome.made.serial };
@@ -362,8 +364,8 @@ impl Run {
         }
     }
 
-    /// Runs a transaction on copies of all keys. Skips a transaction that names a token which it creates itself: on a scratch
-    /// copy that token differs.
+    /// Runs a transaction on copies of all keys. Skips a transaction that names a token which it creates
+    /// itself: on a scratch copy that token differs.
     fn run_on_scratch(&self, command: &Command) -> Option<(Scratch, Vec<Answer>)> {
         let Action::Transaction { actions, .. } = &command.action else { return None };
         let names_future_token = |action: &Action| match action {
@@ -381,7 +383,8 @@ impl Run {
         Some((scratch, answers))
     }
 
-    /// Checks that a transaction gives the same result as its actions on the copies, if log time has not advanced.
+    /// Checks that a transaction gives the same result as its actions on the copies, if log time has not
+    /// advanced.
     fn check_against_scratch(
         &self,
         command: &Command,
@@ -410,7 +413,8 @@ impl Run {
         assert!(scratch.state().scripts().iter().eq(self.state.scripts().iter()));
     }
 
-    /// Rebuilds the state from its image. Checks that the incremental digest equals the new one and that the image is unchanged.
+    /// Rebuilds the state from its image. Checks that the incremental digest equals the new one and that the
+    /// image is unchanged.
     fn rebuild(&mut self) {
         let image = self.state.image();
         self.state = State::from_image(image.clone(), self.state.digest()).expect("it is its own digest");

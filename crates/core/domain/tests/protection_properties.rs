@@ -1,5 +1,5 @@
-//! Properties of a protected position under any sequence of controls: whenever the cancel of its stop is sent, its bot may place the
-//! next one; a stop that is gone is a problem; and no entry passes a kill switch.
+//! Properties of a protected position under any sequence of controls: whenever the cancel of its stop is
+//! sent, its bot may place the next one; a stop that is gone is a problem; and no entry passes a kill switch.
 //!
 //! A position is *protected* if its strategy has `protect_positions`. *Controls* are kill switches, modes,
 //! circuit breakers and blocks. An *entry* is an order that enlarges the position.

@@ -1,7 +1,7 @@
 //! The digests of refused orders stay as released builds computed them.
 //!
-//! A digest that changes puts nodes of two builds out of service, and makes old snapshots unreadable. `reason_digests.txt` is
-//! never written anew: lines are only added, for new reasons.
+//! A digest that changes puts nodes of two builds out of service, and makes old snapshots unreadable.
+//! `reason_digests.txt` is never written anew: lines are only added, for new reasons.
 
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::orders::order::Denial;

@@ -1,5 +1,5 @@
-//! Tests of the trading records: limits on their number, a digest that covers every field, and sums that do not depend on the
-//! order of reports.
+//! Tests of the trading records: limits on their number, a digest that covers every field, and sums that do
+//! not depend on the order of reports.
 //!
 //! A *draft* is a configuration that is not validated yet. The *digest* is the hash by which nodes compare
 //! their states, and the *revision* that of the configuration alone.
@@ -244,8 +244,8 @@ fn equal_numbers_give_the_same_configuration() {
     assert_eq!((one.diff(&other), one.revision()), (vec![], other.revision()));
 }
 
-/// The log names by its revision the configuration that a command replaces. If this test fails, nodes of two releases would
-/// disagree, and the change needs a new log format.
+/// The log names by its revision the configuration that a command replaces. If this test fails, nodes of two
+/// releases would disagree, and the change needs a new log format.
 #[test]
 fn revision_is_part_of_the_format() {
     let revision = |draft| Configuration::try_from(draft).unwrap().revision().to_string();

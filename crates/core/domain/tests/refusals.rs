@@ -1,5 +1,5 @@
-//! Tests that a refused command changes nothing: every kind of action with every fault that it can have. `refusals.txt` is
-//! the expected table.
+//! Tests that a refused command changes nothing: every kind of action with every fault that it can have.
+//! `refusals.txt` is the expected table.
 
 use std::sync::Arc;
 
@@ -139,7 +139,8 @@ fn score(number: f64) -> Score {
     Score::new(number).expect("a number")
 }
 
-/// Fault with its name and a function that adds it to a command. The function returns `None` if the action cannot have it.
+/// Fault with its name and a function that adds it to a command. The function returns `None` if the action
+/// cannot have it.
 type Fault = (&'static str, fn(&mut Position, &mut Command) -> Option<()>);
 
 const FAULTS: [Fault; 25] = [
@@ -478,8 +479,8 @@ fn refused_commands_change_nothing() {
     assert_eq!(table, include_str!("refusals.txt"), "{table}");
 }
 
-/// With a full deduplication table, a command with an id is refused before it runs: dropping an entry early could run another
-/// command twice.
+/// With a full deduplication table, a command with an id is refused before it runs: dropping an entry early
+/// could run another command twice.
 #[test]
 fn full_outcome_table_refuses_commands() {
     let (mut state, at) = table_state();

@@ -1,4 +1,5 @@
-//! Outages as `apply` records them from timestamps, tenures and readings of the wall clock; and the last jobs.
+//! Outages as `apply` records them from timestamps, tenures and readings of the wall clock; and the last
+//! jobs.
 //!
 //! An *outage* is a period in which the log committed nothing; the tests write it as (start, end, cause), in
 //! wall milliseconds. A *tenure* is the record with which a new leader shows that it can act. A *job* is a

@@ -1,8 +1,9 @@
-//! Golden scripts for keys, leases and the cluster's own records: a specification of `State::apply` by example.
+//! Golden scripts for keys, leases and the cluster's own records: a specification of `State::apply` by
+//! example.
 //!
-//! A script is commands, `---`, and their answers; `UPDATE_GOLDENFILES=1 cargo test -p domain` rewrites the answers.
-//! Times are log time, `1.5s`, `250ms` or `7ns`; a plain number is milliseconds. A key is `NAME` or `DATABASE/NAME`;
-//! `x@300` is `x` repeated 300 times. Words in brackets are optional.
+//! A script is commands, `---`, and their answers; `UPDATE_GOLDENFILES=1 cargo test -p domain` rewrites the
+//! answers. Times are log time, `1.5s`, `250ms` or `7ns`; a plain number is milliseconds. A key is `NAME` or
+//! `DATABASE/NAME`; `x@300` is `x` repeated 300 times. Words in brackets are optional.
 //!
 //! | command | meaning |
 //! |---|---|
@@ -25,13 +26,15 @@
 //! | `tick` | only advances log time to its entry's timestamp |
 //! | `multi`, then commands, then `exec [K@SERIAL…] [database=N@SERIAL]` | runs the commands as a transaction, with guards |
 //!
-//! Each command can have an idempotency key, `id=client/HEX` or `id=node/INCARNATION/SEQUENCE`, with `valid=TIME` (default: ten
-//! seconds from now, as nodes set it) and `request=NAME` (its fingerprint); `wall=MS`, the wall clock by which the leader converts
-//! wall-clock expiries to TTLs; and `times=N`, which applies it N times and shows the last answer.
+//! Each command can have an idempotency key, `id=client/HEX` or `id=node/INCARNATION/SEQUENCE`, with
+//! `valid=TIME` (default: ten seconds from now, as nodes set it) and `request=NAME` (its fingerprint);
+//! `wall=MS`, the wall clock by which the leader converts wall-clock expiries to TTLs; and `times=N`, which
+//! applies it N times and shows the last answer.
 //!
-//! Commands outside the log: `show [access|outcomes|scripts|members|tenures|history|checkpoint]`; `written` (history files that a node
-//! would write now); `listen [messages] [keys] [new]` and `heard` (events since then); `fill N` (sets N keys); `restart`
-//! (rebuilds the state from its image, as from a snapshot); `restore epoch=N` (the same with a raised epoch, as from a backup).
+//! Commands outside the log: `show [access|outcomes|scripts|members|tenures|history|checkpoint]`; `written`
+//! (history files that a node would write now); `listen [messages] [keys] [new]` and `heard` (events since
+//! then); `fill N` (sets N keys); `restart` (rebuilds the state from its image, as from a snapshot);
+//! `restore epoch=N` (the same with a raised epoch, as from a backup).
 
 use std::fmt::Write as _;
 use std::sync::Arc;

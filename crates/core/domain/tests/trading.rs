@@ -1,8 +1,9 @@
 //! Golden scripts of the pre-trade check: limits, switches, leases and the configuration.
 //!
-//! A script is commands, `---`, and their results; `UPDATE_GOLDENFILES=1 cargo test -p domain` rewrites the results. Every
-//! script begins with the desk of `tests/desk.rs`: venue `sim` with BTCUSDT (tick 0.01, step 0.001, reference price 100),
-//! account `main`, strategy `mm` under the lease `desk` with token 7, reconciled, and no limits.
+//! A script is commands, `---`, and their results; `UPDATE_GOLDENFILES=1 cargo test -p domain` rewrites the
+//! results. Every script begins with the desk of `tests/desk.rs`: venue `sim` with BTCUSDT (tick 0.01, step
+//! 0.001, reference price 100), account `main`, strategy `mm` under the lease `desk` with token 7,
+//! reconciled, and no limits.
 //!
 //! | command | meaning |
 //! |---|---|

@@ -1,4 +1,5 @@
-//! Notation of the golden scripts: parses times, keys and values, and formats answers, leases and history records.
+//! Notation of the golden scripts: parses times, keys and values, and formats answers, leases and history
+//! records.
 
 use std::error::Error;
 use std::sync::Arc;

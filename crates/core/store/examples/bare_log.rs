@@ -1,8 +1,10 @@
-//! Load generator for the write-ahead log alone: `bare_log DIRECTORY SEED` writes random operations without end.
+//! Load generator for the write-ahead log alone: `bare_log DIRECTORY SEED` writes random operations without
+//! end.
 //!
 //! `cargo xtask power` runs it and cuts the power.
 //!
-//! It reports the log that it finds, and each operation before and after it, on standard output, which is stored on another disk:
+//! It reports the log that it finds, and each operation before and after it, on standard output, which is
+//! stored on another disk:
 //!
 //! ```text
 //! purged INDEX | vote TERM | run TERM FIRST LAST        the log as found; runs are entries of one term
@@ -13,7 +15,8 @@
 //! failed WHY                                            the disk failed
 //! ```
 //!
-//! The payload of an entry is computed from its id, and no id is used twice, so every entry that is read back is verified here.
+//! The payload of an entry is computed from its id, and no id is used twice, so every entry that is read back
+//! is verified here.
 
 use std::fmt::Display;
 use std::io::Write;
@@ -119,8 +122,8 @@ fn report_run(run: Option<(LogId, u64)>) {
     }
 }
 
-/// Prints a line with one write, so that it stays whole if another thread ends the process. Ends the process if the reader is
-/// gone.
+/// Prints a line with one write, so that it stays whole if another thread ends the process. Ends the process
+/// if the reader is gone.
 fn print_line(line: &str) {
     let line = format!("{line}\n");
     if std::io::stdout().write_all(line.as_bytes()).is_err() {

@@ -1,4 +1,5 @@
-//! A file of compressed blocks with chained checksums: the format of snapshots, and of the archived log in backups.
+//! A file of compressed blocks with chained checksums: the format of snapshots, and of the archived log in
+//! backups.
 //!
 //! ```text
 //! head     magic 8 | version u32 | term u64 | index u64 | crc u32
@@ -7,8 +8,9 @@
 //! trailer  meta length u32 | block count u64 | raw bytes u64 | last block crc u32 | meta crc u32 | crc u32 | magic 8
 //! ```
 //!
-//! Each block's crc is chained to that of the block before, and the first to the head's: blocks that are swapped, repeated or
-//! from another file do not validate. Snapshots and backups use this format. A damaged one is an error that names the file.
+//! Each block's crc is chained to that of the block before, and the first to the head's: blocks that are
+//! swapped, repeated or from another file do not validate. Snapshots and backups use this format. A damaged
+//! one is an error that names the file.
 
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::error::{Error, IoErrorContext, REMEDY_REFETCH, check_size};
@@ -69,7 +71,8 @@ impl BlockWriter {
         self.put(&block)
     }
 
-    /// Writes the metadata and the trailer, after the last block. The file is complete, and durable after [`BlockWriter::sync`].
+    /// Writes the metadata and the trailer, after the last block. The file is complete, and durable after
+    /// [`BlockWriter::sync`].
     pub fn end(&mut self, meta: &[u8]) -> Result<(), Error> {
         check_size("snapshot metadata", meta.len() as u64, SNAPSHOT_META_BYTES_MAX as u64)?;
         let trailer = Trailer {
@@ -169,7 +172,8 @@ impl BlockFile {
         self.len
     }
 
-    /// Returns bytes of the file as they are on disk, for a copy elsewhere: fewer than `bytes_max` at the end, and none after it.
+    /// Returns bytes of the file as they are on disk, for a copy elsewhere: fewer than `bytes_max` at the
+    /// end, and none after it.
     pub fn raw(&self, offset: u64, bytes_max: usize) -> Result<Bytes, Error> {
         let left = self.len.saturating_sub(offset);
         let mut piece = vec![0; left.min(bytes_max as u64) as usize];
@@ -199,7 +203,8 @@ impl BlockFile {
         self.trailer.raw_bytes
     }
 
-    /// Iterates over the blocks in order and verifies each. The last item is an error if blocks are missing or added.
+    /// Iterates over the blocks in order and verifies each. The last item is an error if blocks are missing
+    /// or added.
     pub fn blocks(&self) -> Blocks {
         Blocks {
             source: self.clone(),

@@ -1,11 +1,12 @@
-//! Direct I/O for durable writes: it bypasses the page cache. Bytes that are synced at once gain nothing from a copy in memory,
-//! and would wait for the writeback.
+//! Direct I/O for durable writes: it bypasses the page cache. Bytes that are synced at once gain nothing from
+//! a copy in memory, and would wait for the writeback.
 //!
-//! [`crate::RealDisk`] uses it for every durable write on ext4 and XFS, and falls back to the page cache elsewhere. An I/O error
-//! goes to the log writer, which waits or ends the process. A drive writes whole physical blocks, mostly of 4096 bytes. For a
-//! smaller write it reads the block, changes it and writes it back, and a power cut in between can damage acknowledged entries
-//! next to the new ones. So each write here covers whole blocks and repeats the bytes around the new ones. Example: 512 bytes at
-//! offset 3584 are written as the block 0..4096. The format of the log does not change, and small entries take no more space.
+//! [`crate::RealDisk`] uses it for every durable write on ext4 and XFS, and falls back to the page cache
+//! elsewhere. An I/O error goes to the log writer, which waits or ends the process. A drive writes whole
+//! physical blocks, mostly of 4096 bytes. For a smaller write it reads the block, changes it and writes it
+//! back, and a power cut in between can damage acknowledged entries next to the new ones. So each write here
+//! covers whole blocks and repeats the bytes around the new ones. Example: 512 bytes at offset 3584 are
+//! written as the block 0..4096. The format of the log does not change, and small entries take no more space.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -21,11 +22,12 @@ use rustix::io::{Errno, ReadWriteFlags, pwritev2};
 /// Physical block size of most drives. Assumed if the system does not report it.
 const BLOCK_BYTES: usize = 4096;
 
-/// Largest plausible block size. Larger values are the stripe of an array, not the unit that a drive writes atomically.
+/// Largest plausible block size. Larger values are the stripe of an array, not the unit that a drive writes
+/// atomically.
 const BLOCK_BYTES_MAX: usize = 64 << 10;
 
-/// File systems that honour `RWF_DSYNC` with direct I/O, by their `statfs` number: ext4 and XFS. Some network file systems return
-/// when the server has the bytes only in memory.
+/// File systems that honour `RWF_DSYNC` with direct I/O, by their `statfs` number: ext4 and XFS. Some network
+/// file systems return when the server has the bytes only in memory.
 const FILE_SYSTEMS: [FsWord; 2] = [0xEF53, 0x5846_5342];
 
 /// Direct I/O handle of a file. Opened at the first write.
@@ -42,8 +44,8 @@ enum Handle {
 }
 
 impl DirectIo {
-    /// Writes bytes durably and returns how many. Returns 0 if the file does not support direct I/O, or if the last block extends
-    /// beyond its end. The caller then writes the rest.
+    /// Writes bytes durably and returns how many. Returns 0 if the file does not support direct I/O, or if
+    /// the last block extends beyond its end. The caller then writes the rest.
     pub(crate) fn write(&self, file: &File, bytes: &[u8], offset: u64) -> io::Result<usize> {
         let mut handle = self.0.lock();
         if matches!(*handle, Handle::Unopened) {
@@ -75,7 +77,8 @@ impl DirectIo {
 struct Blocks {
     file: File,
     block_bytes: usize,
-    /// Last block of the previous write. The next write mostly continues in it, and the page cache no longer has it.
+    /// Last block of the previous write. The next write mostly continues in it, and the page cache no longer
+    /// has it.
     last: Option<(u64, Vec<u8>)>,
 }
 
@@ -165,7 +168,8 @@ impl Blocks {
     }
 }
 
-/// Returns the unit that the device writes atomically, even if power fails. That is what Linux reports as `physical_block_size`.
+/// Returns the unit that the device writes atomically, even if power fails. That is what Linux reports as
+/// `physical_block_size`.
 fn physical_block(file: &File) -> usize {
     let reported = file.metadata().ok().and_then(|metadata| reported_block_bytes(metadata.dev()));
     let is_plausible = |bytes: &usize| bytes.is_power_of_two() && (512..=BLOCK_BYTES_MAX).contains(bytes);

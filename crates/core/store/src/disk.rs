@@ -1,11 +1,12 @@
 //! Disk interface: files under one root directory, and durable writes.
 //!
-//! All files of the node but those of sled go through it: the log, snapshots, history, index, identity and notes use it for every
-//! read and write, so that a simulation can lose power, tear writes and fill the disk. Paths are relative to the root, with `/`
-//! between directory and name. Nothing written is durable before a sync has returned.
+//! All files of the node but those of sled go through it: the log, snapshots, history, index, identity and
+//! notes use it for every read and write, so that a simulation can lose power, tear writes and fill the disk.
+//! Paths are relative to the root, with `/` between directory and name. Nothing written is durable before a
+//! sync has returned.
 //!
-//! Each call returns the error of the operating system to the file that made it. The crate's error type adds what was attempted,
-//! and reports a full disk separately.
+//! Each call returns the error of the operating system to the file that made it. The crate's error type adds
+//! what was attempted, and reports a full disk separately.
 
 use crate::error::{Error, IoErrorContext};
 use std::io;
@@ -19,9 +20,9 @@ pub trait Disk: Send + Sync + 'static {
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
     /// Removes a file. Durable after [`Disk::sync_dir`]. Open handles stay readable.
     fn remove(&self, path: &str) -> io::Result<()>;
-    /// Opens a directory directly below the root, or creates it. On return every file name in it and in the root is durable: a
-    /// process that died may have left names that are visible but would be lost with the power, and nothing may be built on
-    /// those.
+    /// Opens a directory directly below the root, or creates it. On return every file name in it and in the
+    /// root is durable: a process that died may have left names that are visible but would be lost with the
+    /// power, and nothing may be built on those.
     fn open_dir(&self, directory: &str) -> io::Result<()>;
     /// Returns the names of the files in a directory (`""` is the root), sorted.
     fn list(&self, directory: &str) -> io::Result<Vec<String>>;
@@ -43,7 +44,8 @@ pub trait DiskFile: Send + Sync {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
     /// Writes all of `bytes` at `offset`, durable on return. A single system call where the system has one.
     fn write_durable_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
-    /// Makes everything written durable. After an error the content of the file is unknown: never sync it again.
+    /// Makes everything written durable. After an error the content of the file is unknown: never sync it
+    /// again.
     fn sync(&self) -> io::Result<()>;
     /// Drops the cached pages of the file, so that the next read comes from the disk.
     fn forget_cached(&self) -> io::Result<()> {
@@ -84,8 +86,8 @@ pub fn read_all(file: &dyn DiskFile) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Publishes a complete and synced temporary file atomically and durably, by renaming it. Snapshots, history files and the
-/// identity are created only in this way: a reader sees the whole file or none.
+/// Publishes a complete and synced temporary file atomically and durably, by renaming it. Snapshots, history
+/// files and the identity are created only in this way: a reader sees the whole file or none.
 pub fn publish(disk: &dyn Disk, directory: &str, temporary: &str, name: &str) -> Result<(), Error> {
     disk.rename(temporary, name).context(|| format!("renaming {}", disk.locate(temporary)))?;
     disk.sync_dir(directory).context(|| format!("syncing the directory of {}", disk.locate(name)))

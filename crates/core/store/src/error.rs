@@ -1,7 +1,9 @@
-//! The error type of this crate. Each variant tells the caller what to do next; the underlying error is its source.
+//! The error type of this crate. Each variant tells the caller what to do next; the underlying error is its
+//! source.
 //!
-//! Every file of this crate returns it, mostly to `consensus`. An error at a start ends `tenure node` with its message. After an
-//! error of the log, the running process ends; errors of the caches on sled only cost a rebuild.
+//! Every file of this crate returns it, mostly to `consensus`. An error at a start ends `tenure node` with
+//! its message. After an error of the log, the running process ends; errors of the caches on sled only cost a
+//! rebuild.
 
 use std::io;
 
@@ -11,7 +13,8 @@ pub enum Error {
     /// A file is damaged. It is never repaired here: stop the node, and follow `remedy`.
     #[error("{file} is damaged at byte {offset}: {why}; {remedy}")]
     Corrupt { file: String, offset: u64, why: String, remedy: &'static str },
-    /// The file belongs to another node or cluster, or has a newer format. Stop, and use the right directory or binary.
+    /// The file belongs to another node or cluster, or has a newer format. Stop, and use the right directory
+    /// or binary.
     #[error("{file} cannot be used: {why}")]
     Foreign { file: String, why: String },
     /// Another process owns the directory. Stop; there is nothing to repair.
@@ -26,7 +29,8 @@ pub enum Error {
     /// The log has no entry at this index: it was purged, truncated or never appended.
     #[error("the log holds no entry at index {index}")]
     Missing { index: u64 },
-    /// The call contradicts the log: a gap, an overlap, or a term or vote that goes back. A bug in the caller.
+    /// The call contradicts the log: a gap, an overlap, or a term or vote that goes back. A bug in the
+    /// caller.
     #[error("out of order: {why}")]
     OutOfOrder { why: String },
     /// The writer was closed or has failed before. Nothing was queued.
@@ -38,8 +42,8 @@ pub enum Error {
     /// The operating system reported an error. It is not known whether a write took effect.
     #[error("{what} failed")]
     Io { what: String, source: io::Error },
-    /// sled reported an error. The marker of its cache stays set, so the next start moves the cache aside and begins with an
-    /// empty one.
+    /// sled reported an error. The marker of its cache stays set, so the next start moves the cache aside and
+    /// begins with an empty one.
     #[error("a cache on sled: {what} failed")]
     Sled { what: &'static str, source: sled::Error },
 }

@@ -1,11 +1,12 @@
 //! In-memory disk with fault injection, for tests and simulations. The same seed gives the same faults.
 //!
-//! It separates written bytes from durable ones. A crash keeps or loses each unsynced 512-byte sector independently, and keeps
-//! the creations, renames and removals since the last sync of their directory up to a random point. Faults are scheduled in
-//! advance. The handle is shared, so a test controls the disk while a writer uses it.
+//! It separates written bytes from durable ones. A crash keeps or loses each unsynced 512-byte sector
+//! independently, and keeps the creations, renames and removals since the last sync of their directory up to
+//! a random point. Faults are scheduled in advance. The handle is shared, so a test controls the disk while a
+//! writer uses it.
 //!
-//! The tests of `store`, `consensus`, `api` and `http` use it, and the simulation. The code under test gets an injected fault as
-//! an I/O error whose text contains `injected`.
+//! The tests of `store`, `consensus`, `api` and `http` use it, and the simulation. The code under test gets
+//! an injected fault as an I/O error whose text contains `injected`.
 
 mod content;
 mod mount;
@@ -43,7 +44,8 @@ pub const INJECTED: &str = "injected";
 
 type Hook = Arc<dyn Fn(Operation) + Send + Sync>;
 
-/// Control handle of a faulty disk: schedules faults and crashes. The code under test gets [`FaultyDisk::mount`].
+/// Control handle of a faulty disk: schedules faults and crashes. The code under test gets
+/// [`FaultyDisk::mount`].
 #[derive(Clone)]
 pub struct FaultyDisk {
     state: Arc<Mutex<DiskState>>,
@@ -72,12 +74,14 @@ impl FaultyDisk {
         }
     }
 
-    /// Returns the disk for the current process. After a crash it must be mounted again: old handles return errors.
+    /// Returns the disk for the current process. After a crash it must be mounted again: old handles return
+    /// errors.
     pub fn mount(&self) -> Arc<dyn Disk> {
         Arc::new(Mount { state: self.state.clone(), boot: self.state.lock().boot })
     }
 
-    /// Simulates a power loss and a restart: unsynced sectors and names are lost or kept at random. Clears scheduled faults.
+    /// Simulates a power loss and a restart: unsynced sectors and names are lost or kept at random. Clears
+    /// scheduled faults.
     pub fn crash(&self) {
         self.state.lock().crash();
     }
@@ -89,9 +93,9 @@ impl FaultyDisk {
         state.forget_faults();
     }
 
-    /// Schedules a power loss during the `operations`-th change from now (0: the next one). That change takes effect in part. It
-    /// and all later calls return errors until [`FaultyDisk::crash`], or [`FaultyDisk::kill`] to simulate the death of the
-    /// process only.
+    /// Schedules a power loss during the `operations`-th change from now (0: the next one). That change takes
+    /// effect in part. It and all later calls return errors until [`FaultyDisk::crash`], or
+    /// [`FaultyDisk::kill`] to simulate the death of the process only.
     pub fn lose_power_in(&self, operations: u64) {
         self.state.lock().power_lost_in = Some(operations);
     }
@@ -101,12 +105,14 @@ impl FaultyDisk {
         !self.state.lock().powered
     }
 
-    /// Schedules an EIO for the `writes`-th write from now (0: the next). The content of its range is then unknown.
+    /// Schedules an EIO for the `writes`-th write from now (0: the next). The content of its range is then
+    /// unknown.
     pub fn fail_write_in(&self, writes: u64) {
         self.state.lock().fail_write_in = Some(writes);
     }
 
-    /// Schedules an EIO for the `syncs`-th sync from now (0: the next), of a file, of a directory or by a durable write.
+    /// Schedules an EIO for the `syncs`-th sync from now (0: the next), of a file, of a directory or by a
+    /// durable write.
     pub fn fail_sync_in(&self, syncs: u64) {
         self.state.lock().fail_sync_in = Some(syncs);
     }
@@ -165,7 +171,8 @@ impl FaultyDisk {
         self.overwrite(path, &bytes);
     }
 
-    /// Copies the disk with its durable and unsynced bytes, but without faults, to try several crashes from one point.
+    /// Copies the disk with its durable and unsynced bytes, but without faults, to try several crashes from
+    /// one point.
     pub fn fork(&self, seed: u64) -> FaultyDisk {
         let state = self.state.lock();
         let copy = FaultyDisk::new(seed);

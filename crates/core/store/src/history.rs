@@ -7,14 +7,15 @@
 //! trailer   checksum u128: the hash of everything above
 //! ```
 //!
-//! A file has two hashes. The *chain* identifies the file: the caller computes it over the records of this file and all before,
-//! and that of the latest files is part of the replicated state. The *checksum* over the bytes detects damage. The bytes depend only on number, chain
-//! and records, so they are the same on every node, and a node can fetch a missing file from any other: it knows the chain and
-//! verifies the records against it. The checksum is xxh3 with 128 bits. It finds damage and mix-ups, but does not protect against
+//! A file has two hashes. The *chain* identifies the file: the caller computes it over the records of this
+//! file and all before, and that of the latest files is part of the replicated state. The *checksum* over the
+//! bytes detects damage. The bytes depend only on number, chain and records, so they are the same on every
+//! node, and a node can fetch a missing file from any other: it knows the chain and verifies the records
+//! against it. The checksum is xxh3 with 128 bits. It finds damage and mix-ups, but does not protect against
 //! forgery, for which an attacker would have to be a member of the cluster.
 //!
-//! A file is written when the log seals it, and missing ones are imported from other nodes. If a file cannot be written, the
-//! process ends. A damaged file is refused, and can be fetched again from another node.
+//! A file is written when the log seals it, and missing ones are imported from other nodes. If a file cannot
+//! be written, the process ends. A damaged file is refused, and can be fetched again from another node.
 
 use crate::disk::{Disk, DiskFile, OpenMode, publish, read_all};
 use crate::error::{Error, IoErrorContext, REMEDY_REFETCH, check_size};
@@ -48,7 +49,8 @@ pub struct SealedFile {
 }
 
 impl SealedFile {
-    /// Parses the head at the start of a file, without verifying it. Returns `None` if there are too few bytes.
+    /// Parses the head at the start of a file, without verifying it. Returns `None` if there are too few
+    /// bytes.
     pub fn of_head(bytes: &[u8]) -> Option<SealedFile> {
         let head = bytes.get(..HEAD_BYTES)?;
 
@@ -79,7 +81,8 @@ pub struct RecordPosition {
 #[derive(Clone)]
 pub struct History {
     disk: Arc<dyn Disk>,
-    /// Numbers of the files in which a read has found damage. They count as missing until an import replaces them.
+    /// Numbers of the files in which a read has found damage. They count as missing until an import replaces
+    /// them.
     damaged: Arc<Mutex<BTreeSet<u64>>>,
 }
 
@@ -128,7 +131,8 @@ impl History {
         Ok(sealed)
     }
 
-    /// Reads and verifies the records of a file. The caller must compare their chain, which only it can compute.
+    /// Reads and verifies the records of a file. The caller must compare their chain, which only it can
+    /// compute.
     pub fn read(&self, sealed: &SealedFile) -> Result<Vec<Bytes>, Error> {
         let located = self.disk.locate(&path(sealed.number));
         let what = || format!("reading {located}");
@@ -143,15 +147,17 @@ impl History {
         records
     }
 
-    /// Decodes and verifies a file from anywhere, with the description in its own head. The caller must compare that, or the chain
-    /// of the records, with what it expects. `located` names the file in errors. Pure.
+    /// Decodes and verifies a file from anywhere, with the description in its own head. The caller must
+    /// compare that, or the chain of the records, with what it expects. `located` names the file in errors.
+    /// Pure.
     pub fn decode(located: &str, bytes: &Bytes) -> Result<(SealedFile, Vec<Bytes>), Error> {
         let sealed = SealedFile::of_head(bytes);
         let sealed = sealed.ok_or_else(|| corrupt(located, bytes.len() as u64, "it is too short"))?;
         Ok((sealed, decode(located, &sealed, bytes)?))
     }
 
-    /// Returns the description of a file from its own head, for one that the state no longer lists. [`History::read`] verifies it.
+    /// Returns the description of a file from its own head, for one that the state no longer lists.
+    /// [`History::read`] verifies it.
     pub fn describe(&self, number: u64) -> Result<SealedFile, Error> {
         let located = self.disk.locate(&path(number));
         let missing =
@@ -167,7 +173,8 @@ impl History {
         }
     }
 
-    /// Returns the numbers below `end` of the files that are not here, or in which a read has found damage. Opens no file.
+    /// Returns the numbers below `end` of the files that are not here, or in which a read has found damage.
+    /// Opens no file.
     pub fn absent(&self, end: u64) -> Result<Vec<u64>, Error> {
         let names = self.disk.list(DIRECTORY).context(|| format!("listing the directory {DIRECTORY}"))?;
         let present: BTreeSet<u64> =
@@ -192,8 +199,9 @@ impl History {
         })
     }
 
-    /// Reads a single record at its position. If the record there is another one, the whole file is verified: fails with
-    /// [`Error::Corrupt`] if it is damaged, and with [`Error::Unfit`] if it is sound, which means that the position is wrong.
+    /// Reads a single record at its position. If the record there is another one, the whole file is verified:
+    /// fails with [`Error::Corrupt`] if it is damaged, and with [`Error::Unfit`] if it is sound, which means
+    /// that the position is wrong.
     pub fn read_record(&self, sealed: &SealedFile, place: &RecordPosition) -> Result<Bytes, Error> {
         assert_eq!(place.file, sealed.number, "a place is looked up in its own file");
         let located = self.disk.locate(&path(place.file));
@@ -223,8 +231,9 @@ impl History {
         self.read(sealed).map(drop)
     }
 
-    /// Returns the files that this node does not have. A file with the right name and another chain counts as missing, and so does
-    /// one in which a read has found damage; an import replaces it. Reads only the heads.
+    /// Returns the files that this node does not have. A file with the right name and another chain counts as
+    /// missing, and so does one in which a read has found damage; an import replaces it. Reads only the
+    /// heads.
     pub fn missing(&self, wanted: &[SealedFile]) -> Result<Vec<SealedFile>, Error> {
         let mut missing = Vec::new();
         for sealed in wanted {
@@ -235,8 +244,8 @@ impl History {
         Ok(missing)
     }
 
-    /// Returns raw bytes of a file for a peer that imports it: fewer than `bytes_max` at the end of the file, and none after it.
-    /// `None` if this node does not have the file.
+    /// Returns raw bytes of a file for a peer that imports it: fewer than `bytes_max` at the end of the file,
+    /// and none after it. `None` if this node does not have the file.
     pub fn raw(&self, number: u64, offset: u64, bytes_max: usize) -> Result<Option<Bytes>, Error> {
         let what = || format!("reading {}", self.disk.locate(&path(number)));
         let Some(file) = self.open_file(number)? else { return Ok(None) };
@@ -257,7 +266,8 @@ impl History {
         Ok(Import { history: self.clone(), sealed, partial, file, offset })
     }
 
-    /// Returns whether the file exists with this head, and no read has found damage in it. It was complete when it was published.
+    /// Returns whether the file exists with this head, and no read has found damage in it. It was complete
+    /// when it was published.
     fn has(&self, sealed: &SealedFile) -> Result<bool, Error> {
         if self.damaged.lock().contains(&sealed.number) {
             return Ok(false);
@@ -284,7 +294,8 @@ impl History {
     }
 }
 
-/// Import of a file from a peer. If it is dropped unfinished, it can be resumed at [`Import::offset`], even after a restart.
+/// Import of a file from a peer. If it is dropped unfinished, it can be resumed at [`Import::offset`], even
+/// after a restart.
 pub struct Import {
     history: History,
     sealed: SealedFile,

@@ -1,7 +1,9 @@
-//! Node identity: a small text file in the data directory that names the node and its cluster, protected by a checksum.
+//! Node identity: a small text file in the data directory that names the node and its cluster, protected by a
+//! checksum.
 //!
-//! `consensus` reads it at every start. It is written once, and only the recovery of a cluster replaces it. A damaged file, or
-//! one of another node, is refused, and the node does not start: it must never vote under a wrong id.
+//! `consensus` reads it at every start. It is written once, and only the recovery of a cluster replaces it. A
+//! damaged file, or one of another node, is refused, and the node does not start: it must never vote under a
+//! wrong id.
 
 use crate::disk::{Disk, OpenMode, publish, read_all};
 use crate::error::{Error, IoErrorContext, REMEDY_REJOIN};
@@ -24,13 +26,14 @@ pub struct Identity {
     /// Id of the node. It is never reused for another node.
     pub node_id: u64,
     pub cluster_id: [u8; 16],
-    /// Random number that is drawn when the directory is created. It distinguishes two directories with the same node id.
+    /// Random number that is drawn when the directory is created. It distinguishes two directories with the
+    /// same node id.
     pub incarnation: [u8; 16],
 }
 
 impl Identity {
-    /// Reads the identity, or returns `None` for a new directory. Also syncs the directory: the start relies on the file, and the
-    /// process that renamed it may have died before its sync.
+    /// Reads the identity, or returns `None` for a new directory. Also syncs the directory: the start relies
+    /// on the file, and the process that renamed it may have died before its sync.
     pub fn open(disk: &dyn Disk) -> Result<Option<Identity>, Error> {
         let Some(found) = read(disk)? else { return Ok(None) };
         disk.sync_dir("").context(|| format!("syncing the directory of {}", disk.locate(FILE)))?;
@@ -42,8 +45,9 @@ impl Identity {
         read(disk)
     }
 
-    /// Writes the identity of a new directory durably. Writes it again if the node and the cluster are the same, because an
-    /// earlier attempt can have failed after the file had its name. Fails if the directory belongs to another node or cluster.
+    /// Writes the identity of a new directory durably. Writes it again if the node and the cluster are the
+    /// same, because an earlier attempt can have failed after the file had its name. Fails if the directory
+    /// belongs to another node or cluster.
     pub fn create(&self, disk: &dyn Disk) -> Result<(), Error> {
         let located = disk.locate(FILE);
         if let Some(found) = read(disk)?
@@ -55,7 +59,8 @@ impl Identity {
         self.replace(disk)
     }
 
-    /// Replaces the identity durably, whatever it was before. Only the recovery of a cluster does this, because it gets a new id.
+    /// Replaces the identity durably, whatever it was before. Only the recovery of a cluster does this,
+    /// because it gets a new id.
     pub fn replace(&self, disk: &dyn Disk) -> Result<(), Error> {
         let what = || format!("writing {}", disk.locate(FILE));
         let file = disk.open(TEMPORARY, OpenMode::Truncate).context(what)?;

@@ -1,22 +1,23 @@
-//! Storage of a node: write-ahead log, snapshots, sealed history files and node identity; and two caches: the applied state on
-//! sled, and an index over the history.
+//! Storage of a node: write-ahead log, snapshots, sealed history files and node identity; and two caches: the
+//! applied state on sled, and an index over the history.
 //!
-//! It stores `u64` and bytes, and knows neither the consensus library nor the encoding of commands nor trading. It has no thread,
-//! runtime, clock or random numbers of its own and never ends the process: the caller passes in the [`Disk`], the clock and the
-//! `crash` callback, so that a simulation can pass in its own.
+//! It stores `u64` and bytes, and knows neither the consensus library nor the encoding of commands nor
+//! trading. It has no thread, runtime, clock or random numbers of its own and never ends the process: the
+//! caller passes in the [`Disk`], the clock and the `crash` callback, so that a simulation can pass in its
+//! own.
 //!
 //! In reading order:
 //! * [`disk`]: the disk interface; [`RealDisk`] implements it, [`FaultyDisk`] simulates disk faults;
 //! * `log`: the write-ahead log, [`Wal`], and its [`Writer`]; it is the source of truth;
 //! * `block_file`: files of checksummed blocks, for snapshots and backups;
 //! * `snapshot`, `history`, `identity`, `note`: files that are published atomically;
-//! * `state_store`, `sled_state`: [`StateStore`], a cache of the applied state that is checked before it is used; `sled_cache`
-//!   puts a marker file beside sled;
+//! * `state_store`, `sled_state`: [`StateStore`], a cache of the applied state that is checked before it is
+//!   used; `sled_cache` puts a marker file beside sled;
 //! * `index`: [`HistoryIndex`], a cache too, which finds records in sealed history files;
 //! * [`limits`], `metrics`, `error`.
 //!
-//! Architecture invariant: damage is refused with file and offset, never repaired. Only a write that provably was never
-//! acknowledged is cut off the end of the log.
+//! Architecture invariant: damage is refused with file and offset, never repaired. Only a write that provably
+//! was never acknowledged is cut off the end of the log.
 
 mod block_file;
 #[cfg(target_os = "linux")]

@@ -1,13 +1,14 @@
 //! Metrics of the write-ahead log.
 //!
-//! Its writer updates them after each write. `metrics` in `node` reads them whenever Prometheus asks, and the health check of the
-//! disk in `http` reads `waits_for_space`. Any thread may read them.
+//! Its writer updates them after each write. `metrics` in `node` reads them whenever Prometheus asks, and the
+//! health check of the disk in `http` reads `waits_for_space`. Any thread may read them.
 
 use std::sync::atomic::AtomicU64;
 
 use observe::Histogram;
 
-/// Counters and gauges of the log. Reads are relaxed: each number is correct, but two of them can be of different moments.
+/// Counters and gauges of the log. Reads are relaxed: each number is correct, but two of them can be of
+/// different moments.
 #[derive(Debug, Default)]
 pub struct WalMetrics {
     /// Durable writes.
@@ -36,7 +37,8 @@ pub struct WalMetrics {
     pub waits_for_space: AtomicU64,
 }
 
-/// Upper bounds of the buckets in microseconds. A good disk takes 0.1 ms, and election timeouts begin at 200 ms.
+/// Upper bounds of the buckets in microseconds. A good disk takes 0.1 ms, and election timeouts begin at 200
+/// ms.
 const SYNC_BOUNDS_US: &[u64] = &[
     100, 250, 500, 1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 64_000, 128_000, 256_000, 512_000, 1_024_000,
     2_048_000, 4_096_000, 8_192_000,

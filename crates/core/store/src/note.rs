@@ -1,7 +1,7 @@
 //! Notes: small text files beside the log that a node reads at its next start, and people at any time.
 //!
-//! A note is written atomically: after a crash it has its old text or its new one. If a note cannot be read, the node does not
-//! start.
+//! A note is written atomically: after a crash it has its old text or its new one. If a note cannot be read,
+//! the node does not start.
 
 use std::io;
 
@@ -17,7 +17,8 @@ pub enum Note {
     Withdrawn,
     /// New addresses of members that are not in the log yet, one a line.
     Moved,
-    /// Incidents, and which of their notifications were delivered, as JSON. A node starts without it if it cannot be read.
+    /// Incidents, and which of their notifications were delivered, as JSON. A node starts without it if it
+    /// cannot be read.
     Incidents,
     /// Memory limits of the other members, one a line. A node starts without it if it cannot be read.
     MemoryLimits,

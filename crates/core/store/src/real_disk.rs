@@ -1,7 +1,9 @@
-//! Disk of the operating system: a data directory that is locked for one process, or a directory of backups that many share.
+//! Disk of the operating system: a data directory that is locked for one process, or a directory of backups
+//! that many share.
 //!
-//! `tenure` opens it at every start of a node or of the simulated exchange, and for a command on a stopped node. A second process
-//! is refused with [`Error::Locked`] and ends, because two writers would destroy the log.
+//! `tenure` opens it at every start of a node or of the simulated exchange, and for a command on a stopped
+//! node. A second process is refused with [`Error::Locked`] and ends, because two writers would destroy the
+//! log.
 
 #[cfg(target_os = "linux")]
 use crate::direct_io::DirectIo;
@@ -26,13 +28,14 @@ const COPY_ON_WRITE: [rustix::fs::FsWord; 3] = [0x9123_683E, 0x2FC1_2FC1, 0xCA45
 #[derive(Debug)]
 pub struct RealDisk {
     root: PathBuf,
-    /// Lock of this process; `None` for a shared directory. The kernel releases it with the file, even if the process is killed,
-    /// so there are no stale locks.
+    /// Lock of this process; `None` for a shared directory. The kernel releases it with the file, even if the
+    /// process is killed, so there are no stale locks.
     lock: Option<File>,
 }
 
 impl RealDisk {
-    /// Creates the directory if it does not exist, and locks it until the disk is dropped. Fails with [`Error::Locked`] if another process has the lock.
+    /// Creates the directory if it does not exist, and locks it until the disk is dropped. Fails with
+    /// [`Error::Locked`] if another process has the lock.
     pub fn open(root: impl AsRef<Path>) -> Result<RealDisk, Error> {
         let root = root.as_ref().to_path_buf();
         fs::create_dir_all(&root).context(|| format!("creating the directory {}", root.display()))?;
@@ -52,9 +55,9 @@ impl RealDisk {
         }
     }
 
-    /// Returns a directory that other processes and machines may use at the same time. They never write a file that has its final
-    /// name, so such a file is opened read-only. Directories and files that are created belong to their owner alone. Creates
-    /// nothing by itself.
+    /// Returns a directory that other processes and machines may use at the same time. They never write a
+    /// file that has its final name, so such a file is opened read-only. Directories and files that are
+    /// created belong to their owner alone. Creates nothing by itself.
     pub fn shared(root: impl AsRef<Path>) -> RealDisk {
         RealDisk { root: root.as_ref().to_path_buf(), lock: None }
     }
@@ -87,8 +90,8 @@ impl RealDisk {
         &self.root
     }
 
-    /// Returns whether the file system is a known copy-on-write one, on which a prepared log segment does not reserve its space.
-    /// Thin volumes cannot be detected.
+    /// Returns whether the file system is a known copy-on-write one, on which a prepared log segment does not
+    /// reserve its space. Thin volumes cannot be detected.
     #[cfg(target_os = "linux")]
     pub fn copies_on_write(&self) -> bool {
         rustix::fs::statfs(&self.root).is_ok_and(|stat| COPY_ON_WRITE.contains(&stat.f_type))
@@ -207,8 +210,8 @@ impl DiskFile for RealFile {
         self.file.write_all_at(bytes, offset)
     }
 
-    /// Bypasses the page cache where possible (direct I/O). With three processes on one disk, a sector took 172 µs instead of
-    /// 287; with a single one, 232 instead of 262.
+    /// Bypasses the page cache where possible (direct I/O). With three processes on one disk, a sector took
+    /// 172 µs instead of 287; with a single one, 232 instead of 262.
     #[cfg(target_os = "linux")]
     fn write_durable_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let written = self.direct.write(&self.file, bytes, offset)?;
@@ -241,7 +244,8 @@ impl DiskFile for RealFile {
     }
 }
 
-/// Writes and syncs in one system call. On a preallocated file it took 0.57 of the time of a write and an fdatasync.
+/// Writes and syncs in one system call. On a preallocated file it took 0.57 of the time of a write and an
+/// fdatasync.
 #[cfg(target_os = "linux")]
 fn write_dsync(file: &File, mut bytes: &[u8], mut offset: u64) -> io::Result<()> {
     use rustix::io::{Errno, ReadWriteFlags, pwritev2};

@@ -1,7 +1,8 @@
 //! Guarded sled database: a marker file makes sure that a cache on sled is never used unchecked.
 //!
-//! sled 0.34 does not really sync on Linux, can be damaged by a hard stop, and can panic when it opens a damaged directory. So a
-//! cache may lag behind or be lost, and is verified after every start. The protocol, with a marker file beside the directory:
+//! sled 0.34 does not really sync on Linux, can be damaged by a hard stop, and can panic when it opens a
+//! damaged directory. So a cache may lag behind or be lost, and is verified after every start. The protocol,
+//! with a marker file beside the directory:
 //!
 //! ```text
 //! open     marker exists: move the directory aside, begin empty
@@ -43,8 +44,8 @@ pub(crate) struct SledCache {
 }
 
 impl SledCache {
-    /// Writes the marker durably, then opens the directory. If the marker existed, an earlier start did not reach
-    /// [`SledCache::confirm`], and the directory is moved aside first.
+    /// Writes the marker durably, then opens the directory. If the marker existed, an earlier start did not
+    /// reach [`SledCache::confirm`], and the directory is moved aside first.
     pub(crate) fn open(path: &Path, what: &'static str) -> Result<SledCache, Error> {
         let mut cache = SledCache { path: path.to_path_buf(), what, db: None, moved_aside: None };
         if cache.marker().exists() {
@@ -169,8 +170,9 @@ impl SledCache {
         sync_parent(&self.path)
     }
 
-    /// Moves the directory aside for inspection, in place of an earlier one: only one is kept, because the log needs the disk
-    /// space. If the earlier one cannot be removed, it stays, and this directory is removed instead.
+    /// Moves the directory aside for inspection, in place of an earlier one: only one is kept, because the
+    /// log needs the disk space. If the earlier one cannot be removed, it stays, and this directory is
+    /// removed instead.
     fn move_aside(&mut self) -> Result<(), Error> {
         if !self.path.exists() {
             return Ok(());

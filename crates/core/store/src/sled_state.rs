@@ -1,9 +1,9 @@
 //! State store on sled: a cache of the applied state, for a fast restart.
 //!
-//! It may lag behind or be lost, and has a marker until its digest is verified (`sled_cache`). It is opened at every start and
-//! written about every second, but only with state that the log has synced. If the content is ahead of the log nevertheless, it
-//! is rebuilt too, from snapshot and log. If it cannot be opened, the node starts without it, only slower. After a failed write
-//! nothing more is written until the next start.
+//! It may lag behind or be lost, and has a marker until its digest is verified (`sled_cache`). It is opened
+//! at every start and written about every second, but only with state that the log has synced. If the content
+//! is ahead of the log nevertheless, it is rebuilt too, from snapshot and log. If it cannot be opened, the
+//! node starts without it, only slower. After a failed write nothing more is written until the next start.
 
 use crate::error::Error;
 use crate::limits::STATE_KEYS_PER_TRANSACTION_MAX;
@@ -26,8 +26,8 @@ pub struct SledState {
 }
 
 impl SledState {
-    /// Writes the marker durably, then opens the directory. If the marker existed, an earlier start did not reach
-    /// [`StateStore::confirm`], and the directory is moved aside first.
+    /// Writes the marker durably, then opens the directory. If the marker existed, an earlier start did not
+    /// reach [`StateStore::confirm`], and the directory is moved aside first.
     pub fn open(path: impl AsRef<Path>) -> Result<SledState, Error> {
         Ok(SledState { sled: SledCache::open(path.as_ref(), "materialised state")? })
     }

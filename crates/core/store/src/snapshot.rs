@@ -1,7 +1,8 @@
-//! Snapshots: the state at a log index, in a block file that is published atomically as `snap/<term>-<index>.snap`.
+//! Snapshots: the state at a log index, in a block file that is published atomically as
+//! `snap/<term>-<index>.snap`.
 //!
-//! A snapshot is a block file. While the disk is full, the caller tries to write it again every 5 s. A damaged one is an error
-//! that names the file, and a node that needs it does not start.
+//! A snapshot is a block file. While the disk is full, the caller tries to write it again every 5 s. A
+//! damaged one is an error that names the file, and a node that needs it does not start.
 
 use crate::block_file::{BlockFile, BlockWriter};
 use crate::disk::{Disk, publish};
@@ -24,10 +25,11 @@ pub type Snapshot = BlockFile;
 #[derive(Clone)]
 pub struct Snapshots {
     disk: Arc<dyn Disk>,
-    /// Number of writers so far. It makes temporary names unique, because two writers can write the same snapshot id at a time.
+    /// Number of writers so far. It makes temporary names unique, because two writers can write the same
+    /// snapshot id at a time.
     writers: Arc<AtomicU64>,
-    /// Held while a snapshot is published and older ones are removed: of two writers that finish at a time, neither must remove a
-    /// file that the other is about to remove or open. Readers never take it.
+    /// Held while a snapshot is published and older ones are removed: of two writers that finish at a time,
+    /// neither must remove a file that the other is about to remove or open. Readers never take it.
     finishing: Arc<Mutex<()>>,
 }
 
@@ -53,10 +55,11 @@ impl Snapshots {
         Ok(SnapshotWriter { snapshots: self.clone(), id, temporary, blocks, is_published: false })
     }
 
-    /// Returns the latest snapshot after it has verified head, trailer and metadata. Blocks are verified when they are read.
+    /// Returns the latest snapshot after it has verified head, trailer and metadata. Blocks are verified when
+    /// they are read.
     ///
-    /// Fails with [`Error::Corrupt`] if it is damaged. The caller decides whether to fall back to an older one, with
-    /// [`Snapshots::ids`] and [`Snapshots::get`]: only it knows how far back the log reaches.
+    /// Fails with [`Error::Corrupt`] if it is damaged. The caller decides whether to fall back to an older
+    /// one, with [`Snapshots::ids`] and [`Snapshots::get`]: only it knows how far back the log reaches.
     pub fn latest(&self) -> Result<Option<Snapshot>, Error> {
         let Some(id) = self.ids()?.last().copied() else { return Ok(None) };
         match self.get(id) {
@@ -123,7 +126,8 @@ pub struct SnapshotWriter {
 }
 
 impl SnapshotWriter {
-    /// Appends a block of at most [`SNAPSHOT_BLOCK_BYTES_MAX`](crate::limits::SNAPSHOT_BLOCK_BYTES_MAX) bytes.
+    /// Appends a block of at most [`SNAPSHOT_BLOCK_BYTES_MAX`](crate::limits::SNAPSHOT_BLOCK_BYTES_MAX)
+    /// bytes.
     pub fn write_block(&mut self, raw: &[u8]) -> Result<(), Error> {
         self.blocks.write_block(raw)
     }

@@ -1,9 +1,9 @@
-//! State store: keeps the applied state for a fast restart. Defines the interface, and an in-memory implementation for
-//! simulations.
+//! State store: keeps the applied state for a fast restart. Defines the interface, and an in-memory
+//! implementation for simulations.
 //!
-//! The store is read at every start, and written in the background about every second. It is a cache: its digest is verified
-//! after a start, and it is rebuilt from snapshot and log if it is missing or wrong. After a failed write nothing more is written
-//! until the next start.
+//! The store is read at every start, and written in the background about every second. It is a cache: its
+//! digest is verified after a start, and it is rebuilt from snapshot and log if it is missing or wrong. After
+//! a failed write nothing more is written until the next start.
 
 use crate::error::{Error, check_size};
 use crate::limits::{STATE_KEY_BYTES_MAX, STATE_VALUE_BYTES_MAX};
@@ -13,10 +13,11 @@ use std::collections::BTreeMap;
 /// Name of the metadata tree. Callers must not use it.
 pub(crate) const META: &str = "meta";
 
-/// Store for the applied state. [`crate::SledState`] keeps it on sled, [`MemoryState`] in memory for simulations.
+/// Store for the applied state. [`crate::SledState`] keeps it on sled, [`MemoryState`] in memory for
+/// simulations.
 pub trait StateStore: Send {
-    /// Returns the log position and the digest of its content; `None` if it is empty or unusable, and the caller must begin
-    /// empty.
+    /// Returns the log position and the digest of its content; `None` if it is empty or unusable, and the
+    /// caller must begin empty.
     fn load(&mut self) -> Result<Option<StoredVersion>, Error>;
     /// Marks the content as valid, after the caller has loaded its state from it and the digest matched.
     fn confirm(&mut self) -> Result<(), Error>;

@@ -45,7 +45,8 @@ impl From<&Action> for kind::Action {
     ///
     /// # Panics
     ///
-    /// On [`Action::Members`], which nodes create from a membership payload and which is never proposed as a command.
+    /// On [`Action::Members`], which nodes create from a membership payload and which is never proposed as a
+    /// command.
     fn from(action: &Action) -> Self {
         match action {
             Action::Tick => Self::Tick(log::Tick {}),
@@ -415,8 +416,9 @@ fn order_kind(action: &OrderAction) -> kind::Action {
     }
 }
 
-/// Decodes an action of a transaction. It must have no request id, which only the transaction has, and must not be a transaction,
-/// which could be nested without end. Other actions that are not allowed are refused by `domain`.
+/// Decodes an action of a transaction. It must have no request id, which only the transaction has, and must
+/// not be a transaction, which could be nested without end. Other actions that are not allowed are refused by
+/// `domain`.
 fn transaction_action_of(command: log::Command) -> Result<Action, DecodeError> {
     match command {
         log::Command { once: Some(_), .. } => {

@@ -1,15 +1,15 @@
 //! Decoding errors, and helpers that check decoded fields.
 //!
-//! All decoders of this crate return [`DecodeError`], and `consensus` reacts. A log entry or a snapshot that cannot be decoded
-//! ends the process. A state store is discarded, and the state is rebuilt from snapshot and log. Forwarded commands are not
-//! executed.
+//! All decoders of this crate return [`DecodeError`], and `consensus` reacts. A log entry or a snapshot that
+//! cannot be decoded ends the process. A state store is discarded, and the state is rebuilt from snapshot and
+//! log. Forwarded commands are not executed.
 //!
 //! The argument `what` of the helpers names the field for the error, such as `Intent.quantity`.
 
 use crate::FORMAT_VERSION;
 
-/// Decoding error. The caller must neither apply nor skip the data: if one node cannot read an entry that others apply, their
-/// states would differ.
+/// Decoding error. The caller must neither apply nor skip the data: if one node cannot read an entry that
+/// others apply, their states would differ.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The data was written by a newer version. The caller must stop the process before it applies the entry.

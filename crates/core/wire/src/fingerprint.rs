@@ -1,10 +1,12 @@
-//! The identity of a write of the API: its `request_id`, and the [`Fingerprint`] of its method and all its other fields.
+//! The identity of a write of the API: its `request_id`, and the [`Fingerprint`] of its method and all its
+//! other fields.
 //!
-//! The fields come from the descriptors, so a new one counts without a change here. An empty message counts as an absent one: the
-//! HTTP API fills in such messages where a gRPC client leaves them out.
+//! The fields come from the descriptors, so a new one counts without a change here. An empty message counts
+//! as an absent one: the HTTP API fills in such messages where a gRPC client leaves them out.
 //!
-//! Fingerprints are stored, and a retry can reach a node of the next version. So the fingerprint of a request must never change.
-//! For the same reason a write must not have a `map`, whose entries are encoded in any order.
+//! Fingerprints are stored, and a retry can reach a node of the next version. So the fingerprint of a request
+//! must never change. For the same reason a write must not have a `map`, whose entries are encoded in any
+//! order.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -38,7 +40,8 @@ enum Field {
     Message { fields: Fields, is_repeated: bool },
 }
 
-/// Returns the identity of a request. `encoded` must come from [`Message::encode_to_vec`], which has one encoding for each value.
+/// Returns the identity of a request. `encoded` must come from [`Message::encode_to_vec`], which has one
+/// encoding for each value.
 ///
 /// # Panics
 ///

@@ -1,9 +1,10 @@
 //! Encoding of the state in a snapshot: a head and rows, each preceded by its length, packed into blocks.
 //!
-//! The rows come in this order: keys, outcomes, tenures, sealed history files, records of the open history file, scripts, the
-//! configuration, the trading records, orders, users, stops of trading, tombstones, outages, watermarks and the state of leases. The decoder rejects rows that are
-//! missing, repeated or out of order. [`domain::State::from_image`] then verifies the digest. Snapshots and the state store both
-//! use this format.
+//! The rows come in this order: keys, outcomes, tenures, sealed history files, records of the open history
+//! file, scripts, the configuration, the trading records, orders, users, stops of trading, tombstones,
+//! outages, watermarks and the state of leases. The decoder rejects rows that are missing, repeated or out of
+//! order. [`domain::State::from_image`] then verifies the digest. Snapshots and the state store both use this
+//! format.
 //!
 //! An *image* is the content of the state as plain data. The *head* is the first row: it has the single
 //! values, the digest, and the number of rows of each kind. A *long* row is stored in several parts. A
@@ -42,8 +43,8 @@ use crate::trading::records::trading_of;
 use crate::value::{value_from, value_parts};
 use crate::{DecodeError, log};
 
-/// Block size. A block is longer only if a single row is. Large enough that the overhead of a block does not matter, and small
-/// enough for one message.
+/// Block size. A block is longer only if a single row is. Large enough that the overhead of a block does not
+/// matter, and small enough for one message.
 pub const BLOCK_BYTES: usize = 256 * 1024;
 
 /// Encodes an image as the blocks of a snapshot, one at a time.
@@ -195,8 +196,8 @@ pub(crate) fn script_row(script: &Script) -> log::ScriptRow {
 ///
 /// Invariants:
 /// * The head comes first, and once. The other kinds of rows follow in their order.
-/// * Keys, the ids of outcomes and orders, the hashes of scripts and the keys of tombstones are strictly ascending, so that none
-///   has two rows.
+/// * Keys, the ids of outcomes and orders, the hashes of scripts and the keys of tombstones are strictly
+///   ascending, so that none has two rows.
 /// * No two orders have one key.
 #[derive(Debug, Default)]
 pub struct StateDecoder {
@@ -282,8 +283,9 @@ impl StateDecoder {
                 self.image.tombstones.push((key, tombstone));
             }
             Row::Reliability(row) => {
-                // The stops and the gaps are a part of the same records, but have come before, as a long row. They are
-                // taken out and put back below. Anything that is left comes from an earlier row of this kind.
+                // The stops and the gaps are a part of the same records, but have come before, as a long row.
+                // They are taken out and put back below. Anything that is left comes from an earlier row of
+                // this kind.
                 let earlier = Arc::make_mut(&mut self.image.reliability);
                 let stops = std::mem::take(&mut earlier.stops);
                 let bot_gaps = std::mem::take(&mut earlier.bot_gaps);

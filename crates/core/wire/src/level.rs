@@ -1,7 +1,7 @@
 //! Feature level of the group: which one an action needs, and its encoding in entries and snapshots.
 //!
-//! `consensus` calls [`required_level`] before it proposes an action, and refuses the action while the level of the group is
-//! lower.
+//! `consensus` calls [`required_level`] before it proposes an action, and refuses the action while the level
+//! of the group is lower.
 //!
 //! A level has the number of the newest entry format that every member can read. A group that has never
 //! raised its level has [`FeatureLevel::UNRECORDED`], which allows the formats up to 3.
@@ -11,8 +11,8 @@ use domain::{Action, Command, FeatureLevel};
 use crate::DecodeError;
 use crate::payload::{format_of, format_of_id};
 
-/// Returns the feature level that the group must have before `action` is proposed. Below it, some nodes might be unable to read
-/// the entry.
+/// Returns the feature level that the group must have before `action` is proposed. Below it, some nodes might
+/// be unable to read the entry.
 pub fn required_level(action: &Action) -> FeatureLevel {
     match action {
         // This entry itself raises the level.

@@ -1,14 +1,16 @@
-//! Wire and storage format: generated protobuf types and service traits, and their conversions from and to `domain` types.
+//! Wire and storage format: generated protobuf types and service traits, and their conversions from and to
+//! `domain` types.
 //!
-//! All edges and `consensus` use it. This crate decides nothing and does no I/O. Decoding returns a domain value or a
-//! [`DecodeError`] that names the field, never a panic and never a silent default. No other crate encodes log entries or
-//! snapshots.
+//! All edges and `consensus` use it. This crate decides nothing and does no I/O. Decoding returns a domain
+//! value or a [`DecodeError`] that names the field, never a panic and never a silent default. No other crate
+//! encodes log entries or snapshots.
 //!
-//! In reading order: [`v1`] (the API for clients and operators), [`method`] (all of its methods), [`fingerprint`] (the identity of its
-//! writes), [`switch`] (its words for switches), [`peer`] (the protocol between nodes), [`log`] (the storage
-//! format); then the conversions: [`command`], [`outcome`] and their parts ([`key`], `value`, [`request_id`], [`record`], [`access`]); and the
-//! encodings of a log entry ([`payload`]), of the feature level that it needs ([`level`]), and of the state in a snapshot
-//! ([`image`]) and row by row ([`rows`]).
+//! In reading order: [`v1`] (the API for clients and operators), [`method`] (all of its methods),
+//! [`fingerprint`] (the identity of its writes), [`switch`] (its words for switches), [`peer`] (the protocol
+//! between nodes), [`log`] (the storage format); then the conversions: [`command`], [`outcome`] and their
+//! parts ([`key`], `value`, [`request_id`], [`record`], [`access`]); and the encodings of a log entry
+//! ([`payload`]), of the feature level that it needs ([`level`]), and of the state in a snapshot ([`image`])
+//! and row by row ([`rows`]).
 
 pub mod access;
 pub mod bot;

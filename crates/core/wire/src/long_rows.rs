@@ -1,8 +1,9 @@
-//! Long rows, split into parts of 60 KiB: the configuration, the trading records, the users, the stops of trading, and orders
-//! with many fills.
+//! Long rows, split into parts of 60 KiB: the configuration, the trading records, the users, the stops of
+//! trading, and orders with many fills.
 //!
-//! A state store limits the length of a value, and a snapshot that of a block. So long rows are split into parts, and joined when
-//! they are read. The decoder rejects parts that are missing, repeated or out of order.
+//! A state store limits the length of a value, and a snapshot that of a block. So long rows are split into
+//! parts, and joined when they are read. The decoder rejects parts that are missing, repeated or out of
+//! order.
 
 use bytes::{Bytes, BytesMut};
 use domain::image::{Configured, TradingRecords};
@@ -22,8 +23,8 @@ pub(crate) const PART_BYTES: usize = 60 * 1024;
 /// Number of parts up to which old ones are deleted: twice the most that a row was ever seen to need.
 pub(crate) const PARTS_MAX: u32 = 64;
 
-/// Returns the most parts that any version of an order has had, from its estimated memory. The estimate is above the encoded
-/// size, and the margin covers texts that were replaced by shorter ones.
+/// Returns the most parts that any version of an order has had, from its estimated memory. The estimate is
+/// above the encoded size, and the margin covers texts that were replaced by shorter ones.
 pub(crate) fn order_parts_max(order_bytes: usize) -> u32 {
     u32::try_from((order_bytes + PART_BYTES / 2).div_ceil(PART_BYTES))
         .expect("a row is no longer than memory")
@@ -106,7 +107,8 @@ impl LongDecoder {
 
         // A part must continue the incomplete row, or be the first one of a new row.
         let expected = self.next_part.unwrap_or(PartHeader { part: 0, ..header });
-        // A kind must have a greater number than the last one. Orders are exempt, because there are many of them.
+        // A kind must have a greater number than the last one. Orders are exempt, because there are many of
+        // them.
         let is_kind_in_order = self.last_kind < Some(kind) || kind == LongRowKind::Order;
         if header != expected || part >= parts || !is_kind_in_order {
             return Err(DecodeError::new("LongRow", "a part is missing, repeated or out of order"));

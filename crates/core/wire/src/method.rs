@@ -1,7 +1,8 @@
-//! All gRPC methods of the API for clients, as an enumeration that the build script makes from the .proto files.
+//! All gRPC methods of the API for clients, as an enumeration that the build script makes from the .proto
+//! files.
 //!
-//! The table of permissions in the crate `access` matches it without `_`, so a new method does not compile until it has a
-//! permission.
+//! The table of permissions in the crate `access` matches it without `_`, so a new method does not compile
+//! until it has a permission.
 
 macro_rules! methods {
     ($($method:ident = $path:literal,)+) => {
@@ -21,7 +22,8 @@ macro_rules! methods {
                 }
             }
 
-            /// Returns the method with this path, or `None` for the health service, reflection and unknown paths.
+            /// Returns the method with this path, or `None` for the health service, reflection and unknown
+            /// paths.
             pub fn from_path(path: &str) -> Option<Self> {
                 match path {
                     $($path => Some(Self::$method),)+

@@ -1,7 +1,7 @@
 //! Conversions of outcomes and answers of commands.
 //!
-//! They serve stored outcomes, and the answers to forwarded commands. If such an answer cannot be decoded, the outcome of the
-//! commands is unknown.
+//! They serve stored outcomes, and the answers to forwarded commands. If such an answer cannot be decoded,
+//! the outcome of the commands is unknown.
 //!
 //! An *outcome* is the answer of a command with the position at which it ran (`Made`). `repeated` marks the
 //! outcome that a retry gets.

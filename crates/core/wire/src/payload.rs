@@ -1,7 +1,7 @@
 //! Encoding of log entries, with their format version.
 //!
-//! `consensus` encodes an entry once, where it proposes it, and decodes it on every node before it applies it. An entry that a
-//! node cannot decode must stop the node: it must never be skipped.
+//! `consensus` encodes an entry once, where it proposes it, and decodes it on every node before it applies
+//! it. An entry that a node cannot decode must stop the node: it must never be skipped.
 //!
 //! The number of a format is also a *feature level*. An operator raises the level of the cluster when every
 //! member can read that format, and until then commands that need it are refused. The functions
@@ -24,8 +24,9 @@ use crate::error::{decode_message, required_field};
 use crate::unicode_names::has_unicode_name;
 use crate::{DecodeError, level, log};
 
-/// Newest entry format that this build reads. It equals its newest [`FeatureLevel`]. Each entry is written in the oldest format
-/// that can represent it, so that nodes of the previous release can read all entries until the level is raised.
+/// Newest entry format that this build reads. It equals its newest [`FeatureLevel`]. Each entry is written in
+/// the oldest format that can represent it, so that nodes of the previous release can read all entries until
+/// the level is raised.
 ///
 /// | format | new kinds of entries | first version |
 /// |---|---|---|
@@ -121,7 +122,8 @@ fn is_order_of_level_6(action: &OrderAction) -> bool {
     }
 }
 
-/// Returns whether a report about an order needs at least format 6, which has added futures and the quote amounts of fills.
+/// Returns whether a report about an order needs at least format 6, which has added futures and the quote
+/// amounts of fills.
 fn is_report_of_level_6(report: &Report) -> bool {
     use Fact::{Amend, Ended, Forced, TriggerFailed, Triggered};
     let mut fills = report.trades().iter().map(|(_, fill)| fill);
@@ -213,8 +215,8 @@ fn all_limits(Draft { accounts, strategies, .. }: &Draft) -> impl Iterator<Item 
 pub(crate) fn format_of(action: &Action) -> u32 {
     // The arms go from the newest format to the oldest, so that the newest thing in an action decides.
     match action {
-        // A build that cannot read the new level must stop at this entry, and not at a later one. The command itself
-        // exists since format 4.
+        // A build that cannot read the new level must stop at this entry, and not at a later one. The command
+        // itself exists since format 4.
         Action::RaiseLevel { level, .. } => level.0.max(4),
 
         Action::Order(order) if matches!(&**order, OrderAction::Report(report) if report.has_conditions()) => {
@@ -265,8 +267,8 @@ fn needs(payload: &Payload) -> String {
     raised.max().map(level::needs).unwrap_or_default()
 }
 
-/// Decodes a log entry. On any error the caller must stop before it applies the entry: a node that skipped an entry would differ
-/// from the others.
+/// Decodes a log entry. On any error the caller must stop before it applies the entry: a node that skipped an
+/// entry would differ from the others.
 pub fn decode_payload(bytes: &[u8]) -> Result<Payload, DecodeError> {
     use log::entry;
     let log::Entry { version, payload, needs } = decode_message("Entry", bytes)?;
@@ -299,8 +301,8 @@ pub enum PayloadKind {
     Membership,
 }
 
-/// Returns the kind of an entry from its first bytes, because the log is read more often to be copied than to be applied. Relies
-/// on the field order of [`encode_payload`]: the version first, then the payload.
+/// Returns the kind of an entry from its first bytes, because the log is read more often to be copied than to
+/// be applied. Relies on the field order of [`encode_payload`]: the version first, then the payload.
 pub fn payload_kind(entry: &[u8]) -> Result<PayloadKind, DecodeError> {
     use prost::encoding::{WireType, decode_key, decode_varint};
     let unreadable = |source| DecodeError::Unreadable { what: "Entry", source };

@@ -1,6 +1,7 @@
 //! The reason code of each reason to refuse an order.
 //!
-//! The table of reason codes is in `tenure-proto`, which clients share; the server's crates use it through this module.
+//! The table of reason codes is in `tenure-proto`, which clients share; the server's crates use it through
+//! this module.
 
 use domain::orders::reason::{Field, Reason as OrderReason};
 pub use tenure_proto::level::{

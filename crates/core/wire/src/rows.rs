@@ -1,8 +1,8 @@
 //! Row-by-row encoding of state changes, for a key-value store that keeps the state up to date.
 //!
-//! Each row of a snapshot has a key of its own. Read back in the order of [`TABLES`] and of the keys, the values form a snapshot
-//! again: [`StateDecoder`](crate::StateDecoder) takes them as blocks. The rows are written while a node runs, and read when it
-//! starts. Encoding cannot fail.
+//! Each row of a snapshot has a key of its own. Read back in the order of [`TABLES`] and of the keys, the
+//! values form a snapshot again: [`StateDecoder`](crate::StateDecoder) takes them as blocks. The rows are
+//! written while a node runs, and read when it starts. Encoding cannot fail.
 
 use domain::orders::tombstone::StrategyKey;
 use domain::{Changes, Digest, Key, RequestId, StateKey};
@@ -90,8 +90,9 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         )
     });
 
-    // A long row is stored in parts, and its new version can have fewer than the old one, whose number is not known
-    // here. So all further parts that could exist are deleted. There are none if everything is written from scratch.
+    // A long row is stored in parts, and its new version can have fewer than the old one, whose number is not
+    // known here. So all further parts that could exist are deleted. There are none if everything is written
+    // from scratch.
     let old_parts = if changes.everything { 0 } else { PARTS_MAX };
     let configured = changes.configured.iter();
     let configured = configured.flat_map(move |configured| {
@@ -205,8 +206,8 @@ fn strategy_key_bytes((strategy, key): &StrategyKey) -> Vec<u8> {
     [strategy.as_str().as_bytes(), &[0], key.as_str().as_bytes()].concat()
 }
 
-/// Encodes lease and key. A lease's name can contain any character, so each of its bytes is raised by one, which UTF-8 leaves room
-/// for, and a zero ends it.
+/// Encodes lease and key. A lease's name can contain any character, so each of its bytes is raised by one,
+/// which UTF-8 leaves room for, and a zero ends it.
 fn state_key_bytes((lease, key): &StateKey) -> Vec<u8> {
     lease.as_str().bytes().map(|byte| byte + 1).chain([0]).chain(key.bytes()).collect()
 }

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use prost::Message;
 use prost_types::FileDescriptorSet;
 
-/// Returns the paths of all methods with a streamed response, such as `/tenure.v1.LeaseService/Watch`, from a serialised
-/// `FileDescriptorSet`.
+/// Returns the paths of all methods with a streamed response, such as `/tenure.v1.LeaseService/Watch`, from a
+/// serialised `FileDescriptorSet`.
 pub fn streaming_methods(descriptors: &[u8]) -> BTreeSet<String> {
     let set = FileDescriptorSet::decode(descriptors).expect("the descriptors are generated");
     let mut paths = BTreeSet::new();

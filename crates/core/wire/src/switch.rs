@@ -1,7 +1,7 @@
 //! The text forms of switches: scopes, trading modes and states of circuit breakers.
 //!
-//! JSON, the command line and the problems of a diagnosis use the same words. Text that is no scope or mode gets an error that lists
-//! the valid forms.
+//! JSON, the command line and the problems of a diagnosis use the same words. Text that is no scope or mode
+//! gets an error that lists the valid forms.
 
 use std::fmt;
 use std::str::FromStr;

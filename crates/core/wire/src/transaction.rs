@@ -1,4 +1,5 @@
-//! Conversions of transaction guards, and of the traces that guards on absent keys and on databases are checked against.
+//! Conversions of transaction guards, and of the traces that guards on absent keys and on databases are
+//! checked against.
 //!
 //! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 //!

@@ -1,4 +1,5 @@
-//! Finds symbols and assets beyond ASCII in commands that exist in formats before 5, whose readers cannot decode such a name.
+//! Finds symbols and assets beyond ASCII in commands that exist in formats before 5, whose readers cannot
+//! decode such a name.
 //!
 //! The result decides the format of an entry.
 

@@ -34,12 +34,13 @@ pub(crate) fn value_parts(value: &Value) -> (Bytes, Option<Collection>) {
     (Bytes::new(), Some(collection))
 }
 
-/// Joins the parts of [`value_parts`]. Accepts only one encoding of a value, because a second one would have another digest.
+/// Joins the parts of [`value_parts`]. Accepts only one encoding of a value, because a second one would have
+/// another digest.
 pub(crate) fn value_from(string: &Bytes, collection: Option<Collection>) -> Result<Value, DecodeError> {
     let Some(collection) = collection else { return Ok(Value::String(value_of(string))) };
 
-    // The state has no empty collection. Collecting drops repeated elements and sorts by score, so a comparison with the
-    // stored elements detects a repetition, and a sorted set in the wrong order.
+    // The state has no empty collection. Collecting drops repeated elements and sorts by score, so a
+    // comparison with the stored elements detects a repetition, and a sorted set in the wrong order.
     let (value, is_canonical): (Value, _) = match collection {
         Collection::Hash(log::Hash { fields }) => {
             let hash: Hash = fields.iter().map(hash_field_of).collect();

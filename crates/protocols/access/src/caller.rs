@@ -1,7 +1,8 @@
 //! The sender of a request: its login, its address and the name of the request.
 //!
-//! Each edge creates a [`Caller`] for a request. The services behind gRPC and HTTP find it with [`Caller::current`], because
-//! handlers of HTTP make the requests to the services themselves. A request without a caller counts as one without a login.
+//! Each edge creates a [`Caller`] for a request. The services behind gRPC and HTTP find it with
+//! [`Caller::current`], because handlers of HTTP make the requests to the services themselves. A request
+//! without a caller counts as one without a login.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -21,11 +22,13 @@ pub struct Caller {
     pub address: Option<IpAddr>,
     /// The gRPC method, HTTP route or Redis command.
     pub request: Cow<'static, str>,
-    /// The permission that the request needs, if its edge has checked it. The audit history records denials of some.
+    /// The permission that the request needs, if its edge has checked it. The audit history records denials
+    /// of some.
     pub admitted: Option<Permission>,
 }
 
-/// A user who has proven its identity. The rights are looked up at each request, so a login can end at any time.
+/// A user who has proven its identity. The rights are looked up at each request, so a login can end at any
+/// time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Login {
     pub user: UserName,
@@ -66,8 +69,8 @@ impl Caller {
         Some(format!("{user} ({proof}{from})"))
     }
 
-    /// Returns the author for the audit history: the proven identity, or else the name that the client gives. The address follows
-    /// unless the client runs on the node's own machine.
+    /// Returns the author for the audit history: the proven identity, or else the name that the client gives.
+    /// The address follows unless the client runs on the node's own machine.
     pub fn author(&self, claimed: String) -> String {
         if let Some(actor) = self.actor() {
             return actor;

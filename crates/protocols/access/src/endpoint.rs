@@ -1,7 +1,8 @@
 //! [`Endpoint`]: the health checks, the metrics and the status page of a node. Its config file decides which
 //! need no login.
 //!
-//! `access.without_login` in that file lists the open ones. [`Gate::admit_to`](crate::Gate::admit_to) decides.
+//! `access.without_login` in that file lists the open ones. [`Gate::admit_to`](crate::Gate::admit_to)
+//! decides.
 
 use std::collections::BTreeSet;
 use std::str::FromStr;

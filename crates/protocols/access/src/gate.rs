@@ -1,8 +1,9 @@
 //! [`Gate`]: decides whether a request may pass. One for each node; all edges share it.
 //!
-//! An edge first calls [`Gate::admit`] with the permission of a request, and then [`Gate::check`] for each lease or account in it.
-//! Answers that list something are filtered with [`Gate::read_scope`]. While rights are not enforced, everything passes, and what would
-//! be refused is counted. Without users nothing is counted either.
+//! An edge first calls [`Gate::admit`] with the permission of a request, and then [`Gate::check`] for each
+//! lease or account in it. Answers that list something are filtered with [`Gate::read_scope`]. While rights
+//! are not enforced, everything passes, and what would be refused is counted. Without users nothing is
+//! counted either.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -50,7 +51,8 @@ pub enum Refused {
     LoginRequired,
     /// The user, its token or its password has been removed.
     LoginEnded,
-    /// The request needs a cluster, and the login is only that of a first admin at a node that has not joined one.
+    /// The request needs a cluster, and the login is only that of a first admin at a node that has not joined
+    /// one.
     NotJoined,
     Denied(Denial),
 }
@@ -204,8 +206,9 @@ impl Gate {
             .and_then(|rights| allows(rights, permission, Subject::Cluster).map_err(Refused::Denied));
         self.conclude(&access, caller, permission, Subject::Cluster, decided)?;
 
-        // The cluster that this node joins may have revoked the token. A node keeps a stop of trading until it has a quorum, and
-        // would deliver it there. Status, init and restore need one of these two permissions, and no stop does.
+        // The cluster that this node joins may have revoked the token. A node keeps a stop of trading until
+        // it has a quorum, and would deliver it there. Status, init and restore need one of these two
+        // permissions, and no stop does.
         if !matches!(permission, Permission::Connect | Permission::Administer) && is_provisional(&access) {
             return Err(Refused::NotJoined);
         }
@@ -352,8 +355,8 @@ fn denial_record(caller: &Caller, subject: String, refused: &Refused, wall_ms: i
 
 // Logins.
 impl Gate {
-    /// Returns the login of a connection or request: that of the access token if there is one, else that of the certificate. An
-    /// unknown token is no login, because a proxy may have added it.
+    /// Returns the login of a connection or request: that of the access token if there is one, else that of
+    /// the certificate. An unknown token is no login, because a proxy may have added it.
     pub fn login(&self, identity: Option<&Identity>, authorization: Option<&str>) -> Option<Login> {
         if let Some(secret) = authorization.and_then(token::in_header)
             && let Some(login) = self.token_login(token::hash_of(secret))
@@ -374,7 +377,8 @@ impl Gate {
         Some(Login { user: token.user.clone(), proof: Proof::Token { id: token.id, hash } })
     }
 
-    /// Returns the login of a user who has a password. It is valid only if [`Gate::check_password`] finds the password right.
+    /// Returns the login of a user who has a password. It is valid only if [`Gate::check_password`] finds the
+    /// password right.
     pub fn password_login(&self, user: &str) -> Option<Login> {
         let access = self.0.access.borrow();
         let user: UserName = user.parse().ok()?;
@@ -392,7 +396,8 @@ impl Gate {
         }
     }
 
-    /// Notes whether a password was right. An address that keeps failing has to pause before it tries this user again.
+    /// Notes whether a password was right. An address that keeps failing has to pause before it tries this
+    /// user again.
     pub fn note_login(&self, user: &UserName, address: Option<IpAddr>, verdict: Verdict) {
         match verdict {
             Verdict::Right => self.0.passwords.succeeded(user, address),

@@ -1,13 +1,16 @@
-//! Logins and permissions, for all edges: gRPC, HTTP and Redis. An edge passes on who sent a request and what it is about, and
-//! never decides by itself.
+//! Logins and permissions, for all edges: gRPC, HTTP and Redis. An edge passes on who sent a request and what
+//! it is about, and never decides by itself.
 //!
-//! The records are in the replicated state ([`domain::access`]), and so is the decision, `domain::access::allows`. While rights are
-//! not enforced, every request passes, and those that would be refused are counted.
+//! The records are in the replicated state ([`domain::access`]), and so is the decision,
+//! `domain::access::allows`. While rights are not enforced, every request passes, and those that would be
+//! refused are counted.
 //!
-//! In reading order: [`table`] (the permission of each request), [`endpoint`] (health checks and metrics), [`caller`] (who sent
-//! it), [`gate`] (may it pass), [`password`], [`token`], [`refusals`] (the dry run, and audit records of denials), [`limits`].
+//! In reading order: [`table`] (the permission of each request), [`endpoint`] (health checks and metrics),
+//! [`caller`] (who sent it), [`gate`] (may it pass), [`password`], [`token`], [`refusals`] (the dry run, and
+//! audit records of denials), [`limits`].
 //!
-//! Architecture invariant: a secret is hashed where it arrives, and is never stored, logged or part of a `Debug` text.
+//! Architecture invariant: a secret is hashed where it arrives, and is never stored, logged or part of a
+//! `Debug` text.
 
 pub mod caller;
 pub mod endpoint;

@@ -1,11 +1,13 @@
-//! Passwords: makes their argon2id hashes, and verifies the passwords of clients on a thread apart from the one that serves them.
+//! Passwords: makes their argon2id hashes, and verifies the passwords of clients on a thread apart from the
+//! one that serves them.
 //!
-//! After a failover thousands of clients log in at once. Each password is therefore verified once: connections with the same
-//! credentials share a verification, and later ones need none. An address that keeps sending wrong passwords
-//! for a user must pause. Other users at that address are not affected: many bots can share one.
+//! After a failover thousands of clients log in at once. Each password is therefore verified once:
+//! connections with the same credentials share a verification, and later ones need none. An address that
+//! keeps sending wrong passwords for a user must pause. Other users at that address are not affected: many
+//! bots can share one.
 //!
-//! The Redis edge calls [`Passwords::check`] at each login. It must never wait there: an unknown password becomes a
-//! [`Verification`], which the connection awaits before it reads on.
+//! The Redis edge calls [`Passwords::check`] at each login. It must never wait there: an unknown password
+//! becomes a [`Verification`], which the connection awaits before it reads on.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -80,7 +82,8 @@ pub enum PasswordCheck {
     Busy,
 }
 
-/// A password that is being verified. Dropping it does not stop the verification, because other connections may wait for it.
+/// A password that is being verified. Dropping it does not stop the verification, because other connections
+/// may wait for it.
 pub struct Verification(watch::Receiver<Option<Verdict>>);
 
 impl Verification {

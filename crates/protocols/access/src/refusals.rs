@@ -1,4 +1,5 @@
-//! Requests that a node would refuse if rights were enforced, for the dry run; and the rate limit for audit records of denials.
+//! Requests that a node would refuse if rights were enforced, for the dry run; and the rate limit for audit
+//! records of denials.
 //!
 //! Beyond the limits, refusals are only counted as missing.
 
@@ -83,8 +84,8 @@ impl Refusals {
         (rows.collect(), counted.is_truncated)
     }
 
-    /// Returns whether the denial of an act, which is a request and its subject, is to be written to the audit history now.
-    /// If so, the same denial is not written again for [`DENIAL_RECORD_PAUSE_MS`].
+    /// Returns whether the denial of an act, which is a request and its subject, is to be written to the
+    /// audit history now. If so, the same denial is not written again for [`DENIAL_RECORD_PAUSE_MS`].
     pub(crate) fn is_recorded(&self, caller: &Caller, act: String, now_ms: i64) -> bool {
         let mut recorded = self.recorded.lock();
 

@@ -1,7 +1,7 @@
 //! The table of permissions: the least role for each method of the gRPC API.
 //!
-//! HTTP routes name the method whose permission they need, and each Redis command has a permission in its own table. The match
-//! has no `_`, so a new method does not compile without a row here.
+//! HTTP routes name the method whose permission they need, and each Redis command has a permission in its own
+//! table. The match has no `_`, so a new method does not compile without a row here.
 
 use domain::Permission::{self, Administer, Connect, Open, Operate, Read, Trade};
 use domain::access::Role;
@@ -11,8 +11,8 @@ use wire::Method;
 /// cluster.
 pub(crate) const CLOSED_ENDPOINT: Permission = Connect;
 
-/// Permission for the OpenAPI document and the files of the console: none. They are the same on every cluster, and a client needs
-/// them to log in.
+/// Permission for the OpenAPI document and the files of the console: none. They are the same on every
+/// cluster, and a client needs them to log in.
 pub const STATIC_FILE: Permission = Open;
 
 /// Returns the name of the least role that can call a method, or `None` if the method needs no login.
@@ -21,7 +21,8 @@ pub fn least_role(method: Method) -> Option<&'static str> {
     (permission != Open).then(|| permission.least_role().unwrap_or(Role::Viewer).name())
 }
 
-/// Returns the permission that a method needs. Its subject, such as a lease, is checked in addition (`api/src/access`).
+/// Returns the permission that a method needs. Its subject, such as a lease, is checked in addition
+/// (`api/src/access`).
 pub fn permission(method: Method) -> Permission {
     match method {
         Method::AccessWhoAmI => Open,
@@ -45,7 +46,8 @@ pub fn permission(method: Method) -> Permission {
 
         Method::LeaseGet | Method::LeaseList | Method::LeaseWatch => Read,
         Method::LeaseAcquire | Method::LeaseRenew | Method::LeaseRelease | Method::LeaseStandBy => Trade,
-        // The state of a bot can reveal its strategy, so even reading it takes the permission to hold the lease.
+        // The state of a bot can reveal its strategy, so even reading it takes the permission to hold the
+        // lease.
         Method::LeaseReadState | Method::LeaseWriteState | Method::LeaseReportHolder => Trade,
         Method::LeaseHandOver => Operate,
 

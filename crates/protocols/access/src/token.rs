@@ -1,4 +1,5 @@
-//! Secrets of access tokens. `tenure token issue` makes one and sends only its hash; a node hashes the one in a request.
+//! Secrets of access tokens. `tenure token issue` makes one and sends only its hash; a node hashes the one in
+//! a request.
 
 use domain::TokenHash;
 use sha2::{Digest, Sha256};

@@ -1,8 +1,8 @@
 //! `tenure.v1.BackupService`: streams snapshot, log and history of this node to `tenure backup run`, and
 //! initialises a cluster from a backup for `tenure backup restore`.
 //!
-//! A part that this node does not have is refused as `HISTORY_INCOMPLETE`: the client asks another node. A restore that ends
-//! before its last part has changed no state, and can be repeated.
+//! A part that this node does not have is refused as `HISTORY_INCOMPLETE`: the client asks another node. A
+//! restore that ends before its last part has changed no state, and can be repeated.
 
 use consensus::{BackupError, BackupPoint, Replica, Restoration};
 use domain::{Audit, Digest, Epoch, Image, Serial};

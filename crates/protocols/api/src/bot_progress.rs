@@ -1,4 +1,5 @@
-//! Writes to the log when a holder reports that its bot has started or stopped working. The reliability report needs those times.
+//! Writes to the log when a holder reports that its bot has started or stopped working. The reliability
+//! report needs those times.
 
 use consensus::Replica;
 use domain::reliability::bot_gaps::{GapCause, Progress};

@@ -1,4 +1,5 @@
-//! The problems of bots: none runs, they keep failing, one is cut off or cannot save its state, or it has left orders behind.
+//! The problems of bots: none runs, they keep failing, one is cut off or cannot save its state, or it has
+//! left orders behind.
 
 use std::collections::BTreeMap;
 
@@ -60,7 +61,8 @@ fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingN
             "is the stop of its position, and locks the coins that the successor needs for its own",
             format!("make sure that the successor runs, and places a stop after: {cancel}"),
         ),
-        // After an acknowledgement alone the successor would enter again, and this part would never get a stop.
+        // After an acknowledgement alone the successor would enter again, and this part would never get a
+        // stop.
         None if state.is_entry_without_stop(id, position) => (
             "has traded, and the position lacks a stop; close it, or enter the trade in the bot's records and acknowledge the order",
             format!("tenure kill-switch engage --scope strategy:{strategy} --flatten --reason WHY"),

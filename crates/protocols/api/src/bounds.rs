@@ -1,8 +1,8 @@
-//! Middleware for all calls of all services: enforces the client's deadline, the limit of streaming calls on a connection, and the
-//! size of trailers. It also paces compressed requests.
+//! Middleware for all calls of all services: enforces the client's deadline, the limit of streaming calls on
+//! a connection, and the size of trailers. It also paces compressed requests.
 //!
-//! It wraps the services. After the deadline the client gets `DEADLINE_EXCEEDED`, and a write may have been executed. A streaming
-//! call beyond the limit is refused as `LIMIT`.
+//! It wraps the services. After the deadline the client gets `DEADLINE_EXCEEDED`, and a write may have been
+//! executed. A streaming call beyond the limit is refused as `LIMIT`.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -65,7 +65,8 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        // tonic has its own timer, but answers CANCELLED when it fires. This one starts first and is polled first.
+        // tonic has its own timer, but answers CANCELLED when it fires. This one starts first and is polled
+        // first.
         let deadline = timeout_of(request.headers()).map(sleep);
 
         let connection = request.extensions().get::<StreamingRoom>();
@@ -94,7 +95,8 @@ where
             trailers::fit(answer.headers_mut());
             let Some(permit) = permit else { return Ok(answer) };
 
-            // The call counts as open until the body is dropped: after the whole answer was sent, or when the client cancels.
+            // The call counts as open until the body is dropped: after the whole answer was sent, or when the
+            // client cancels.
             let fit_and_hold_permit = move |mut frame: Frame<Bytes>| {
                 // This use moves the permit into the closure, which the body owns.
                 let _ = &permit;

@@ -1,7 +1,7 @@
 //! Helpers for all calls: proposes actions, reads the state, and builds reply headers.
 //!
-//! All services use them. An error of `consensus` or a refusal by the state is returned as a status for the client. Nothing is
-//! retried here.
+//! All services use them. An error of `consensus` or a refusal by the state is returned as a status for the
+//! client. Nothing is retried here.
 
 use consensus::{Reading, Replica};
 use domain::trading::command::{TradingAction, TradingAnswer};
@@ -100,7 +100,8 @@ pub(crate) async fn propose_trading(
     Ok((header, *answer))
 }
 
-/// Waits briefly until this node has applied `serial`. Returns false on a timeout: news of a commit arrives after its outcome.
+/// Waits briefly until this node has applied `serial`. Returns false on a timeout: news of a commit arrives
+/// after its outcome.
 pub(crate) async fn has_applied(replica: &Replica, serial: Serial) -> bool {
     let mut watch = replica.watch();
     let applied = async {
@@ -111,8 +112,8 @@ pub(crate) async fn has_applied(replica: &Replica, serial: Serial) -> bool {
     timeout(APPLIED_WITHIN, applied).await.is_ok()
 }
 
-/// Reads the state through `show`, with its sequence number and log time. The lock is held meanwhile, so all values are
-/// consistent.
+/// Reads the state through `show`, with its sequence number and log time. The lock is held meanwhile, so all
+/// values are consistent.
 pub(crate) fn read_state<T>(
     replica: &Replica,
     reading: &Reading,

@@ -1,9 +1,11 @@
 //! A client's connection, with its limit of streaming calls.
 //!
-//! HTTP/2 limits the calls on a connection, and a client queues the next one without an error. Streaming calls such as `Watch`
-//! stay open for hours: without a limit of their own, a renewal queued behind them would be sent after its lease has expired.
+//! HTTP/2 limits the calls on a connection, and a client queues the next one without an error. Streaming
+//! calls such as `Watch` stay open for hours: without a limit of their own, a renewal queued behind them
+//! would be sent after its lease has expired.
 //!
-//! Each socket has one, and each streaming call reserves a place in it. A call beyond the limit is refused at once as `LIMIT`.
+//! Each socket has one, and each streaming call reserves a place in it. A call beyond the limit is refused at
+//! once as `LIMIT`.
 
 use std::io;
 use std::pin::Pin;
@@ -35,8 +37,8 @@ impl Connection {
     }
 }
 
-/// Number of streaming calls that a connection can still open, and its other end. Every request of the connection carries it as an
-/// extension.
+/// Number of streaming calls that a connection can still open, and its other end. Every request of the
+/// connection carries it as an extension.
 #[derive(Clone)]
 pub(crate) struct StreamingRoom {
     calls: Arc<Semaphore>,

@@ -1,6 +1,7 @@
 //! Collects all errors in the form of a request, so that the client gets them at once.
 //!
-//! All functions that parse a request use it. If it has an error, the request is refused before anything is proposed.
+//! All functions that parse a request use it. If it has an error, the request is refused before anything is
+//! proposed.
 
 use std::fmt::Display;
 use std::str::FromStr;

@@ -1,4 +1,5 @@
-//! The planned switch to a standby: an operator's request, and the reports of the holder, whose answers deliver it.
+//! The planned switch to a standby: an operator's request, and the reports of the holder, whose answers
+//! deliver it.
 
 use std::time::Duration;
 

@@ -1,6 +1,7 @@
 //! The standard health service: reports whether this node can serve clients, and whether it leads.
 //!
-//! A watch of it outlasts a drain, which can be undone. It ends when the node stops, because an open stream would delay the stop.
+//! A watch of it outlasts a drain, which can be undone. It ends when the node stops, because an open stream
+//! would delay the stop.
 
 use consensus::Replica;
 use futures_util::StreamExt;
@@ -75,8 +76,8 @@ impl Health for NodeHealth {
     }
 }
 
-/// Updates the health of [`LEADER_SERVICE`], of every service, and of the whole node (the empty name). Services are healthy while
-/// this node can answer clients.
+/// Updates the health of [`LEADER_SERVICE`], of every service, and of the whole node (the empty name).
+/// Services are healthy while this node can answer clients.
 pub(crate) async fn update_health(replica: Replica, health: HealthReporter) {
     let serving = |yes| if yes { ServingStatus::Serving } else { ServingStatus::NotServing };
     let services = [

@@ -1,8 +1,8 @@
-//! The problems of keys that can keep a bot from trading: a full key store, and a lease of the desk in the wrong database or of the
-//! wrong type.
+//! The problems of keys that can keep a bot from trading: a full key store, and a lease of the desk in the
+//! wrong database or of the wrong type.
 //!
-//! Only database 0 has the leases of gRPC, HTTP and the command line. A Redis client that has selected another one gets a lease of
-//! the same name there, so two bots can each believe that they hold it.
+//! Only database 0 has the leases of gRPC, HTTP and the command line. A Redis client that has selected
+//! another one gets a lease of the same name there, so two bots can each believe that they hold it.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,8 @@ use wire::v1;
 
 use crate::limits::RISK_NOTES_PER_CODE_MAX;
 
-/// Returns a warning for a full key store, and one for each lease of the desk that is blocked or is held in another database.
+/// Returns a warning for a full key store, and one for each lease of the desk that is blocked or is held in
+/// another database.
 pub(crate) fn notes(state: &State) -> Vec<v1::TradingNote> {
     let strategies = state.trading().configuration.strategies();
     let leases: BTreeSet<&LeaseName> = strategies.map(|strategy| &strategy.lease).collect();

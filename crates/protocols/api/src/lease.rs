@@ -1,9 +1,9 @@
-//! `tenure.v1.LeaseService`: acquires, renews, releases, reads, lists and watches leases. Their state and hand-overs have
-//! modules of their own.
+//! `tenure.v1.LeaseService`: acquires, renews, releases, reads, lists and watches leases. Their state and
+//! hand-overs have modules of their own.
 //!
-//! It serves gRPC, and the HTTP API in the same process. `Acquire` of a lease that is held is no error: `acquired` is false.
-//! `Renew` and `Release` of a lost lease are refused as `EXPIRED`, `FENCED` or `NOT_HOLDER`. A watch ends with an error if this
-//! node drains or finds no quorum.
+//! It serves gRPC, and the HTTP API in the same process. `Acquire` of a lease that is held is no error:
+//! `acquired` is false. `Renew` and `Release` of a lost lease are refused as `EXPIRED`, `FENCED` or
+//! `NOT_HOLDER`. A watch ends with an error if this node drains or finds no quorum.
 
 use std::sync::Arc;
 
@@ -43,7 +43,8 @@ struct LeaseOutcome {
 }
 
 impl LeaseOutcome {
-    /// Refuses the grant of another holder or token. Below feature level 6, the log repeats a grant for any request under its id.
+    /// Refuses the grant of another holder or token. Below feature level 6, the log repeats a grant for any
+    /// request under its id.
     fn check_grant(&self, holder: &str, token: Option<Token>) -> Result<(), Status> {
         let Some(lease) = self.lease.as_ref().filter(|_| self.granted) else { return Ok(()) };
         let is_own = *lease.holder == *holder.as_bytes() && token.is_none_or(|token| token == lease.token);

@@ -1,8 +1,9 @@
-//! gRPC services for clients and operators. They implement the traits of `wire`; the HTTP edge calls the same code.
+//! gRPC services for clients and operators. They implement the traits of `wire`; the HTTP edge calls the same
+//! code.
 //!
-//! Any node answers any call: [`consensus::Replica`] forwards to the leader what must happen there. A service makes no decisions.
-//! It turns a request into an action or a read, and the outcome into a reply, or into a refusal with a reason from the closed
-//! list in [`refusal`].
+//! Any node answers any call: [`consensus::Replica`] forwards to the leader what must happen there. A service
+//! makes no decisions. It turns a request into an action or a read, and the outcome into a reply, or into a
+//! refusal with a reason from the closed list in [`refusal`].
 
 pub mod access;
 pub mod account;

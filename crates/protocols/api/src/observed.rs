@@ -1,7 +1,7 @@
 //! Middleware for all gRPC calls: counts and times them, and handles each in a span of the client's trace.
 //!
-//! It wraps all other layers, so that refusals count too. Health checks and reflection are left out. A streaming call counts
-//! until its first answer.
+//! It wraps all other layers, so that refusals count too. Health checks and reflection are left out. A
+//! streaming call counts until its first answer.
 
 use std::convert::Infallible;
 use std::sync::Arc;

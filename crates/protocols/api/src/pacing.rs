@@ -1,7 +1,9 @@
-//! Hands the body of a compressed request to its service in small pieces, and lets other tasks run between them.
+//! Hands the body of a compressed request to its service in small pieces, and lets other tasks run between
+//! them.
 //!
-//! tonic decompresses every message that has arrived without a pause, and limits only the size of each. One megabyte of gzip can hold a
-//! thousand messages of the greatest size, which would stop Raft on the same thread for seconds.
+//! tonic decompresses every message that has arrived without a pause, and limits only the size of each. One
+//! megabyte of gzip can hold a thousand messages of the greatest size, which would stop Raft on the same
+//! thread for seconds.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http_body_util::{BodyExt, StreamBody};

@@ -12,9 +12,9 @@ use crate::lease::{DATABASE, to_wire};
 use crate::limits::{LIST_BYTES_MAX, LIST_LOOKS_MAX, LIST_ROWS_MAX};
 use crate::{lease_state, standby};
 
-/// Returns the matching leases, and the name after which the next page begins. An empty name means that this is the last page.
-/// Skips keys that only the Redis protocol can use: those without a name, with a name that is not UTF-8, or with a value that is
-/// not a string.
+/// Returns the matching leases, and the name after which the next page begins. An empty name means that this
+/// is the last page. Skips keys that only the Redis protocol can use: those without a name, with a name that
+/// is not UTF-8, or with a value that is not a string.
 pub(crate) fn page(
     state: &State,
     clock: LogTime,

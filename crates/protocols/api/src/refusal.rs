@@ -1,8 +1,8 @@
-//! Refusals of the services: a closed list of reason codes for programs, each with a gRPC status code and a message for people.
-//! Converts the errors of `consensus` and `domain`.
+//! Refusals of the services: a closed list of reason codes for programs, each with a gRPC status code and a
+//! message for people. Converts the errors of `consensus` and `domain`.
 //!
-//! The services create all their errors here, and the commands of `tenure` read them with `all_reasons` and `retry_after`.
-//! Messages that do not fit into a refusal are only counted in it.
+//! The services create all their errors here, and the commands of `tenure` read them with `all_reasons` and
+//! `retry_after`. Messages that do not fit into a refusal are only counted in it.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -48,8 +48,9 @@ pub fn is_repeated(status: &Status) -> bool {
     status.get_details_error_info().is_some_and(|info| info.metadata.contains_key(REPEATED))
 }
 
-/// Returns the refusal of an order. The first reason is in the `google.rpc.ErrorInfo`; all are in the message, and one by one in
-/// a `google.rpc.PreconditionFailure`. `denied` is the id under which the order is recorded.
+/// Returns the refusal of an order. The first reason is in the `google.rpc.ErrorInfo`; all are in the
+/// message, and one by one in a `google.rpc.PreconditionFailure`. `denied` is the id under which the order is
+/// recorded.
 pub(crate) fn from_reasons(reasons: &[OrderReason], denied: Option<OrderId>, repeated: bool) -> Status {
     let first = reasons.first().map_or(Reason::Refused, of_order);
     let mut metadata = HashMap::new();
@@ -88,7 +89,8 @@ pub(crate) fn with_retry_time(refused: &Status, pause: Duration) -> Status {
     Status::with_error_details(refused.code(), message, details)
 }
 
-/// Adds hints to the message of a refusal, and to that of its last reason: some clients show only the reasons.
+/// Adds hints to the message of a refusal, and to that of its last reason: some clients show only the
+/// reasons.
 pub(crate) fn with_hints(refused: &Status, hints: &[String]) -> Status {
     let suffix: String = hints.iter().flat_map(|hint| ["; ", hint]).collect();
     let mut details = refused.get_error_details();

@@ -1,6 +1,8 @@
-//! gRPC server: registers all services, the health protocol and reflection, and serves them on a given listener.
+//! gRPC server: registers all services, the health protocol and reflection, and serves them on a given
+//! listener.
 //!
-//! The crate `node` starts it with the node, and stops it on SIGTERM. An error on a connection ends only that connection.
+//! The crate `node` starts it with the node, and stops it on SIGTERM. An error on a connection ends only that
+//! connection.
 
 use std::io;
 use std::sync::Arc;
@@ -42,7 +44,8 @@ pub const LEADER_SERVICE: &str = "leader";
 
 /// Sets the options of a service. The generated servers share no trait for them.
 ///
-/// The size limit also holds after decompression. Replies are never compressed: that would cost time on the path of an order.
+/// The size limit also holds after decompression. Replies are never compressed: that would cost time on the
+/// path of an order.
 macro_rules! with_options {
     ($server:expr) => {
         $server.max_decoding_message_size(REQUEST_BYTES_MAX).accept_compressed(CompressionEncoding::Gzip)
@@ -74,7 +77,8 @@ pub async fn serve_guarded(
     serve_boxed(gate, requests, replica, wall_ms, local, Box::pin(incoming), Box::pin(stop)).await
 }
 
-/// Boxes the arguments, so that the services are compiled once, in this crate, and not in every program that serves them.
+/// Boxes the arguments, so that the services are compiled once, in this crate, and not in every program that
+/// serves them.
 fn serve_boxed<'a>(
     gate: Gate,
     requests: Arc<Requests>,

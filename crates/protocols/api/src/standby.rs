@@ -27,7 +27,8 @@ enum Stage {
 }
 
 impl NewStrategies {
-    /// Removes the problems `standbys_missing` that only an unfinished installation causes. Call it every few seconds.
+    /// Removes the problems `standbys_missing` that only an unfinished installation causes. Call it every few
+    /// seconds.
     pub fn remove_expected(&mut self, problems: &mut Vec<v1::Problem>, state: &State, standbys: &Standbys) {
         let mut stages = BTreeMap::new();
         for strategy in state.trading().configuration.strategies() {
@@ -55,7 +56,8 @@ impl Stage {
     /// Returns the stage at `now`. An installation ends when the strategy has its standbys, or after a grace
     /// time.
     fn next(self, is_held: bool, lacks_standbys: bool, standbys_min: u32, now: LogTime) -> Self {
-        // A first bot can wait for a moment before it holds the lease, so standbys count only beside a holder.
+        // A first bot can wait for a moment before it holds the lease, so standbys count only beside a
+        // holder.
         if standbys_min == 0 || (is_held && !lacks_standbys) {
             return Self::Installed;
         }
@@ -93,7 +95,8 @@ fn waiting(state: &State, standbys: &Standbys, strategy: &Strategy) -> Vec<v1::S
 
 /// Returns a warning for each strategy with fewer standbys than its `standbys_min`.
 ///
-/// Those with an active bot come first: the list is limited, and bots that do not run must not hide one that trades alone.
+/// Those with an active bot come first: the list is limited, and bots that do not run must not hide one that
+/// trades alone.
 pub fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> {
     let demanding = state.trading().configuration.strategies().filter(|strategy| strategy.standbys_min > 0);
     let (active, idle): (Vec<_>, Vec<_>) = demanding.partition(|strategy| is_active(state, strategy));

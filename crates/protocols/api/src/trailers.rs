@@ -1,7 +1,8 @@
 //! Shortens a refusal until it fits the trailers that gRPC clients accept by default.
 //!
-//! A refusal can quote a name of any length. A client that gets larger trailers drops them, and reports another error without a
-//! reason: a definite refusal then looks like an unknown outcome. Only texts for people are cut, never a reason or its metadata.
+//! A refusal can quote a name of any length. A client that gets larger trailers drops them, and reports
+//! another error without a reason: a definite refusal then looks like an unknown outcome. Only texts for
+//! people are cut, never a reason or its metadata.
 
 use tonic::Status;
 use tonic::codegen::http::HeaderMap;
@@ -19,7 +20,8 @@ pub(crate) fn fit(fields: &mut HeaderMap) {
     }
     let Some(status) = Status::from_header_map(fields) else { return };
 
-    // The encoding makes a text up to three times as long, and the details repeat it. So the limit is found by trial.
+    // The encoding makes a text up to three times as long, and the details repeat it. So the limit is found
+    // by trial.
     let mut text_bytes_max = REFUSAL_BYTES_MAX;
     while size(fields) > TRAILER_BYTES_MAX && text_bytes_max > 0 {
         shortened(&status, text_bytes_max).add_header(fields).expect("the encoded texts are valid values");

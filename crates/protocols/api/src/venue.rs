@@ -1,8 +1,8 @@
 //! `tenure.v1.VenueService`: symbol rules, checks, settings, probes and relayed reads, for which this node
 //! asks the exchanges in its own config file.
 //!
-//! This crate knows no exchange: the node passes in [`LocalVenues`] and [`LeaderRelay`]. No call is forwarded to the leader, and only
-//! the audit records of `configure` are proposed.
+//! This crate knows no exchange: the node passes in [`LocalVenues`] and [`LeaderRelay`]. No call is forwarded
+//! to the leader, and only the audit records of `configure` are proposed.
 
 mod configure;
 
@@ -41,14 +41,16 @@ pub trait LocalVenues: Send + Sync {
         accounts: Box<AccountFilter>,
     ) -> Result<Vec<v1::VenueFinding>, Status>;
 
-    /// Returns each setting of the account that differs from the desk. Sets those to the desk's value that are `confirmed`.
+    /// Returns each setting of the account that differs from the desk. Sets those to the desk's value that
+    /// are `confirmed`.
     async fn configure(
         &self,
         account: FuturesAccount,
         confirmed: Vec<v1::SettingDifference>,
     ) -> Result<Vec<v1::SettingChange>, Status>;
 
-    /// Describes the venue in a first answer. Unless it may be live, then answers each question about the account and the symbol.
+    /// Describes the venue in a first answer. Unless it may be live, then answers each question about the
+    /// account and the symbol.
     fn probe(&self, subject: ProbeSubject, questions: ProbeQuestions) -> Result<ProbeAnswers, Status>;
 }
 

@@ -1,7 +1,8 @@
 //! [`WriteId`]: the `request_id` of a write, bound to the request that came with it.
 //!
-//! Two requests are the same if they have the same method and the same fields, as their client sent them. Nothing that a node adds
-//! must count: a retry can come later, at another node, from another address or over another protocol.
+//! Two requests are the same if they have the same method and the same fields, as their client sent them.
+//! Nothing that a node adds must count: a retry can come later, at another node, from another address or over
+//! another protocol.
 
 use consensus::ClientRequest;
 use domain::{RequestId, State};

@@ -1,5 +1,5 @@
-//! `/api/v1/positions`, `balances`, `margins`, `transfers`, `findings`, `reconciliation`, `overview` and `series`. Bodies have
-//! the format of `tenure position`, `balance` and `reconcile … -o json`.
+//! `/api/v1/positions`, `balances`, `margins`, `transfers`, `findings`, `reconciliation`, `overview` and
+//! `series`. Bodies have the format of `tenure position`, `balance` and `reconcile … -o json`.
 
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
@@ -123,7 +123,8 @@ pub(crate) async fn report(
     Ok(List::new(shown.header, shown.accounts))
 }
 
-/// Balances, margins, transfers and findings of the accounts that the query selects. One method returns them all.
+/// Balances, margins, transfers and findings of the accounts that the query selects. One method returns them
+/// all.
 pub(crate) struct Statement(v1::BalancesResponse);
 
 impl FromRequestParts<Shared> for Statement {

@@ -1,5 +1,5 @@
-//! `/api/v1/backup`: the position of this node in the log, and the data that it has for a backup. The data itself is copied only
-//! over gRPC, by `tenure backup`.
+//! `/api/v1/backup`: the position of this node in the log, and the data that it has for a backup. The data
+//! itself is copied only over gRPC, by `tenure backup`.
 //!
 //! It works without a quorum.
 

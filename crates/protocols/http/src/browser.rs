@@ -1,8 +1,8 @@
-//! Refuses requests of browsers for a foreign host name. The owner of that name can let it resolve to this node (DNS rebinding), and
-//! the browser then lets its pages read and change everything here.
+//! Refuses requests of browsers for a foreign host name. The owner of that name can let it resolve to this
+//! node (DNS rebinding), and the browser then lets its pages read and change everything here.
 //!
-//! It has no effect with TLS, where the certificate lacks such a name, or with enforced rights, where the page lacks a login.
-//! Other programs can use any name.
+//! It has no effect with TLS, where the certificate lacks such a name, or with enforced rights, where the
+//! page lacks a login. Other programs can use any name.
 
 use std::net::IpAddr;
 use std::sync::Arc;

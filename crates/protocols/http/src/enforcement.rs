@@ -1,5 +1,5 @@
-//! `/api/v1/access`: shows the caller's login and whether rights are enforced, enforces them, and lists the requests that this node
-//! would refuse.
+//! `/api/v1/access`: shows the caller's login and whether rights are enforced, enforces them, and lists the
+//! requests that this node would refuse.
 //!
 //! The service refuses to enforce rights for a caller who is not an admin, who would lock itself out.
 

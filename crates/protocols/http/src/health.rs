@@ -1,8 +1,8 @@
-//! Health checks `/livez` and `/readyz`, with the interface of Kubernetes and etcd: `/readyz/CHECK`, `?verbose`,
-//! `?exclude=CHECK`.
+//! Health checks `/livez` and `/readyz`, with the interface of Kubernetes and etcd: `/readyz/CHECK`,
+//! `?verbose`, `?exclude=CHECK`.
 //!
-//! Liveness means that this process works. It never depends on other nodes: otherwise a supervisor would restart a node that is
-//! merely isolated. Readiness means that clients of this node are served.
+//! Liveness means that this process works. It never depends on other nodes: otherwise a supervisor would
+//! restart a node that is merely isolated. Readiness means that clients of this node are served.
 //!
 //! If a check fails, the answer is 503 with the result of each check.
 
@@ -65,7 +65,8 @@ impl Check {
     async fn run(self, replica: &Replica, status: &Status) -> Result<(), String> {
         match self {
             Self::LocalRead => {
-                // If the state is locked forever, this hangs. The probe then times out, and the supervisor restarts the node.
+                // If the state is locked forever, this hangs. The probe then times out, and the supervisor
+                // restarts the node.
                 let _ = replica.local().serial();
                 Ok(())
             }
@@ -77,7 +78,8 @@ impl Check {
             Self::InService if status.out_of_service => {
                 Err("this node is out of service; `tenure status` shows the reason".into())
             }
-            // Below its disk reserve a node still serves clients: it accepts renewals, releases and reads, and forwards the rest.
+            // Below its disk reserve a node still serves clients: it accepts renewals, releases and reads,
+            // and forwards the rest.
             Self::Disk if replica.log_metrics().waits_for_space.load(Ordering::Relaxed) > 0 => {
                 Err("the disk is full: nothing can be written".into())
             }

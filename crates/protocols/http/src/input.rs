@@ -1,7 +1,9 @@
-//! Extractors for path names, query parameters and JSON bodies. A malformed value is refused with the name of its field.
+//! Extractors for path names, query parameters and JSON bodies. A malformed value is refused with the name of
+//! its field.
 //!
-//! They run before the handler of a route. After an error the handler is not called. The client then gets 400, or 408 for a body
-//! that is too slow, 413 for one that is too large, and 415 for one that is not declared as JSON.
+//! They run before the handler of a route. After an error the handler is not called. The client then gets
+//! 400, or 408 for a body that is too slow, 413 for one that is too large, and 415 for one that is not
+//! declared as JSON.
 
 use std::error::Error;
 
@@ -58,8 +60,8 @@ impl<T: IntoParams> Describe for Parameters<T> {
     }
 }
 
-/// A JSON body. It needs the content type `application/json`: a browser sends that to another origin only after a preflight
-/// request, which this server never grants.
+/// A JSON body. It needs the content type `application/json`: a browser sends that to another origin only
+/// after a preflight request, which this server never grants.
 pub(crate) struct Body<T>(pub(crate) T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
@@ -80,8 +82,8 @@ impl<T: ToSchema> Describe for Body<T> {
     }
 }
 
-/// A JSON body, or none for the defaults, so that an operator can stop trading without writing JSON. A browser must send a body:
-/// otherwise any web page could make it send such a request.
+/// A JSON body, or none for the defaults, so that an operator can stop trading without writing JSON. A
+/// browser must send a body: otherwise any web page could make it send such a request.
 pub(crate) struct OptionalBody<T>(pub(crate) T);
 
 impl<T: DeserializeOwned + Default, S: Send + Sync> FromRequest<S> for OptionalBody<T> {

@@ -1,7 +1,7 @@
 //! `/leader` and `/active`: answer 200 only on the leader, for load balancers and scripts.
 //!
-//! Each answer is confirmed by its own quorum round. Without one it is 503 with nulls: an isolated node must get no work,
-//! whatever it believes.
+//! Each answer is confirmed by its own quorum round. Without one it is 503 with nulls: an isolated node must
+//! get no work, whatever it believes.
 
 use axum::Json;
 use axum::extract::State;

@@ -1,7 +1,7 @@
 //! `/api/v1/leases`: the lease service as JSON.
 //!
-//! Headers that begin with `tenure-` name the origin of an answer: cluster, node, term, log index, sequence number, and whether
-//! the request had already run. Bodies have the format of `tenure lease … -o json`.
+//! Headers that begin with `tenure-` name the origin of an answer: cluster, node, term, log index, sequence
+//! number, and whether the request had already run. Bodies have the format of `tenure lease … -o json`.
 //!
 //! A lease that is already held gets 409 with its holder.
 
@@ -112,7 +112,8 @@ pub(crate) async fn list(
     Ok(Paged(List::new(response.header, response.leases), next))
 }
 
-/// Acquires a lease. Answers 409 with the current lease if it is held, also by the same holder unless `take_over` is set.
+/// Acquires a lease. Answers 409 with the current lease if it is held, also by the same holder unless
+/// `take_over` is set.
 pub(crate) async fn acquire(
     State(leases): State<Leases>,
     Name(name): Name,
@@ -153,8 +154,8 @@ pub(crate) async fn release(
     Ok(Reply::new(header, View::new(name, None)))
 }
 
-/// Sends the present state, then each change of holder or token. The events have no id: a client that reconnects gets the present
-/// state again.
+/// Sends the present state, then each change of holder or token. The events have no id: a client that
+/// reconnects gets the present state again.
 pub(crate) async fn watch(State(leases): State<Leases>, Name(name): Name) -> Result<Events<View>, Refusal> {
     let changes = leases
         .watch(Request::new(v1::WatchRequest { name: name.clone(), progress: false }))

@@ -26,7 +26,8 @@ pub(crate) struct Page {
     limit: Option<u32>,
 }
 
-/// Returns one page of values, sorted by key, without those of state files. The `Link` header leads to the next page, if there is one.
+/// Returns one page of values, sorted by key, without those of state files. The `Link` header leads to the
+/// next page, if there is one.
 pub(crate) async fn read(
     State(leases): State<Leases>,
     Name(name): Name,

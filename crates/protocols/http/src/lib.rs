@@ -1,12 +1,16 @@
-//! HTTP API: health checks, metrics and the gRPC services as JSON, for load balancers, Prometheus, curl and bots without stubs.
+//! HTTP API: health checks, metrics and the gRPC services as JSON, for load balancers, Prometheus, curl and
+//! bots without stubs.
 //!
-//! The services are passed in behind the traits of `wire`, and all decisions are made there. This crate converts JSON to their
-//! requests, and their answers to JSON with an HTTP status. The JSON types are in the crate `tenure-json`.
+//! The services are passed in behind the traits of `wire`, and all decisions are made there. This crate
+//! converts JSON to their requests, and their answers to JSON with an HTTP status. The JSON types are in the
+//! crate `tenure-json`.
 //!
 //! In reading order:
 //! * [`limits`]: all limits with their reasons;
-//! * `server`: connections; `router`: the table of routes; `routes`: logins, permissions and deadlines; `services`;
-//! * `health` (`/livez`, `/readyz`), `leadership` (`/leader`, `/active`), `status`, `upgrade`, `lease`, `order`, `config`, `switch`, `account`;
+//! * `server`: connections; `router`: the table of routes; `routes`: logins, permissions and deadlines;
+//!   `services`;
+//! * `health` (`/livez`, `/readyz`), `leadership` (`/leader`, `/active`), `status`, `upgrade`, `lease`,
+//!   `order`, `config`, `switch`, `account`;
 //! * `cluster`: members, leaders, the view of a node and the diagnosis; `audit`, `venue`, `backup`;
 //! * `user`, `token` and `enforcement`: users, their rights and their access tokens;
 //! * `pages`: the console, whose scripts are in `console/`, and the status page;
@@ -14,8 +18,9 @@
 //! * `openapi`: the document that is derived from the routes and their types;
 //! * `metrics`: counters of this crate.
 //!
-//! Architecture invariant: an answer says "leader" or "active" only after a quorum round for that very request, and `/livez`
-//! never makes one. There are no cookies and no CORS headers, so no web page of another origin can read an answer or post JSON.
+//! Architecture invariant: an answer says "leader" or "active" only after a quorum round for that very
+//! request, and `/livez` never makes one. There are no cookies and no CORS headers, so no web page of another
+//! origin can read an answer or post JSON.
 
 mod account;
 mod audit;

@@ -1,4 +1,5 @@
-//! Counters of the HTTP server. `/metrics` returns the text of the exporter of the process, which includes them.
+//! Counters of the HTTP server. `/metrics` returns the text of the exporter of the process, which includes
+//! them.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 

@@ -1,6 +1,7 @@
 //! `/api/v1/orders`: the order service as JSON.
 //!
-//! Headers that begin with `tenure-` name the origin of an answer. Orders have the format of `tenure order … -o json`.
+//! Headers that begin with `tenure-` name the origin of an answer. Orders have the format of
+//! `tenure order … -o json`.
 
 use axum::extract::State;
 use futures_util::TryStreamExt;
@@ -231,8 +232,8 @@ pub(crate) async fn list(
     Ok(Paged(List::new(reply.header, reply.orders), next))
 }
 
-/// Sends an event for each change. Its id is the sequence number to resume after. The last event of a stream, `error`, has the
-/// reason for its end.
+/// Sends an event for each change. Its id is the sequence number to resume after. The last event of a stream,
+/// `error`, has the reason for its end.
 pub(crate) async fn watch(
     State(orders): State<Orders>,
     Parameters(Watched { after, account, strategy, include_owned }): Parameters<Watched>,

@@ -1,4 +1,5 @@
-//! Error responses: `{"code","reason","message","next"}` with an HTTP status. Converts refusals of the services.
+//! Error responses: `{"code","reason","message","next"}` with an HTTP status. Converts refusals of the
+//! services.
 //!
 //! If an error does not show that nothing was executed, the client gets 504, because the outcome is unknown.
 
@@ -20,7 +21,8 @@ use crate::reply::JSON;
 const SAME_ID: &str = "repeat the request within 30 s with the same request_id: it runs at most once, and the answer has its outcome";
 const READY: &str = "GET /readyz?verbose";
 
-/// An error response. Its reason is from the closed list of the services, so that programs can handle HTTP and gRPC alike.
+/// An error response. Its reason is from the closed list of the services, so that programs can handle HTTP
+/// and gRPC alike.
 #[derive(Debug)]
 pub(crate) struct Refusal {
     status: StatusCode,
@@ -74,7 +76,8 @@ impl Refusal {
     }
 }
 
-/// Returns the HTTP status of a refusal with this reason. An order that exceeds a limit by itself gets 422 instead of 429.
+/// Returns the HTTP status of a refusal with this reason. An order that exceeds a limit by itself gets 422
+/// instead of 429.
 pub fn status_of(reason: Reason) -> u16 {
     status_and_next(reason).0.as_u16()
 }

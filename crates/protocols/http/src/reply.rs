@@ -1,4 +1,5 @@
-//! Responses with a JSON body, and their headers: the origin of an answer (`tenure-…`), and the link to the next page.
+//! Responses with a JSON body, and their headers: the origin of an answer (`tenure-…`), and the link to the
+//! next page.
 //!
 //! Handlers return these types, so that their signatures name the body for the OpenAPI document.
 

@@ -1,5 +1,5 @@
-//! The table of all routes, each with its permission, its handler and its summary, and the middleware for all of them: body limit,
-//! request metrics and security headers.
+//! The table of all routes, each with its permission, its handler and its summary, and the middleware for all
+//! of them: body limit, request metrics and security headers.
 //!
 //! The OpenAPI document is made from the same table.
 
@@ -43,7 +43,8 @@ pub(crate) fn router(replica: Replica, services: Services, options: Options) -> 
         .layer(from_fn_with_state(metrics, finish))
 }
 
-/// Returns all routes. The checks of `docs/http-api.md` and of the role matrix read this text, so verb and path stay on one line.
+/// Returns all routes. The checks of `docs/http-api.md` and of the role matrix read this text, so verb and
+/// path stay on one line.
 pub(crate) fn table() -> Routes {
     let set_kill_switch = Method::ConfigSetKillSwitch;
     let plan_flatten = Method::ConfigPlanFlatten;
@@ -301,7 +302,8 @@ async fn finish(State(metrics): State<Arc<Metrics>>, request: Request, next: Nex
 mod tests {
     use super::*;
 
-    /// The methods without a route. Only `tenure backup`, the exchange drill and the exchange port can use them.
+    /// The methods without a route. Only `tenure backup`, the exchange drill and the exchange port can use
+    /// them.
     const ONLY_GRPC: [Method; 8] = [
         Method::BackupReadSnapshot,
         Method::BackupReadLog,

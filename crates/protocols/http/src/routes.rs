@@ -1,10 +1,13 @@
-//! [`Routes`]: a table of routes, from which both the router and the OpenAPI document are made. Each route has a handler, a summary,
-//! and the gRPC method whose permission it needs or the [`Endpoint`] that it is. There is no way to add one without.
+//! [`Routes`]: a table of routes, from which both the router and the OpenAPI document are made. Each route
+//! has a handler, a summary, and the gRPC method whose permission it needs or the [`Endpoint`] that it is.
+//! There is no way to add one without.
 //!
-//! Before a handler runs, the request is logged in by its access token or its TLS certificate, and refused with 401 or 403 if the
-//! role is too low. The services behind the handlers then check the leases and accounts in it.
+//! Before a handler runs, the request is logged in by its access token or its TLS certificate, and refused
+//! with 401 or 403 if the role is too low. The services behind the handlers then check the leases and
+//! accounts in it.
 //!
-//! If the deadline passes without an answer, the client gets 504. The outcome of a request that changes something is then unknown.
+//! If the deadline passes without an answer, the client gets 504. The outcome of a request that changes
+//! something is then unknown.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -112,7 +115,8 @@ pub(crate) fn put<T: 'static, A>(method: Method, handler: impl Handler<T, Shared
     Checked::new("PUT", MethodFilter::PUT, method.into(), handler)
 }
 
-/// Creates a check for load balancers and supervisors. Accepts GET and HEAD, and OPTIONS, which HAProxy's `option httpchk` uses.
+/// Creates a check for load balancers and supervisors. Accepts GET and HEAD, and OPTIONS, which HAProxy's
+/// `option httpchk` uses.
 pub(crate) fn probe<T: 'static, A>(
     endpoint: Endpoint,
     handler: impl Handler<T, Shared> + Signature<A>,
@@ -186,7 +190,8 @@ impl Undescribed {
     }
 }
 
-/// Counts and times a request of the API, and handles it in a span of the client's trace. Probes and scrapes are left out.
+/// Counts and times a request of the API, and handles it in a span of the client's trace. Probes and scrapes
+/// are left out.
 async fn observe(State(admission): State<Admission>, request: Request, next: Next) -> Response {
     let Row::Method(_) = admission.row else { return admit(admission, request, next).await };
 
@@ -239,8 +244,9 @@ async fn admit(admission: Admission, request: Request, next: Next) -> Response {
     }
 }
 
-/// Turns the password of a basic login into a bearer token: a page without scripts has no other way to send one. Browsers repeat such
-/// a login for requests of other sites, so it must not be valid for any other route.
+/// Turns the password of a basic login into a bearer token: a page without scripts has no other way to send
+/// one. Browsers repeat such a login for requests of other sites, so it must not be valid for any other
+/// route.
 fn password_as_token(authorization: &str) -> Option<String> {
     let login = BASE64_STANDARD.decode(authorization.strip_prefix("Basic ")?).ok()?;
     let (_, password) = str::from_utf8(&login).ok()?.split_once(':')?;

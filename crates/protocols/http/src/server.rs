@@ -27,7 +27,8 @@ use crate::services::Services;
 /// Metrics that the process provides and collects, and the gate of the node.
 #[derive(Clone)]
 pub struct Options {
-    /// Returns the body of `/metrics` in the Prometheus text format. It runs in the scope of the request's caller.
+    /// Returns the body of `/metrics` in the Prometheus text format. It runs in the scope of the request's
+    /// caller.
     pub metrics_text: Arc<dyn Fn() -> String + Send + Sync>,
     /// Counters of this crate, which that text includes.
     pub metrics: Arc<Metrics>,
@@ -36,8 +37,8 @@ pub struct Options {
     pub browser_hosts: Vec<String>,
 }
 
-/// Serves requests until `stop` resolves or `incoming` ends. Answers pending requests before it returns. An error from `incoming`
-/// stops the server, so errors of a single connection must not be passed on.
+/// Serves requests until `stop` resolves or `incoming` ends. Answers pending requests before it returns. An
+/// error from `incoming` stops the server, so errors of a single connection must not be passed on.
 pub async fn serve(
     replica: Replica,
     services: Services,

@@ -1,6 +1,8 @@
-//! [`Services`]: the gRPC services behind the routes, and the state from which each handler takes the one that it needs.
+//! [`Services`]: the gRPC services behind the routes, and the state from which each handler takes the one
+//! that it needs.
 //!
-//! They are trait objects, so that the handlers are compiled once, in this crate, and not in every program that serves them.
+//! They are trait objects, so that the handlers are compiled once, in this crate, and not in every program
+//! that serves them.
 
 use std::sync::Arc;
 

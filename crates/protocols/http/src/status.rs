@@ -1,6 +1,8 @@
-//! `/api/v1/status`: this node's view in the format of `tenure status -o json`, and the result of a quorum round.
+//! `/api/v1/status`: this node's view in the format of `tenure status -o json`, and the result of a quorum
+//! round.
 //!
-//! It works without a quorum, too: the status is then 200, `quorum` is false, and `leader` and `active` are null.
+//! It works without a quorum, too: the status is then 200, `quorum` is false, and `leader` and `active` are
+//! null.
 
 use axum::Json;
 use axum::extract::State;

@@ -1,5 +1,5 @@
-//! `/api/v1/kill-switches`, `/api/v1/modes` and `/api/v1/breakers`: shows and sets the switches that stop trading. Bodies have
-//! the format of `tenure kill-switch`, `mode` and `breaker … -o json`.
+//! `/api/v1/kill-switches`, `/api/v1/modes` and `/api/v1/breakers`: shows and sets the switches that stop
+//! trading. Bodies have the format of `tenure kill-switch`, `mode` and `breaker … -o json`.
 //!
 //! A change that resumes trading needs a reason.
 //!
@@ -136,7 +136,8 @@ pub(crate) async fn trip(
     set_breaker(&config, venue, true, why).await
 }
 
-/// Closes a breaker, whether an operator or the cluster has opened it, except during a ban by the venue. Needs a reason.
+/// Closes a breaker, whether an operator or the cluster has opened it, except during a ban by the venue.
+/// Needs a reason.
 pub(crate) async fn reset(
     State(config): State<Config>,
     Name(venue): Name,

@@ -1,7 +1,8 @@
-//! `/api/v1/tokens`: lists, issues and revokes access tokens. Bodies have the format of `tenure token … -o json`.
+//! `/api/v1/tokens`: lists, issues and revokes access tokens. Bodies have the format of
+//! `tenure token … -o json`.
 //!
-//! A token never reaches a node before its first use: the client makes it and sends its hash. So a repeated request cannot return
-//! another token, and no proxy sees one.
+//! A token never reaches a node before its first use: the client makes it and sends its hash. So a repeated
+//! request cannot return another token, and no proxy sees one.
 
 use axum::extract::State;
 use tenure_json::request::ChangeReason;

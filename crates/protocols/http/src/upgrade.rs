@@ -1,8 +1,8 @@
-//! `/api/v1/upgrade`: shows the version of each member, and finishes an upgrade. Bodies have the format of `tenure upgrade … -o
-//! json`.
+//! `/api/v1/upgrade`: shows the version of each member, and finishes an upgrade. Bodies have the format of
+//! `tenure upgrade … -o json`.
 //!
-//! A request to finish gets 409 while a member does not answer or cannot read the new level, 503 without a quorum, and 504 if the
-//! outcome is unknown.
+//! A request to finish gets 409 while a member does not answer or cannot read the new level, 503 without a
+//! quorum, and 504 if the outcome is unknown.
 
 use access::Caller;
 use axum::Json;

@@ -1,4 +1,5 @@
-//! `/api/v1/users`: shows and changes users and their rights. Bodies have the format of `tenure user … -o json`.
+//! `/api/v1/users`: shows and changes users and their rights. Bodies have the format of
+//! `tenure user … -o json`.
 //!
 //! A password never reaches a node: the client hashes it.
 

@@ -1,6 +1,8 @@
-//! `/api/v1/venues`: symbol rules and checks, for which the node that answers asks the exchanges in its own file.
+//! `/api/v1/venues`: symbol rules and checks, for which the node that answers asks the exchanges in its own
+//! file.
 //!
-//! Both change nothing, but use request weight that trading needs. So they take POST: a web page cannot send them with a link.
+//! Both change nothing, but use request weight that trading needs. So they take POST: a web page cannot send
+//! them with a link.
 
 use axum::extract::State;
 use tenure_json::venue::{ListedSymbol, SymbolSelection, VenueCheck, VenueSelection};

@@ -1,5 +1,5 @@
-//! JSON format of positions, balances, margins, findings, transfers and reconciliation reports. `tenure … -o json` prints the
-//! same. The fields are described in `proto/tenure/v1/account.proto`.
+//! JSON format of positions, balances, margins, findings, transfers and reconciliation reports.
+//! `tenure … -o json` prints the same. The fields are described in `proto/tenure/v1/account.proto`.
 
 use std::collections::BTreeMap;
 

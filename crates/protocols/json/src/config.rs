@@ -30,7 +30,8 @@ pub struct Applied {
     pub dry_run: bool,
     /// Whether the request had already run. Its changes are not listed again.
     pub repeated: bool,
-    /// Settings that were ignored or are unwise, and positions and open orders that the configuration strands.
+    /// Settings that were ignored or are unwise, and positions and open orders that the configuration
+    /// strands.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }

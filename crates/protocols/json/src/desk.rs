@@ -1,7 +1,8 @@
-//! The desk's configuration as JSON and TOML: venues, accounts and strategies by name. Error messages of the service use the same
-//! field names (`venues.sim.symbols.BTCUSDT.tick`).
+//! The desk's configuration as JSON and TOML: venues, accounts and strategies by name. Error messages of the
+//! service use the same field names (`venues.sim.symbols.BTCUSDT.tick`).
 //!
-//! Only types and field names are checked here. The service checks the values, so that it can report all errors at once.
+//! Only types and field names are checked here. The service checks the values, so that it can report all
+//! errors at once.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -15,8 +16,8 @@ mod futures;
 
 /// The whole configuration of a desk.
 ///
-/// All four fields are required, though the maps may be empty. Otherwise an empty file would remove everything, and a file
-/// without the offset would move the beginning of the trading day.
+/// All four fields are required, though the maps may be empty. Otherwise an empty file would remove
+/// everything, and a file without the offset would move the beginning of the trading day.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Desk {
@@ -30,7 +31,8 @@ pub struct Desk {
 }
 
 impl Desk {
-    /// Parses a desk file. Each crate that called `toml::from_str` itself would compile its own copy of the parser.
+    /// Parses a desk file. Each crate that called `toml::from_str` itself would compile its own copy of the
+    /// parser.
     #[inline(never)]
     pub fn from_toml(text: &str) -> Result<Self, toml::de::Error> {
         toml::from_str(text)

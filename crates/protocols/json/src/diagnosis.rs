@@ -61,7 +61,8 @@ pub struct Problem {
     pub caused_by: Option<String>,
 }
 
-/// A member, or a removed node that is still running. The facts that it reports itself are null if it does not answer.
+/// A member, or a removed node that is still running. The facts that it reports itself are null if it does
+/// not answer.
 #[derive(Serialize, ToSchema)]
 #[schema(as = DiagnosedNode)]
 pub struct Node {
@@ -144,7 +145,8 @@ pub struct NodeCertificate {
 
 impl From<v1::Diagnosis> for Diagnosis {
     fn from(answer: v1::Diagnosis) -> Self {
-        // In gRPC each node has its own rows of these kinds. JSON has one list of each, whose rows name their node.
+        // In gRPC each node has its own rows of these kinds. JSON has one list of each, whose rows name their
+        // node.
         let clock = |node, v1::ExchangeClock { venue, ahead_ms }| NodeClock { venue, node, ahead_ms };
         let key_fault = |node, v1::KeyFault { account, fault }| NodeKeyFault { node, account, fault };
         let route = |node, v1::Way { venue, address, fault, weight_used, weight_per_minute, .. }| NodeWay {
@@ -188,7 +190,8 @@ impl From<v1::Diagnosis> for Diagnosis {
     }
 }
 
-/// Returns one list of the rows of all nodes. `rows` selects those of a node, and `view` converts one, with the name of its node.
+/// Returns one list of the rows of all nodes. `rows` selects those of a node, and `view` converts one, with
+/// the name of its node.
 fn rows_of_all_nodes<W: Clone, T>(
     nodes: &[v1::DiagnosedNode],
     rows: fn(&v1::DiagnosedNode) -> &Vec<W>,

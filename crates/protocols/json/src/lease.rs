@@ -24,7 +24,8 @@ pub struct View {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub report: Option<HolderReport>,
-    /// Time since a value of its state was last written, if it has state. Only where a lease is read or listed.
+    /// Time since a value of its state was last written, if it has state. Only where a lease is read or
+    /// listed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub state_age_ms: Option<u64>,
@@ -116,7 +117,8 @@ impl From<HolderReport> for v1::HolderReport {
 }
 
 impl View {
-    /// Creates the view without standbys. A missing lease counts as free, although the service always returns one.
+    /// Creates the view without standbys. A missing lease counts as free, although the service always returns
+    /// one.
     pub fn new(name: String, lease: Option<v1::Lease>) -> Self {
         let v1::Lease { holder, token, ttl_ms, remaining_ms, .. } = lease.unwrap_or_default();
         Self {
@@ -134,7 +136,8 @@ impl View {
 }
 
 impl From<v1::Lease> for View {
-    /// Creates the full view of a lease that was read or listed: with its standbys, its holder's report and the age of its state.
+    /// Creates the full view of a lease that was read or listed: with its standbys, its holder's report and
+    /// the age of its state.
     fn from(mut lease: v1::Lease) -> Self {
         let standbys = std::mem::take(&mut lease.standbys).into_iter();
         let standbys = standbys.map(|v1::Standby { holder, unfit, .. }| Standby { holder, unfit }).collect();

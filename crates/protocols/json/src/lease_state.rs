@@ -1,4 +1,5 @@
-//! The state of a lease, and the requests that change it. The *state* is a set of named values that each holder leaves to the next.
+//! The state of a lease, and the requests that change it. The *state* is a set of named values that each
+//! holder leaves to the next.
 
 use std::collections::BTreeMap;
 

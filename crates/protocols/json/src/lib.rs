@@ -1,16 +1,17 @@
-//! The JSON of Tenure: the bodies of the HTTP API, which `tenure … -o json` prints too, and the desk file. Each type converts from or
-//! to its gRPC message, and derives its part of the OpenAPI document.
+//! The JSON of Tenure: the bodies of the HTTP API, which `tenure … -o json` prints too, and the desk file.
+//! Each type converts from or to its gRPC message, and derives its part of the OpenAPI document.
 //!
 //! In reading order:
 //! * leases and orders: [`lease`], [`order`], [`order_request`], [`account`], [`overview`];
 //! * the desk: [`desk`] (the file), [`config`], [`switch`], [`venue`], [`trading`];
-//! * the cluster: [`diagnosis`](mod@crate::diagnosis), [`node`], [`status`], [`leadership`], [`member`], [`upgrade`], [`availability`], [`backup`],
-//!   [`notification`];
+//! * the cluster: [`diagnosis`](mod@crate::diagnosis), [`node`], [`status`], [`leadership`], [`member`],
+//!   [`upgrade`], [`availability`], [`backup`], [`notification`];
 //! * access: [`user`], [`token`], [`enforcement`], [`audit`];
-//! * shared parts: [`request`], [`error`], `record` (conversions that copy fields), `convert` (single values),
-//!   `strict` (values of the desk file), `words` (schemas of closed lists).
+//! * shared parts: [`request`], [`error`], `record` (conversions that copy fields), `convert` (single
+//!   values), `strict` (values of the desk file), `words` (schemas of closed lists).
 //!
-//! Names of fields and of schemas are an interface. Doc comments of types and fields are the descriptions in the OpenAPI document.
+//! Names of fields and of schemas are an interface. Doc comments of types and fields are the descriptions in
+//! the OpenAPI document.
 //!
 //! Architecture invariant: this crate does no I/O and knows no HTTP server.
 

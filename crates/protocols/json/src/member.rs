@@ -51,7 +51,8 @@ pub struct MemberChange {
 pub struct InitCluster {
     /// All initial members, with the ids 1 to N. The node that answers must be among them.
     pub members: Vec<Founder>,
-    /// Makes all fencing tokens greater than this one: the greatest token of a lost cluster that this one replaces.
+    /// Makes all fencing tokens greater than this one: the greatest token of a lost cluster that this one
+    /// replaces.
     pub tokens_above: Option<u64>,
 }
 
@@ -126,7 +127,8 @@ impl ClusterChange {
 }
 
 impl MemberChange {
-    /// Returns the member with this id, and the actor and reason for the audit history, as the fields of a gRPC request.
+    /// Returns the member with this id, and the actor and reason for the audit history, as the fields of a
+    /// gRPC request.
     pub fn into_wire(self, id: u64) -> (Option<v1::Member>, Option<v1::Reason>) {
         let Self { name, peer, api, redis, sentinel, http, actor, reason } = self;
         let member = v1::Member { id, name, peer, api, redis, sentinel, http, voter: false };

@@ -265,7 +265,8 @@ fn non_zero(token: u64) -> Option<u64> {
     (token > 0).then_some(token)
 }
 
-/// Formats the time of the last change. It is unknown for an order without a status, which has moved to the history.
+/// Formats the time of the last change. It is unknown for an order without a status, which has moved to the
+/// history.
 fn time_of_change(updated_at_ms: i64, status: i32) -> Option<String> {
     OrderStatus::word(status).and_then(|_| rfc3339(updated_at_ms))
 }

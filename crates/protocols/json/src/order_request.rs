@@ -1,5 +1,5 @@
-//! JSON bodies of order requests. Missing fields are accepted here, because the service reports them together with all other
-//! errors.
+//! JSON bodies of order requests. Missing fields are accepted here, because the service reports them together
+//! with all other errors.
 //!
 //! An unknown field or an unknown value of an enum gets 400, and the service is not called.
 
@@ -41,7 +41,8 @@ pub struct NewOrder {
     /// Default: `GTC`.
     #[schema(value_type = TimeInForce)]
     time_in_force: String,
-    /// A decimal, and a multiple of the symbol's `step`. Required without `quote_quantity` or `close_position`.
+    /// A decimal, and a multiple of the symbol's `step`. Required without `quote_quantity` or
+    /// `close_position`.
     #[schema(examples("0.001"))]
     quantity: String,
     /// The limit price, for the types that have one. A multiple of the symbol's `tick`.
@@ -58,7 +59,8 @@ pub struct NewOrder {
     token: u64,
     /// Holds the order for so long while trading is stopped, instead of refusing it. At most 3600000.
     hold_ms: u64,
-    /// Makes a stop or a take-profit trail the best price by so many basis points. `stop_price` is optional then.
+    /// Makes a stop or a take-profit trail the best price by so many basis points. `stop_price` is optional
+    /// then.
     trailing_delta_bps: Option<u32>,
     /// Default: that of the symbol at the exchange.
     #[schema(value_type = SelfTradePrevention)]
@@ -77,7 +79,8 @@ pub struct NewOrder {
     working_type: String,
     /// For a `STOP_LOSS` or a `TAKE_PROFIT` on futures: closes the whole position, and takes no `quantity`.
     close_position: bool,
-    /// New values for the state of the lease; null deletes one. They are set once, when the order is authorised.
+    /// New values for the state of the lease; null deletes one. They are set once, when the order is
+    /// authorised.
     state: BTreeMap<String, Option<String>>,
     request_id: Option<String>,
 }
@@ -216,8 +219,8 @@ struct Fill {
 }
 
 impl NewOrder {
-    /// Returns the gRPC order and its request id, which is empty if the client gave none. Fails for a malformed request id, or an
-    /// unknown value of an enum.
+    /// Returns the gRPC order and its request id, which is empty if the client gave none. Fails for a
+    /// malformed request id, or an unknown value of an enum.
     pub fn into_wire(self) -> Result<(v1::NewOrder, Bytes), InvalidRequest> {
         let request_id = parse_request_id(self.request_id.as_deref())?;
         let side = parse_enum("side", &self.side, |word| v1::Side::from_str_name(&format!("SIDE_{word}")))?;
@@ -232,7 +235,8 @@ impl NewOrder {
             v1::WorkingType::from_str_name(&format!("WORKING_TYPE_{word}"))
         })?;
 
-        // The pattern has no `..`, so a new field does not compile until it is passed on. Those with `_` were parsed above.
+        // The pattern has no `..`, so a new field does not compile until it is passed on. Those with `_` were
+        // parsed above.
         let Self {
             key,
             account,
@@ -430,7 +434,8 @@ impl utoipa::PartialSchema for StringOrNumber {
 
 impl ToSchema for StringOrNumber {}
 
-/// Parses a venue's id or code from a string or a number. Most venues use numbers, and bots may forward them unchanged.
+/// Parses a venue's id or code from a string or a number. Most venues use numbers, and bots may forward them
+/// unchanged.
 fn string_or_number<'de, D: Deserializer<'de>>(input: D) -> Result<Option<String>, D::Error> {
     Ok(Option::<StringOrNumber>::deserialize(input)?.map(|value| match value {
         StringOrNumber::Text(text) => text,
@@ -453,8 +458,8 @@ pub(crate) fn position_side(text: &str) -> Result<i32, InvalidRequest> {
     })
 }
 
-/// Parses a value of a protobuf enum in upper or lower case, and returns its number: 0, the unspecified value, for an empty text.
-/// `variant_of` looks the upper-case word up, and `field` names it in the error.
+/// Parses a value of a protobuf enum in upper or lower case, and returns its number: 0, the unspecified
+/// value, for an empty text. `variant_of` looks the upper-case word up, and `field` names it in the error.
 fn parse_enum<E: Into<i32>>(
     field: &str,
     text: &str,

@@ -1,4 +1,5 @@
-//! JSON format of the trader's overview and of its series. The fields are described in `proto/tenure/v1/overview.proto`.
+//! JSON format of the trader's overview and of its series. The fields are described in
+//! `proto/tenure/v1/overview.proto`.
 
 use std::collections::BTreeMap;
 
@@ -50,11 +51,13 @@ record! {
 }
 
 record! {
-    /// The figures of all symbols with one quote asset. Profits and exposure are null while a position has no price.
+    /// The figures of all symbols with one quote asset. Profits and exposure are null while a position has no
+    /// price.
     #[derive(Serialize, ToSchema)]
     pub struct Figures from v1::Figures {
         asset: String,
-        /// Realised and unrealised profit after fees since the trading day began, as `daily_loss_max` counts it.
+        /// Realised and unrealised profit after fees since the trading day began, as `daily_loss_max` counts
+        /// it.
         profit_today: Option<String>,
         /// The sum of the positions' profits since their first trades.
         profit_total: Option<String>,
@@ -146,7 +149,8 @@ impl From<v1::SeriesResponse> for Series {
     fn from(reply: v1::SeriesResponse) -> Self {
         let v1::SeriesResponse { header: _, range, from_unix_ms, step_ms, steps, assets, points } = reply;
 
-        // gRPC lists only the steps that have a point. A chart needs one item for every step, with null for a gap.
+        // gRPC lists only the steps that have a point. A chart needs one item for every step, with null for a
+        // gap.
         let by_step: BTreeMap<_, _> = points.iter().map(|point| (point.step, point)).collect();
         let slots = Vec::from_iter((0..steps).map(|step| by_step.get(&step).copied()));
 

@@ -1,4 +1,5 @@
-//! `record!`: declares a JSON type together with its conversion from a gRPC message, so that each field is named once.
+//! `record!`: declares a JSON type together with its conversion from a gRPC message, so that each field is
+//! named once.
 
 /// Declares a struct, and implements `From` a message of `v1` for it.
 ///
@@ -12,9 +13,9 @@
 /// }
 /// ```
 ///
-/// A plain field is a copy of the message's field with the same name. A field with `=` is the result of that call, whose arguments
-/// are fields of the message. Each field of the message must be copied, or be the first argument of one call. So a new field of the
-/// message does not compile until the JSON has it.
+/// A plain field is a copy of the message's field with the same name. A field with `=` is the result of that
+/// call, whose arguments are fields of the message. Each field of the message must be copied, or be the first
+/// argument of one call. So a new field of the message does not compile until the JSON has it.
 macro_rules! record {
     (
         $(#[$attribute:meta])*

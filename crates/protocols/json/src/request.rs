@@ -14,7 +14,8 @@ pub struct InvalidRequest(pub String);
 #[serde(deny_unknown_fields)]
 pub struct Empty {}
 
-/// Author and reason of a change, for the audit history, and its request id. The whole body of a request that needs nothing else.
+/// Author and reason of a change, for the audit history, and its request id. The whole body of a request that
+/// needs nothing else.
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChangeReason {
@@ -33,7 +34,8 @@ impl ChangeReason {
     }
 }
 
-/// Parses a request id: 32 hexadecimal digits, with or without the hyphens of a UUID. Returns an empty one for none.
+/// Parses a request id: 32 hexadecimal digits, with or without the hyphens of a UUID. Returns an empty one
+/// for none.
 pub fn parse_request_id(text: Option<&str>) -> Result<Bytes, InvalidRequest> {
     let Some(text) = text else { return Ok(Bytes::new()) };
 

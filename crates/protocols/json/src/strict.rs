@@ -1,4 +1,5 @@
-//! Values of a desk file that are parsed more strictly than serde would: maps without duplicate names, and decimals in quotes.
+//! Values of a desk file that are parsed more strictly than serde would: maps without duplicate names, and
+//! decimals in quotes.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -128,7 +128,8 @@ impl From<v1::PlanFlattenResponse> for FlattenPlan {
     }
 }
 
-/// The schema of a [`MassCancel`] that is flattened into another object, or missing: none of its fields is required.
+/// The schema of a [`MassCancel`] that is flattened into another object, or missing: none of its fields is
+/// required.
 enum Progress {}
 
 impl ToSchema for Progress {
@@ -195,8 +196,8 @@ impl TradingMode {
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Breaker {
     pub venue: String,
-    /// `forced_open` by a person, or a state set by the elected node: `closed`, `throttled`, `open`, `half_open`, `banned` or
-    /// `authentication_failed`.
+    /// `forced_open` by a person, or a state set by the elected node: `closed`, `throttled`, `open`,
+    /// `half_open`, `banned` or `authentication_failed`.
     pub state: String,
     /// Time until orders can pass again. Null while they pass, and if only a person can decide that.
     pub retry_after_ms: Option<u64>,
@@ -205,7 +206,8 @@ pub struct Breaker {
 }
 
 impl Breaker {
-    /// Returns the breakers of all venues, and of removed venues that would be stopped if they were added again.
+    /// Returns the breakers of all venues, and of removed venues that would be stopped if they were added
+    /// again.
     pub fn all(configuration: v1::Configuration, switches: v1::SwitchesResponse) -> Vec<Self> {
         // A venue whose breaker has never changed has no record, and counts as closed.
         let untouched = |venue: String| Self {
@@ -217,7 +219,8 @@ impl Breaker {
         let venues = configuration.venues.into_iter().map(|venue| (venue.id.clone(), untouched(venue.id)));
         let mut all: BTreeMap<String, Self> = venues.collect();
 
-        // The leader sets the automatic states. An operator's forced opening comes later in the chain, so it overrides them.
+        // The leader sets the automatic states. An operator's forced opening comes later in the chain, so it
+        // overrides them.
         let automatic = switches.turned_breakers.into_iter().map(|breaker| {
             (breaker.turn.clone().unwrap_or_default(), breaker.state(), breaker.retry_after_ms)
         });
@@ -249,7 +252,8 @@ pub struct SwitchedKillSwitch {
 }
 
 impl SwitchedKillSwitch {
-    /// Combines a request with its response. Adds a warning if orders were to be canceled, and the nodes have only engaged the switch.
+    /// Combines a request with its response. Adds a warning if orders were to be canceled, and the nodes have
+    /// only engaged the switch.
     pub fn new(
         scope: &Scope,
         request: &v1::SetKillSwitchRequest,
@@ -315,7 +319,8 @@ pub struct Engage {
     pub cancel: bool,
     /// Only with `cancel`: protective stops stay.
     pub keep_stops: bool,
-    /// Cancels the open orders, and then closes the positions of the scope with market orders. Not with `keep_stops`.
+    /// Cancels the open orders, and then closes the positions of the scope with market orders. Not with
+    /// `keep_stops`.
     pub flatten: bool,
     pub actor: String,
     pub reason: String,

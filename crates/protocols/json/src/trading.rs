@@ -19,7 +19,8 @@ pub struct Verdict {
 }
 
 record! {
-    /// A reason why valid orders are refused. Without `symbols`, `strategy` and `trader` it concerns the whole account.
+    /// A reason why valid orders are refused. Without `symbols`, `strategy` and `trader` it concerns the
+    /// whole account.
     #[derive(Serialize, ToSchema)]
     pub struct Obstacle from v1::Obstacle {
         /// The code of its problem.
@@ -44,7 +45,8 @@ pub struct GatewayAccount {
     pub reconciled: bool,
     /// The number of orders whose state at the exchange is unknown. 1000 means 1000 or more.
     pub unresolved: u32,
-    /// The reason why the whole account takes no orders. In a node's view it is null during an ordinary failover.
+    /// The reason why the whole account takes no orders. In a node's view it is null during an ordinary
+    /// failover.
     pub closed: Option<Closure>,
     pub closed_symbols: Vec<ClosedSymbol>,
 }

@@ -1,4 +1,5 @@
-//! Schemas of strings from a closed list. The lists are those of the enums in the .proto files, so a new value appears by itself.
+//! Schemas of strings from a closed list. The lists are those of the enums in the .proto files, so a new
+//! value appears by itself.
 //!
 //! A field of the type `String` names one with `#[schema(value_type = …)]`.
 
@@ -7,8 +8,8 @@ use utoipa::openapi::{RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
 use wire::v1;
 
-/// Declares one type without values for each enum of `v1` with the same name. A line has the prefix of the enum's values, which
-/// JSON leaves out, and the description for the OpenAPI document.
+/// Declares one type without values for each enum of `v1` with the same name. A line has the prefix of the
+/// enum's values, which JSON leaves out, and the description for the OpenAPI document.
 macro_rules! words {
     ($($name:ident = $prefix:literal, $about:literal;)+) => {$(
         #[doc = $about]

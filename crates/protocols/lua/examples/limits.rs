@@ -57,7 +57,8 @@ fn main() -> Result<(), lua::Error> {
     }
     println!("a compare-and-delete: {:.2} µs", began.elapsed().as_secs_f64() * 1e6 / f64::from(RUNS));
 
-    // The comment makes each source a new one for the cache. Seconds for 1,000 scripts, times 1e3, are µs for one.
+    // The comment makes each source a new one for the cache. Seconds for 1,000 scripts, times 1e3, are µs for
+    // one.
     let began = Instant::now();
     for n in 0..1000 {
         engine.check(&Script::new(format!("{RELEASE} -- {n}").into())?)?;

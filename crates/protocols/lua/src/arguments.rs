@@ -1,6 +1,6 @@
-//! [`Arguments`] reads the arguments of a library function in Rust by the rules of Lua's C API: a string that contains a
-//! number is accepted as a number, and the reverse. A wrong argument fails with Lua's message, such as
-//! `bad argument #1 to 'random' (number expected, got nil)`.
+//! [`Arguments`] reads the arguments of a library function in Rust by the rules of Lua's C API: a string that
+//! contains a number is accepted as a number, and the reverse. A wrong argument fails with Lua's message,
+//! such as `bad argument #1 to 'random' (number expected, got nil)`.
 
 use mlua::{LuaString, MultiValue, Value as LuaValue};
 

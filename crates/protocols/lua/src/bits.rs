@@ -1,4 +1,5 @@
-//! Library `bit`: bitwise operations on signed 32-bit integers, with the same results as LuaBitOp, which Redis includes.
+//! Library `bit`: bitwise operations on signed 32-bit integers, with the same results as LuaBitOp, which
+//! Redis includes.
 
 use mlua::{Lua, MultiValue, Table, Value as LuaValue};
 
@@ -91,8 +92,8 @@ fn hexadecimal(lua: &Lua, values: MultiValue) -> Result<LuaValue, ScriptError> {
     text.map(LuaValue::String).map_err(|error| ScriptError::new(error.to_string()))
 }
 
-/// Reads a number, rounds it to the nearest integer, halves to even, and keeps its low 32 bits. Adding the constant moves
-/// these bits to the end of the mantissa.
+/// Reads a number, rounds it to the nearest integer, halves to even, and keeps its low 32 bits. Adding the
+/// constant moves these bits to the end of the mantissa.
 fn read_i32(arguments: &mut Arguments) -> Result<i32, ScriptError> {
     // 2^52 + 2^51: at this magnitude the last bit of a double is worth 1.
     const SHIFTED_POINT: f64 = 6_755_399_441_055_744.0;

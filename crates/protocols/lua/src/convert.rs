@@ -8,8 +8,9 @@
 //! | double, bool | a string, 1 or 0 | `{double=…}`, a boolean |
 //!
 //! In a result, a number is truncated to an integer, `true` becomes 1 and `false` nil (booleans after
-//! `redis.setresp(3)`), and an array ends before its first `nil`. The tables above are accepted in either protocol.
-//! Functions and all other types become nil. A result that is too large or nested too deeply stops the run.
+//! `redis.setresp(3)`), and an array ends before its first `nil`. The tables above are accepted in either
+//! protocol. Functions and all other types become nil. A result that is too large or nested too deeply stops
+//! the run.
 
 use bytes::Bytes;
 use mlua::{Lua, Table, Value as LuaValue};
@@ -92,7 +93,8 @@ impl From<mlua::Error> for ConversionError {
     }
 }
 
-/// Converts the result of a script. Ignores metamethods, so that no code of the script runs during the conversion.
+/// Converts the result of a script. Ignores metamethods, so that no code of the script runs during the
+/// conversion.
 pub(crate) struct Results<'a> {
     pub(crate) watch: &'a LimitGuard,
     /// Whether the script chose RESP3. If so, booleans stay booleans.

@@ -1,11 +1,12 @@
-//! Translates Lua 5.1 source for the Luau compiler, token by token. Everything that both languages read alike stays
-//! untouched, and every line keeps its number.
+//! Translates Lua 5.1 source for the Luau compiler, token by token. Everything that both languages read alike
+//! stays untouched, and every line keeps its number.
 //!
-//! - `a .. b` becomes `a ..__redis__join.. b`, so that the prelude formats numbers with 14 digits. Precedence does not
-//!   change, and a chain is still evaluated from the right.
-//! - An escape that only Luau knows, such as `\x41`, becomes the letter after the backslash, as in Lua 5.1: `x41`.
-//! - Operators that only Luau has, such as `+=`, are rejected with the error of Lua 5.1. Luau's keywords are not checked:
-//!   a script that uses them is not valid Lua, and no client sends one.
+//! - `a .. b` becomes `a ..__redis__join.. b`, so that the prelude formats numbers with 14 digits. Precedence
+//!   does not change, and a chain is still evaluated from the right.
+//! - An escape that only Luau knows, such as `\x41`, becomes the letter after the backslash, as in Lua 5.1:
+//!   `x41`.
+//! - Operators that only Luau has, such as `+=`, are rejected with the error of Lua 5.1. Luau's keywords are
+//!   not checked: a script that uses them is not valid Lua, and no client sends one.
 
 use std::fmt::Write;
 
@@ -37,7 +38,8 @@ pub(crate) struct SyntaxError {
 }
 
 impl SyntaxError {
-    /// Formats the error like the compiler, for a chunk with this name: `user_script:2: unexpected symbol near '/'`.
+    /// Formats the error like the compiler, for a chunk with this name:
+    /// `user_script:2: unexpected symbol near '/'`.
     pub(crate) fn message(&self, name: &str) -> String {
         // Lua's rule for chunk names: after `@` or `=` comes a name, and anything else is the source itself.
         let mut message = match name.as_bytes().first() {
@@ -107,7 +109,8 @@ impl Translator<'_> {
         self.offset = end;
     }
 
-    /// Copies a string up to its closing quote. A string without one ends at the newline; the compiler reports it.
+    /// Copies a string up to its closing quote. A string without one ends at the newline; the compiler
+    /// reports it.
     fn string(&mut self, quote: u8) {
         self.copy(1);
         while let Some(byte) = self.source.get(self.offset).copied() {
@@ -143,7 +146,8 @@ impl Translator<'_> {
         self.copy(length);
     }
 
-    /// Copies a number. Like Lua, it first takes every character that could belong to a number and then checks the result.
+    /// Copies a number. Like Lua, it first takes every character that could belong to a number and then
+    /// checks the result.
     fn number(&mut self) -> Result<(), SyntaxError> {
         let rest = &self.source[self.offset..];
         let mut length = rest.iter().take_while(|byte| byte.is_ascii_digit() || **byte == b'.').count();
@@ -175,8 +179,8 @@ fn name_length(rest: &[u8]) -> usize {
     rest.iter().take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'_').count()
 }
 
-/// Returns the length of the long bracket `[[…]]` or `[=[…]=]` that begins here, if one does. Without a closing bracket
-/// it extends to the end of the source.
+/// Returns the length of the long bracket `[[…]]` or `[=[…]=]` that begins here, if one does. Without a
+/// closing bracket it extends to the end of the source.
 fn long_bracket(rest: &[u8]) -> Option<usize> {
     let inner = rest.strip_prefix(b"[")?;
     let level = inner.iter().take_while(|byte| **byte == b'=').count();

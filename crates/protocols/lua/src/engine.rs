@@ -1,6 +1,6 @@
-//! [`Engine`] runs scripts, one at a time, on the caller's thread. It passes their commands to [`Commands`] and stops a
-//! run that exceeds its [`Limits`]. After that, or after an internal error, it discards the Lua state and builds a new one
-//! for the next run. It does not undo commands that have run.
+//! [`Engine`] runs scripts, one at a time, on the caller's thread. It passes their commands to [`Commands`]
+//! and stops a run that exceeds its [`Limits`]. After that, or after an internal error, it discards the Lua
+//! state and builds a new one for the next run. It does not undo commands that have run.
 //!
 //! The *prelude* is `prelude.lua`, which builds the environment of scripts. Its `redis.call`, `redis.pcall`,
 //! `redis.log` and `redis.acl_check_cmd` all reach Rust through one function, `host.world`.
@@ -29,9 +29,9 @@ pub struct Inputs {
     pub seed: u32,
 }
 
-/// Script engine with a cache of compiled scripts. It keeps its Lua state between runs, because building one costs a
-/// hundred times as much as running a lock script. A run that exceeds a limit discards the state, and the next run builds
-/// a new one.
+/// Script engine with a cache of compiled scripts. It keeps its Lua state between runs, because building one
+/// costs a hundred times as much as running a lock script. A run that exceeds a limit discards the state, and
+/// the next run builds a new one.
 ///
 /// It can move between threads; one thread uses it at a time.
 pub struct Engine {
@@ -52,8 +52,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Runs a script and returns its result. A script can return an error as its result: that is a [`Value::Error`], not
-    /// an [`Error`].
+    /// Runs a script and returns its result. A script can return an error as its result: that is a
+    /// [`Value::Error`], not an [`Error`].
     pub fn run(
         &mut self,
         script: &Script,
@@ -67,8 +67,8 @@ impl Engine {
         machine.watch.start(&limits);
         let outcome = run(machine, &chunk, inputs, &limits, commands);
 
-        // The guard keeps the first limit that the run exceeded. It overrides any outcome, because the script may
-        // have caught the limit's error.
+        // The guard keeps the first limit that the run exceeded. It overrides any outcome, because the script
+        // may have caught the limit's error.
         if let Err(ConversionError::Limit(limit)) = outcome {
             machine.watch.end(limit);
         }

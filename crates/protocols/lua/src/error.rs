@@ -1,8 +1,8 @@
-//! [`Error`]: why a run returned no result. Its text is the whole error line for the client, with the code `ERR` first
-//! unless the script raised an error with another code.
+//! [`Error`]: why a run returned no result. Its text is the whole error line for the client, with the code
+//! `ERR` first unless the script raised an error with another code.
 
-/// Failure of a run. Commands that ran before it are not undone. An error that a script returns, whether its own or that
-/// of a command, is a result ([`crate::Value::Error`]) and not an [`Error`].
+/// Failure of a run. Commands that ran before it are not undone. An error that a script returns, whether its
+/// own or that of a command, is a result ([`crate::Value::Error`]) and not an [`Error`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The source has a syntax error.

@@ -1,6 +1,6 @@
-//! Library `cjson`: reads and writes JSON like Redis's copy of lua-cjson. A table whose keys are all positive integers
-//! becomes an array, with `null` for missing items; one that is mostly holes is an error. An empty table becomes an
-//! object. Numbers have 14 digits.
+//! Library `cjson`: reads and writes JSON like Redis's copy of lua-cjson. A table whose keys are all positive
+//! integers becomes an array, with `null` for missing items; one that is mostly holes is an error. An empty
+//! table becomes an object. Numbers have 14 digits.
 
 mod read;
 mod write;
@@ -21,8 +21,8 @@ use crate::watch::LimitGuard;
 pub(crate) struct Settings {
     /// Whether a sparse table becomes an object. Otherwise it is an error.
     convert_sparse: bool,
-    /// A table is sparse if its length exceeds both `sparse_safe` and `sparse_ratio` times the number of its items. 0 turns
-    /// the check off.
+    /// A table is sparse if its length exceeds both `sparse_safe` and `sparse_ratio` times the number of its
+    /// items. 0 turns the check off.
     sparse_ratio: usize,
     /// Length up to which no table is sparse.
     sparse_safe: usize,
@@ -146,7 +146,8 @@ const SETTERS: [(&str, Setter); 7] = [
     }),
 ];
 
-/// Sets a maximum nesting. A value above [`JSON_DEPTH_MAX`] is lowered to it, because reading and writing recurse.
+/// Sets a maximum nesting. A value above [`JSON_DEPTH_MAX`] is lowered to it, because reading and writing
+/// recurse.
 fn set_depth(depth: &mut usize, arguments: &mut Arguments) -> Result<Vec<LuaValue>, ScriptError> {
     let mut requested = *depth;
     set_integer(&mut requested, arguments, 1, 1, i32::MAX as usize)?;

@@ -1,5 +1,5 @@
-//! Shared code of the libraries in Rust: [`CallError`], the reason why a call failed, and [`Budget`], which applies the limits
-//! of the run to loops in Rust. Luau counts neither their time nor their memory.
+//! Shared code of the libraries in Rust: [`CallError`], the reason why a call failed, and [`Budget`], which
+//! applies the limits of the run to loops in Rust. Luau counts neither their time nor their memory.
 
 use std::sync::Arc;
 

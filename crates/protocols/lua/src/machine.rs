@@ -1,6 +1,6 @@
-//! [`LuaState`]: one Luau state with the environment of scripts, built from `prelude.lua` and the libraries in Rust.
-//! Everything that a script can reach is read-only, so that a run cannot affect the next one. [`crate::Engine`] owns it,
-//! resets it before each run, and discards it after a run that exceeded a limit.
+//! [`LuaState`]: one Luau state with the environment of scripts, built from `prelude.lua` and the libraries
+//! in Rust. Everything that a script can reach is read-only, so that a run cannot affect the next one.
+//! [`crate::Engine`] owns it, resets it before each run, and discards it after a run that exceeded a limit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -104,7 +104,8 @@ impl LuaState {
         Ok(chunk)
     }
 
-    /// Resets the settings of earlier runs, collects their garbage if there is much, and sets the memory limit.
+    /// Resets the settings of earlier runs, collects their garbage if there is much, and sets the memory
+    /// limit.
     pub(crate) fn prepare(&mut self, memory_bytes: usize, seed: u32) -> mlua::Result<()> {
         // A limit of 0 means no limit.
         self.lua.set_memory_limit(0)?;
@@ -165,7 +166,8 @@ pub(crate) fn ok_or_message(lua: &Lua, result: Result<LuaValue, ScriptError>) ->
     Ok([LuaValue::Boolean(is_ok), value].into_iter().collect())
 }
 
-/// Creates the table `host`, through which `prelude.lua` calls the functions in Rust. Scripts cannot reach it.
+/// Creates the table `host`, through which `prelude.lua` calls the functions in Rust. Scripts cannot reach
+/// it.
 fn host(
     lua: &Lua,
     watch: &Arc<LimitGuard>,
@@ -215,8 +217,8 @@ fn host(
     Ok(host)
 }
 
-/// Whether a limit has stopped the run whose script caught this error. Also detects the memory limit, which Luau reports
-/// only as an error.
+/// Whether a limit has stopped the run whose script caught this error. Also detects the memory limit, which
+/// Luau reports only as an error.
 fn is_over(lua: &Lua, watch: &LimitGuard, raised: &LuaValue) -> bool {
     let is_memory_error = match raised {
         LuaValue::String(text) => text.as_bytes() == b"not enough memory".as_slice(),

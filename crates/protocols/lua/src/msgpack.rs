@@ -1,5 +1,6 @@
-//! Library `cmsgpack`: reads and writes MessagePack like Redis's copy of lua-cmsgpack 0.4.0. A number without a fraction
-//! becomes an integer. A table with the keys 1 to n becomes an array, as does an empty one. Any other becomes a map.
+//! Library `cmsgpack`: reads and writes MessagePack like Redis's copy of lua-cmsgpack 0.4.0. A number without
+//! a fraction becomes an integer. A table with the keys 1 to n becomes an array, as does an empty one. Any
+//! other becomes a map.
 
 mod read;
 mod write;
@@ -35,16 +36,16 @@ fn unpack(lua: &Lua, values: MultiValue, budget: Budget) -> Result<Vec<LuaValue>
     read::values(lua, &data, usize::MAX, budget).map(|(values, _)| values)
 }
 
-/// Implements `cmsgpack.unpack_one(data [, offset])`, which returns the offset of the next value, or -1 at the end, and
-/// the value.
+/// Implements `cmsgpack.unpack_one(data [, offset])`, which returns the offset of the next value, or -1 at
+/// the end, and the value.
 fn unpack_one(lua: &Lua, values: MultiValue, budget: Budget) -> Result<Vec<LuaValue>, CallError> {
     let mut arguments = Arguments::new("unpack_one", values);
     let (data, offset) = (arguments.text()?, arguments.long_or(0)?);
     unpack_from(lua, &data, 1, offset, budget)
 }
 
-/// Implements `cmsgpack.unpack_limit(data, limit [, offset])`, which returns the offset of the next value, or -1 at the
-/// end, and at most `limit` values.
+/// Implements `cmsgpack.unpack_limit(data, limit [, offset])`, which returns the offset of the next value, or
+/// -1 at the end, and at most `limit` values.
 fn unpack_limit(lua: &Lua, values: MultiValue, budget: Budget) -> Result<Vec<LuaValue>, CallError> {
     let mut arguments = Arguments::new("unpack_limit", values);
     let (data, limit, offset) = (arguments.text()?, arguments.long()?, arguments.long_or(0)?);

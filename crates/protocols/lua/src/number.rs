@@ -1,6 +1,6 @@
-//! Formats and truncates numbers like Lua 5.1 and Redis. Both use C's `%g`, which Rust does not have: with 14 digits for
-//! `tostring` and `..`, with 17 for arguments of commands. Example: 0.1 is `0.1` in a string and `0.10000000000000001` as
-//! an argument.
+//! Formats and truncates numbers like Lua 5.1 and Redis. Both use C's `%g`, which Rust does not have: with 14
+//! digits for `tostring` and `..`, with 17 for arguments of commands. Example: 0.1 is `0.1` in a string and
+//! `0.10000000000000001` as an argument.
 
 /// Digits of `tostring`, `..` and JSON, as in Lua. An integer with more digits loses its last ones.
 pub(crate) const TEXT_DIGITS: usize = 14;
@@ -51,11 +51,12 @@ fn without_trailing_zeros(text: &str) -> &str {
     if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { text }
 }
 
-/// 2^63, the first number above the range of `i64`. The lower bound, -2^63, is in the range and needs no check.
+/// 2^63, the first number above the range of `i64`. The lower bound, -2^63, is in the range and needs no
+/// check.
 const TWO_TO_THE_63: f64 = 9_223_372_036_854_775_808.0;
 
-/// Converts a number to the integer of a reply, like the processors that Redis runs on: truncates toward zero, and returns
-/// the smallest integer for numbers out of range and NaN.
+/// Converts a number to the integer of a reply, like the processors that Redis runs on: truncates toward
+/// zero, and returns the smallest integer for numbers out of range and NaN.
 pub fn to_integer(number: f64) -> i64 {
     if number.is_nan() || number >= TWO_TO_THE_63 { i64::MIN } else { number as i64 }
 }

@@ -1,5 +1,6 @@
-//! Random number generator of `math.random`. It is POSIX `lrand48`, as in Redis, so that a seed gives the same numbers on
-//! every machine. Redis continues the sequence from script to script; here the caller seeds each run.
+//! Random number generator of `math.random`. It is POSIX `lrand48`, as in Redis, so that a seed gives the
+//! same numbers on every machine. Redis continues the sequence from script to script; here the caller seeds
+//! each run.
 
 use mlua::{MultiValue, Value as LuaValue};
 

@@ -51,7 +51,8 @@ impl Script {
         self.flags
     }
 
-    /// Returns the Lua source without the `#!` line. Its newline stays, so that errors have the right line number.
+    /// Returns the Lua source without the `#!` line. Its newline stays, so that errors have the right line
+    /// number.
     pub(crate) fn body(&self) -> &[u8] {
         &self.source[self.body_offset..]
     }

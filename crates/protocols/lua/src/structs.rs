@@ -1,5 +1,5 @@
-//! Library `struct`: packs values into the bytes of a C structure and unpacks them, like Redis's copy of Roberto
-//! Ierusalimschy's library on a 64-bit machine.
+//! Library `struct`: packs values into the bytes of a C structure and unpacks them, like Redis's copy of
+//! Roberto Ierusalimschy's library on a 64-bit machine.
 //!
 //! | option | value | bytes |
 //! |---|---|---|
@@ -297,8 +297,8 @@ impl<'a> Format<'a> {
             return integer as f64;
         }
 
-        // Sign extension: the mask has the sign bit of the field and all bits above it. The shift counts modulo 64, as on
-        // the CPUs that Redis runs on, which matters for a field of nine bytes or more.
+        // Sign extension: the mask has the sign bit of the field and all bits above it. The shift counts
+        // modulo 64, as on the CPUs that Redis runs on, which matters for a field of nine bytes or more.
         let sign_bits = u64::MAX.wrapping_shl((bytes.len() as u32 * 8).wrapping_sub(1));
         let integer = if integer & sign_bits == 0 { integer } else { integer | sign_bits };
         integer.cast_signed() as f64

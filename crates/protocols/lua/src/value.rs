@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 
-/// Reply in the types of RESP2 and RESP3. The Redis endpoint encodes it for the version that the client speaks.
+/// Reply in the types of RESP2 and RESP3. The Redis endpoint encodes it for the version that the client
+/// speaks.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
     Nil,
@@ -19,7 +20,8 @@ pub enum Value {
     },
     /// Simple string such as `OK`.
     Status(Bytes),
-    /// Error line that begins with its code, such as `WRONGTYPE Operation against …`, without the protocol's `-`.
+    /// Error line that begins with its code, such as `WRONGTYPE Operation against …`, without the protocol's
+    /// `-`.
     Error(Bytes),
     Array(Vec<Value>),
     Map(Vec<(Value, Value)>),

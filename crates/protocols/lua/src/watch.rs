@@ -1,6 +1,6 @@
-//! [`LimitGuard`] checks a run against its limits of time and steps. Luau calls it at every loop iteration and function call,
-//! the libraries in Rust every 1,024 values. The first limit that a run exceeds stops it for good: a script that catches
-//! the error gets it again at the next check.
+//! [`LimitGuard`] checks a run against its limits of time and steps. Luau calls it at every loop iteration
+//! and function call, the libraries in Rust every 1,024 values. The first limit that a run exceeds stops it
+//! for good: a script that catches the error gets it again at the next check.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering::Relaxed};
@@ -12,8 +12,8 @@ use crate::limits::Limits;
 /// Monotonic clock: returns the time since any fixed instant.
 pub type Clock = Arc<dyn Fn() -> Duration + Send + Sync>;
 
-/// Time and step limit of the current run. The fields are atomic only because an engine can move between threads; one
-/// thread uses it at a time.
+/// Time and step limit of the current run. The fields are atomic only because an engine can move between
+/// threads; one thread uses it at a time.
 pub(crate) struct LimitGuard {
     clock: Clock,
     deadline_ns: AtomicU64,

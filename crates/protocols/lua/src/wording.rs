@@ -1,6 +1,6 @@
-//! Translates error messages of Luau to those of Lua 5.1, because people read them and search logs for them. Luau does not
-//! report which variable was wrong, so its name is missing. No client decides anything by these messages. Example:
-//! `attempt to index nil with 'x'` becomes `attempt to index a nil value`.
+//! Translates error messages of Luau to those of Lua 5.1, because people read them and search logs for them.
+//! Luau does not report which variable was wrong, so its name is missing. No client decides anything by these
+//! messages. Example: `attempt to index nil with 'x'` becomes `attempt to index a nil value`.
 
 /// Messages that are replaced as a whole: that of Luau, and that of Lua 5.1.
 const WHOLE_MESSAGES: [(&str, &str); 2] = [
@@ -61,8 +61,8 @@ fn translate_runtime_message(message: &str) -> String {
     message.to_owned()
 }
 
-/// Returns the type of the operand that Lua 5.1 blames: the first that is not a number. A string counts as a number if
-/// the other operand is neither a string nor a number.
+/// Returns the type of the operand that Lua 5.1 blames: the first that is not a number. A string counts as a
+/// number if the other operand is neither a string nor a number.
 fn blamed_type(types: &str) -> &str {
     match types.split_once(" and ") {
         Some(("number", second)) => second,

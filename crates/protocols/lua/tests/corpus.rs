@@ -1,4 +1,5 @@
-//! Runs every script of `corpus/` and compares its result and its commands with those recorded from redis-server.
+//! Runs every script of `corpus/` and compares its result and its commands with those recorded from
+//! redis-server.
 
 use std::collections::VecDeque;
 use std::fmt::Write;

@@ -31,7 +31,8 @@ fn scripts_cannot_change_the_environment() {
         assert!(run(&mut engine, attempt).is_err(), "{attempt}");
     }
 
-    // No attempt has left an `x` behind (four nils are an empty array), and `redis.call` still reaches `Echo`.
+    // No attempt has left an `x` behind (four nils are an empty array), and `redis.call` still reaches
+    // `Echo`.
     assert_eq!(
         run(&mut engine, "return { rawget(_G, 'x'), string.x, ('').x, table.x }").unwrap(),
         Value::Array(vec![])

@@ -1,5 +1,5 @@
-//! Tests that endless scripts, and scripts that allocate without end, are soon stopped with an error, and that the next
-//! script runs.
+//! Tests that endless scripts, and scripts that allocate without end, are soon stopped with an error, and
+//! that the next script runs.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -225,7 +225,8 @@ fn command_count_and_size_are_limited() {
     let result = run(&mut engine(limits), "while true do pcall(redis.call, 'ping') end");
     assert!(matches!(result, Err(Error::LimitExceeded { limit: Limit::Requests, .. })), "{result:?}");
 
-    // 17 commands of 1 MB exceed the limit on their total size, or the memory limit with their echoed replies.
+    // 17 commands of 1 MB exceed the limit on their total size, or the memory limit with their echoed
+    // replies.
     let source =
         "local s = string.rep('x', 1e6) for i = 1, 17 do redis.pcall('set', 'k', s) end return 'went on'";
     let result = run(&mut engine(Limits { time: WAIT_TIMEOUT, ..Limits::default() }), source);

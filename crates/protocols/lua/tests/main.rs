@@ -1,5 +1,5 @@
-//! Tests of the engine through its public interface: hundreds of scripts with the replies of redis-server, and scripts
-//! that exceed the limits.
+//! Tests of the engine through its public interface: hundreds of scripts with the replies of redis-server,
+//! and scripts that exceed the limits.
 
 mod corpus;
 mod isolation;

@@ -1,5 +1,5 @@
-//! Parser for the replies in the corpus: `"a string"`, `7`, `nil`, `status "OK"`, `error "ERR …"`, `[a, b]`, `{a: b}`,
-//! `set[a]`, `double 1.5`, `true`, `big 123`, `verbatim txt "…"`.
+//! Parser for the replies in the corpus: `"a string"`, `7`, `nil`, `status "OK"`, `error "ERR …"`, `[a, b]`,
+//! `{a: b}`, `set[a]`, `double 1.5`, `true`, `big 123`, `verbatim txt "…"`.
 
 use bytes::Bytes;
 use lua::Value;

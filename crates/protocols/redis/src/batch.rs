@@ -1,9 +1,10 @@
 //! Batches of requests of one connection, so that a pipeline needs few calls to the Raft group.
 //!
-//! Consecutive writes are proposed together: they keep their order and share a log entry. Consecutive reads share a quorum round.
-//! Requests with an immediate reply join any batch. Example: `SET`, `PING`, `INCR`, `GET`, `GET` makes two batches: one log entry
-//! for `SET` and `INCR`, one quorum round for both `GET`s. A connection executes one batch at a time. If the group fails, each
-//! request that needs it gets a reply of its own, mostly an error such as `LOADING`.
+//! Consecutive writes are proposed together: they keep their order and share a log entry. Consecutive reads
+//! share a quorum round. Requests with an immediate reply join any batch. Example: `SET`, `PING`, `INCR`,
+//! `GET`, `GET` makes two batches: one log entry for `SET` and `INCR`, one quorum round for both `GET`s. A
+//! connection executes one batch at a time. If the group fails, each request that needs it gets a reply of
+//! its own, mostly an error such as `LOADING`.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -64,7 +65,8 @@ fn kind(plan: &Plan) -> Option<BatchKind> {
 /// Result of a batch.
 pub(crate) struct Executed {
     pub(crate) output: BytesMut,
-    /// Requests that were not executed because the client has too many unread replies. They go into the next batch.
+    /// Requests that were not executed because the client has too many unread replies. They go into the next
+    /// batch.
     pub(crate) rest: VecDeque<Planned>,
     /// End of the last executed request in the client's byte stream.
     pub(crate) end: u64,
@@ -108,7 +110,8 @@ impl RequestBatch {
         Ok(())
     }
 
-    /// Whether the requests after the batch must be planned after its execution, because a login changes what they may do.
+    /// Whether the requests after the batch must be planned after its execution, because a login changes what
+    /// they may do.
     pub(crate) fn is_login(&self) -> bool {
         self.requests.back().is_some_and(|planned| matches!(planned.plan, Plan::Login(_)))
     }
@@ -222,8 +225,9 @@ async fn write<G: Group>(requests: VecDeque<Planned>, group: &G, node: &Arc<Node
     }
 }
 
-/// Proposes the actions of a batch together. The group refuses a whole proposal because of one action that needs disk space, or a
-/// higher feature level. The other actions are then proposed again alone: a release must always be possible.
+/// Proposes the actions of a batch together. The group refuses a whole proposal because of one action that
+/// needs disk space, or a higher feature level. The other actions are then proposed again alone: a release
+/// must always be possible.
 async fn propose<G: Group>(group: &G, actions: Vec<Action>) -> Vec<Result<Answer, Failure>> {
     // A second proposal needs a copy of the actions. It is made only if some of them, but not all, can cause
     // a refusal.
@@ -337,11 +341,11 @@ async fn transact<G: Group>(
     executed.rest = requests;
 }
 
-/// Changes subscriptions after a quorum round, so that on a node that lags a new subscription does not get messages
-/// published long ago. Without a quorum nothing is published, so it can begin.
+/// Changes subscriptions after a quorum round, so that on a node that lags a new subscription does not get
+/// messages published long ago. Without a quorum nothing is published, so it can begin.
 ///
-/// No other task runs between the changes and their acknowledgements: earlier messages are written before them, and
-/// later ones after them.
+/// No other task runs between the changes and their acknowledgements: earlier messages are written before
+/// them, and later ones after them.
 async fn subscribe<G: Group>(requests: VecDeque<Planned>, group: &G, node: &Node, executed: &mut Executed) {
     let begins = |planned: &Planned| matches!(planned.plan, Plan::Subscription { begins: true, .. });
     let round_failure = if requests.iter().any(begins) { group.read().await.err() } else { None };

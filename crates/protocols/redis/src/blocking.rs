@@ -1,10 +1,11 @@
 //! Blocking pops (`BLPOP`, `BRPOP`, `BLMOVE`, `BRPOPLPUSH`): wait until a list has an element.
 //!
-//! Each one is executed in a batch of its own. The node reads the lists after a quorum round and pops through an action of the
-//! log, so that no element is popped twice. If all lists are empty, it reads its own state again whenever an entry was applied,
-//! without a quorum round and without holding anything. Clients that wait for the same key get elements in no guaranteed order.
-//! The wait ends at the timeout, by `CLIENT UNBLOCK`, or when the client disconnects or the node drains or is cut off. If the
-//! group fails, the client gets the error; after `TIMEOUT` an element may have been popped.
+//! Each one is executed in a batch of its own. The node reads the lists after a quorum round and pops through
+//! an action of the log, so that no element is popped twice. If all lists are empty, it reads its own state
+//! again whenever an entry was applied, without a quorum round and without holding anything. Clients that
+//! wait for the same key get elements in no guaranteed order. The wait ends at the timeout, by
+//! `CLIENT UNBLOCK`, or when the client disconnects or the node drains or is cut off. If the group fails, the
+//! client gets the error; after `TIMEOUT` an element may have been popped.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -112,7 +113,8 @@ impl BlockingPop {
         }
     }
 
-    /// Returns the reply to empty lists in a transaction, where nothing waits. As in Redis, a move replies like `LMOVE` there.
+    /// Returns the reply to empty lists in a transaction, where nothing waits. As in Redis, a move replies
+    /// like `LMOVE` there.
     pub(crate) fn reply_without_wait(&self) -> Reply {
         if self.target.is_some() { Reply::Null } else { Reply::NullArray }
     }

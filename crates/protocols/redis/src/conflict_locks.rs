@@ -1,8 +1,8 @@
 //! Locks for writers that conflicted, local to one node.
 //!
-//! Transactions, scripts and edits run without a lock at first. After a conflict they queue here for the keys that they read,
-//! instead of running in vain again and again. After [`TURN_WAIT_MAX`] they go on without the locks. This only saves work:
-//! correctness depends on the guards in the log alone.
+//! Transactions, scripts and edits run without a lock at first. After a conflict they queue here for the keys
+//! that they read, instead of running in vain again and again. After [`TURN_WAIT_MAX`] they go on without the
+//! locks. This only saves work: correctness depends on the guards in the log alone.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -37,8 +37,8 @@ impl<'t> ConflictGuard<'t> {
         Self { locks, indices: BTreeSet::new(), held: Vec::new() }
     }
 
-    /// Locks the keys of `guards`, first come, first served, until this is dropped. After [`TURN_WAIT_MAX`] the
-    /// writer goes on without the locks: a holder may itself be waiting for a leader.
+    /// Locks the keys of `guards`, first come, first served, until this is dropped. After [`TURN_WAIT_MAX`]
+    /// the writer goes on without the locks: a holder may itself be waiting for a leader.
     pub(crate) async fn wait(&mut self, guards: &[Guard], sleep: &Sleep) {
         let indices: BTreeSet<usize> = guards.iter().map(lock_index).collect();
         if indices == self.indices {

@@ -1,9 +1,9 @@
 //! Event loop of one client connection: reads bytes, executes requests in batches, writes replies.
 //!
-//! Each connection has a task of its own. While a batch is with the Raft group, the loop goes on reading and writing.
-//! Backpressure: a client with more than [`UNREAD_BYTES_SOFT`] unread reply bytes is not read from, and above
-//! [`UNREAD_BYTES_MAX`] it is disconnected. The replies to a pipeline are sent together. A change of leader never closes a
-//! connection. An I/O error does, and is logged at the debug level.
+//! Each connection has a task of its own. While a batch is with the Raft group, the loop goes on reading and
+//! writing. Backpressure: a client with more than [`UNREAD_BYTES_SOFT`] unread reply bytes is not read from,
+//! and above [`UNREAD_BYTES_MAX`] it is disconnected. The replies to a pipeline are sent together. A change
+//! of leader never closes a connection. An I/O error does, and is logged at the debug level.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -99,8 +99,8 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
         self.session.log_in_by_certificate(login);
     }
 
-    /// Serves the client until it disconnects, is killed, or the server drains. Every request that was read gets its
-    /// reply.
+    /// Serves the client until it disconnects, is killed, or the server drains. Every request that was read
+    /// gets its reply.
     pub(crate) async fn serve(&mut self, draining: &mut watch::Receiver<bool>) -> io::Result<()> {
         let mut batch: Option<BoxFuture<'static, Executed>> = None;
         let client = self.client.clone();
@@ -149,8 +149,8 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
         }
     }
 
-    /// Reads and drops what the client still sends after the last reply. Closing a socket with unread bytes would
-    /// reset it, and the client could lose replies that it has not read yet.
+    /// Reads and drops what the client still sends after the last reply. Closing a socket with unread bytes
+    /// would reset it, and the client could lose replies that it has not read yet.
     pub(crate) async fn linger(&mut self) {
         let mut dropped_bytes = 0;
         let mut discarded = BytesMut::new();

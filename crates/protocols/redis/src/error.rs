@@ -1,9 +1,10 @@
-//! Error replies of the Redis protocol. Clients compare the text, so it is Redis's own wherever Redis has the same case.
-//! The code word in front decides what a client does next.
+//! Error replies of the Redis protocol. Clients compare the text, so it is Redis's own wherever Redis has the
+//! same case. The code word in front decides what a client does next.
 //!
-//! Command handlers return them for invalid requests. Plans return them for refusals of the log and for failures of the Raft
-//! group. Clients retry some codes by themselves: `LOADING`, `TRYAGAIN`, `READONLY`, `CLUSTERDOWN`, `MASTERDOWN`. These are used
-//! only if the command was certainly not executed. A command that may have been executed gets `TIMEOUT`, which no client retries.
+//! Command handlers return them for invalid requests. Plans return them for refusals of the log and for
+//! failures of the Raft group. Clients retry some codes by themselves: `LOADING`, `TRYAGAIN`, `READONLY`,
+//! `CLUSTERDOWN`, `MASTERDOWN`. These are used only if the command was certainly not executed. A command that
+//! may have been executed gets `TIMEOUT`, which no client retries.
 
 use consensus::limits::BATCH_BYTES_MAX;
 use domain::limits::{
@@ -423,15 +424,15 @@ impl Error {
         }
     }
 
-    /// Logs and returns an answer of a kind that this command never gets. That is our own bug, so it is reported, not
-    /// hidden.
+    /// Logs and returns an answer of a kind that this command never gets. That is our own bug, so it is
+    /// reported, not hidden.
     pub(crate) fn unexpected(command: &'static str, answer: &Answer) -> Self {
         tracing::error!(command, ?answer, "unexpected answer");
         Self::Unexpected(command)
     }
 
-    /// Whether the request exceeds a limit of size or number that Redis does not have. Overload and a full disk are no such limits:
-    /// they pass, and have alerts of their own.
+    /// Whether the request exceeds a limit of size or number that Redis does not have. Overload and a full
+    /// disk are no such limits: they pass, and have alerts of their own.
     pub(crate) fn is_limit(&self) -> bool {
         matches!(
             self,

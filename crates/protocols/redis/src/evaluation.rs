@@ -1,9 +1,9 @@
 //! Runs Lua scripts (`EVAL`, `EVALSHA` and their read-only forms) that are no single action.
 //!
-//! A script runs on copies of its keys ([`Overlay`]). Its writes are then proposed as one command, with guards on every key that
-//! it read. A script that writes nothing needs no log entry. After a conflict it runs again; the earlier run had no effect. After
-//! [`TRANSACTION_ATTEMPTS_MAX`] conflicts the client gets `TRYAGAIN` and nothing was done. A script that raises an error keeps
-//! its earlier writes, as in Redis.
+//! A script runs on copies of its keys ([`Overlay`]). Its writes are then proposed as one command, with
+//! guards on every key that it read. A script that writes nothing needs no log entry. After a conflict it
+//! runs again; the earlier run had no effect. After [`TRANSACTION_ATTEMPTS_MAX`] conflicts the client gets
+//! `TRYAGAIN` and nothing was done. A script that raises an error keeps its earlier writes, as in Redis.
 
 use std::sync::Arc;
 
@@ -382,7 +382,8 @@ mod tests {
         bench.model.interfere(2, set(b"k", b"2"));
         assert_eq!(bench.eval(script, &["k", "copy"], &[]), r"$1\r\n2\r\n");
         assert_eq!(bench.say("GET copy"), r"$1\r\n2\r\n");
-        // One more conflict, because the key `copy` was absent and removals are recorded only from the first guard.
+        // One more conflict, because the key `copy` was absent and removals are recorded only from the first
+        // guard.
         assert_eq!(bench.node.metrics.script_conflicts.get(), 2);
 
         // If that happens at every attempt, the script gives up without effect.

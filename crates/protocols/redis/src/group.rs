@@ -1,7 +1,8 @@
 //! Interface of the Redis server to the Raft group.
 //!
-//! Each write and each linearizable read goes through it. It is a trait so that tests can run the connection loop against a state
-//! in memory. A call that fails returns a [`Failure`], from which the reply to the client is made.
+//! Each write and each linearizable read goes through it. It is a trait so that tests can run the connection
+//! loop against a state in memory. A call that fails returns a [`Failure`], from which the reply to the
+//! client is made.
 
 use std::future::Future;
 
@@ -22,19 +23,19 @@ pub trait Group: Clone + Send + Sync + 'static {
     /// Makes a quorum round that begins after this call, for a linearizable read.
     fn read(&self) -> impl Future<Output = Result<Self::Reading, Failure>> + Send;
 
-    /// Sets which events of the log this node records. [`Group::hear`] returns every event of `interest` that is
-    /// applied after the returned index.
+    /// Sets which events of the log this node records. [`Group::hear`] returns every event of `interest` that
+    /// is applied after the returned index.
     fn listen(&self, interest: Interest) -> u64;
 
     /// Waits for events, and returns all since the last call. Must have one caller; cancel-safe.
     fn hear(&self) -> impl Future<Output = EventBatch> + Send;
 
-    /// Returns the serial of the last script flush that this node has applied, without a quorum round. A read never
-    /// shows a later flush.
+    /// Returns the serial of the last script flush that this node has applied, without a quorum round. A read
+    /// never shows a later flush.
     fn scripts_flushed(&self) -> Serial;
 
-    /// Returns the number of subscribers of each name on the other nodes, as far as they answer. The nodes must agree
-    /// on the meaning of `family`.
+    /// Returns the number of subscribers of each name on the other nodes, as far as they answer. The nodes
+    /// must agree on the meaning of `family`.
     fn count_elsewhere(&self, family: u32, names: &[Name]) -> impl Future<Output = Vec<u64>> + Send;
 
     /// Sets the function that answers [`Group::count_elsewhere`] of the other nodes.

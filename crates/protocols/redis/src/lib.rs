@@ -1,31 +1,34 @@
-//! Redis protocol server (RESP2 and RESP3) for leases and keys, so that existing Redis clients work unchanged.
+//! Redis protocol server (RESP2 and RESP3) for leases and keys, so that existing Redis clients work
+//! unchanged.
 //!
-//! The decoder turns bytes into a request, and planning turns the request into a `Plan`: an immediate reply, actions
-//! to propose to the Raft group, or a read of the state. Planning is pure; only `connection` and `server` move bytes
-//! and wait. Every node answers every request. Without a leader a command is refused with `LOADING`; an unknown
-//! outcome is `TIMEOUT`.
+//! The decoder turns bytes into a request, and planning turns the request into a `Plan`: an immediate reply,
+//! actions to propose to the Raft group, or a read of the state. Planning is pure; only `connection` and
+//! `server` move bytes and wait. Every node answers every request. Without a leader a command is refused with
+//! `LOADING`; an unknown outcome is `TIMEOUT`.
 //!
-//! Values and leases belong to [`domain`]. This crate holds no state that matters, so a lost node loses nothing that
-//! a client was told.
+//! Values and leases belong to [`domain`]. This crate holds no state that matters, so a lost node loses
+//! nothing that a client was told.
 //!
 //! Modules in reading order:
 //! * [`limits`]
 //! * `codec`: bytes to requests, replies to bytes
 //! * `request`, `plan`, `reply`, `error`: input and output of a command
-//! * `session` and `node`: state of one connection, and state that all connections share; `rights`: permissions
+//! * `session` and `node`: state of one connection, and state that all connections share; `rights`:
+//!   permissions
 //! * `command`: one file per command family
 //! * `script`: lock scripts, recognized by their meaning
 //! * `group` and `replica`: the interface to consensus
-//! * `transaction` (`MULTI` to `EXEC`), `evaluation` and `loading` (scripts), `read_modify_write` (commands such as
-//!   `APPEND`), `random` (random numbers), `long_double` (`INCRBYFLOAT`), `conflict_locks` (queue after conflicts),
-//!   `blocking` (`BLPOP`), `pubsub`
-//! * `batch`: requests that are executed together; `connection`: the event loop; `server`: accepting and draining
+//! * `transaction` (`MULTI` to `EXEC`), `evaluation` and `loading` (scripts), `read_modify_write` (commands
+//!   such as `APPEND`), `random` (random numbers), `long_double` (`INCRBYFLOAT`), `conflict_locks` (queue
+//!   after conflicts), `blocking` (`BLPOP`), `pubsub`
+//! * `batch`: requests that are executed together; `connection`: the event loop; `server`: accepting and
+//!   draining
 //! * `sentinel`: the second listener, which tells clients the address of the master
 //! * `redlock`: detects clients that treat the three nodes as three Redis servers
 //! * `clients`, `metrics`, `refused_writes`
 //!
-//! This crate never reads a clock, draws a random number, spawns a task or opens a socket by itself: the caller hands
-//! these in.
+//! This crate never reads a clock, draws a random number, spawns a task or opens a socket by itself: the
+//! caller hands these in.
 
 mod batch;
 mod blocking;

@@ -1,6 +1,8 @@
-//! `SCRIPT LOAD` and `SCRIPT FLUSH`, which go through the log: a script whose load was acknowledged is found on every node.
+//! `SCRIPT LOAD` and `SCRIPT FLUSH`, which go through the log: a script whose load was acknowledged is found
+//! on every node.
 //!
-//! If the group fails, or has no room for another script, the client gets an error. `EVAL` runs any script without loading it.
+//! If the group fails, or has no room for another script, the client gets an error. `EVAL` runs any script
+//! without loading it.
 
 use domain::{Action, Answer, Refusal, Script};
 
@@ -31,8 +33,8 @@ impl Loading {
 
         let result = group.propose(vec![self.action()]).await.pop().unwrap_or(Err(Failure::Unknown));
         if matches!((&self, &result), (Self::Flush, Ok(_))) {
-            // Wait until this node has applied the flush. Scripts that it caches earlier would count as older than
-            // the flush.
+            // Wait until this node has applied the flush. Scripts that it caches earlier would count as older
+            // than the flush.
             let _ = group.read().await;
         }
         Ok(self.reply(result))

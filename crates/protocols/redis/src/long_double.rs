@@ -1,9 +1,10 @@
-//! Extended-precision numbers of `INCRBYFLOAT` and `HINCRBYFLOAT`: the `long double` of Redis's usual machine, with a
-//! mantissa of 64 bits. They are computed with integers, so every node and every machine gets the same result.
+//! Extended-precision numbers of `INCRBYFLOAT` and `HINCRBYFLOAT`: the `long double` of Redis's usual
+//! machine, with a mantissa of 64 bits. They are computed with integers, so every node and every machine gets
+//! the same result.
 //!
-//! Both commands parse two numbers, add them, and format the sum with at most 17 digits after the point. Example: the sum of 0.3
-//! and 10.5e3 is 10500.29999999999999982, as in Redis. For a text that is no number, or a sum that is not finite, the client gets
-//! an error and the key stays unchanged.
+//! Both commands parse two numbers, add them, and format the sum with at most 17 digits after the point.
+//! Example: the sum of 0.3 and 10.5e3 is 10500.29999999999999982, as in Redis. For a text that is no number,
+//! or a sum that is not finite, the client gets an error and the key stays unchanged.
 
 pub(crate) mod hexadecimal;
 
@@ -43,8 +44,8 @@ enum Magnitude {
 impl LongDouble {
     pub(crate) const ZERO: Self = Self { is_negative: false, magnitude: Magnitude::Finite(0, 0) };
 
-    /// Parses a decimal or hexadecimal number or an infinity, without anything around it. Returns `None` if the number
-    /// is too large or too small.
+    /// Parses a decimal or hexadecimal number or an infinity, without anything around it. Returns `None` if
+    /// the number is too large or too small.
     pub(crate) fn read(text: &[u8]) -> Option<Self> {
         if text.len() > TEXT_BYTES_MAX {
             return None;

@@ -1,6 +1,7 @@
 //! Counters of the Redis server. The crate `node` exports them as metrics.
 //!
-//! They count replies, connections, scripts and messages. `INFO` shows some of them, and `CONFIG RESETSTAT` resets them.
+//! They count replies, connections, scripts and messages. `INFO` shows some of them, and `CONFIG RESETSTAT`
+//! resets them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -204,8 +205,8 @@ impl Metrics {
         stats
     }
 
-    /// Returns the average rate of replies between the last measurement and a monotonic time. Within [`RATE_INTERVAL_MIN`] it
-    /// repeats the last result.
+    /// Returns the average rate of replies between the last measurement and a monotonic time. Within
+    /// [`RATE_INTERVAL_MIN`] it repeats the last result.
     pub(crate) fn replies_per_second(&self, now: Duration) -> u64 {
         let mut rate = self.rate.lock();
         let elapsed = now.saturating_sub(rate.measured_at);
@@ -233,7 +234,8 @@ impl Metrics {
         BlockedClient(self)
     }
 
-    /// Counts a reply. `place` is the index of the command in the table; `None` if it is unknown or was only queued.
+    /// Counts a reply. `place` is the index of the command in the table; `None` if it is unknown or was only
+    /// queued.
     pub(crate) fn count(&self, place: Option<usize>, reply: &Reply) {
         if let Some(place) = place {
             self.commands[place][Outcome::from(reply) as usize].fetch_add(1, Relaxed);

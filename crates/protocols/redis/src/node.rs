@@ -1,6 +1,7 @@
 //! State that all Redis connections of one node share: options, metrics, script cache, subscriptions, clock.
 //!
-//! The listener for keys and the Sentinel each have one. Connections and command handlers use it for every request.
+//! The listener for keys and the Sentinel each have one. Connections and command handlers use it for every
+//! request.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
@@ -103,7 +104,8 @@ impl Node {
         (self.group_status)()
     }
 
-    /// Counts a reply to a client. `place` is the index of the command in the table; `None` if it is unknown or was only queued.
+    /// Counts a reply to a client. `place` is the index of the command in the table; `None` if it is unknown
+    /// or was only queued.
     pub(crate) fn count(&self, client: SocketAddr, place: Option<usize>, reply: &Reply) {
         self.metrics.count(place, reply);
         if let Some(place) = place
@@ -113,15 +115,16 @@ impl Node {
         }
     }
 
-    /// Returns the script cache, cleared of everything older than the last flush that was applied on this node.
+    /// Returns the script cache, cleared of everything older than the last flush that was applied on this
+    /// node.
     pub(crate) fn scripts(&self) -> MutexGuard<'_, Cache> {
         let mut scripts = self.scripts.lock();
         scripts.flushed_at((self.scripts_flushed)());
         scripts
     }
 
-    /// Returns a new seed for each script and each command that draws, so that no two draw the same values, such as
-    /// tokens.
+    /// Returns a new seed for each script and each command that draws, so that no two draw the same values,
+    /// such as tokens.
     pub(crate) fn seed(&self) -> u32 {
         let mut hasher = DefaultHasher::new();
         (&self.options.run_id, self.seeds.fetch_add(1, Ordering::Relaxed)).hash(&mut hasher);

@@ -1,6 +1,7 @@
 //! Options of the Redis server, from the node's configuration file.
 //!
-//! The crate `node` sets them when a node starts, once for each listener. An invalid config file has been refused before.
+//! The crate `node` sets them when a node starts, once for each listener. An invalid config file has been
+//! refused before.
 
 use access::Gate;
 
@@ -23,7 +24,8 @@ pub struct Options {
     pub password: Option<String>,
     /// Users and their rights, of this node's cluster. A Sentinel has none.
     pub gate: Gate,
-    /// Enables `FLUSHALL` and `FLUSHDB`. Keep it off in a deployment: one typing error would release every lease.
+    /// Enables `FLUSHALL` and `FLUSHDB`. Keep it off in a deployment: one typing error would release every
+    /// lease.
     pub allow_flush: bool,
     pub connections_max: usize,
     /// Initial value of `notify-keyspace-events`, until `CONFIG SET` changes it.

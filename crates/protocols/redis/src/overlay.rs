@@ -1,8 +1,9 @@
 //! Copy-on-read view of the keys that a script or transaction uses: it runs here before anything is proposed.
 //!
-//! Each attempt has an overlay of its own, on a worker thread. A key is copied at its first use. From then on a guard protects
-//! it: the proposal says that the key has not changed since it was copied. So the log applies exactly what was computed here, or
-//! nothing. A run that exceeds its time or the limit on replies is stopped, and its copies are dropped.
+//! Each attempt has an overlay of its own, on a worker thread. A key is copied at its first use. From then on
+//! a guard protects it: the proposal says that the key has not changed since it was copied. So the log
+//! applies exactly what was computed here, or nothing. A run that exceeds its time or the limit on replies is
+//! stopped, and its copies are dropped.
 //!
 //! The state is locked only while keys are copied, which is brief. Nothing but the copies is changed.
 
@@ -209,7 +210,8 @@ impl<'a, L: StateReader> Overlay<'a, L> {
         }
     }
 
-    /// Whether the request would return the token of a key that was written here. The log will give it another token.
+    /// Whether the request would return the token of a key that was written here. The log will give it
+    /// another token.
     fn reads_uncommitted_token(&self, request: &QueuedRequest) -> bool {
         request.spec().name.starts_with("lease.") && request.keys.iter().any(|key| self.written.contains(key))
     }
@@ -262,8 +264,8 @@ impl<'a, L: StateReader> Overlay<'a, L> {
         });
     }
 
-    /// Copies the rest of a database in steps. Its guard uses the serial of the first copy. Keys that were copied
-    /// before keep their copy.
+    /// Copies the rest of a database in steps. Its guard uses the serial of the first copy. Keys that were
+    /// copied before keep their copy.
     fn copy_all(&mut self, database: u8) -> Result<(), Interruption> {
         if self.databases.contains_key(&database) {
             return Ok(());

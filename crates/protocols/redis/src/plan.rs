@@ -1,7 +1,7 @@
 //! Plans: what the server must do to answer a request.
 //!
-//! Command handlers return a [`Plan`] without I/O; `batch` executes it. The reply is computed only from the answer of
-//! the Raft group. If the group fails, the reply is the error for that [`Failure`].
+//! Command handlers return a [`Plan`] without I/O; `batch` executes it. The reply is computed only from the
+//! answer of the Raft group. If the group fails, the reply is the error for that [`Failure`].
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -45,8 +45,8 @@ pub(crate) enum Plan {
     Login(Verification),
     /// Execute the requests queued since `MULTI`.
     Transaction(Transaction),
-    /// Change subscriptions, or query them. A new subscription gets every message decided after its acknowledgement,
-    /// and none that was known to be decided before the request.
+    /// Change subscriptions, or query them. A new subscription gets every message decided after its
+    /// acknowledgement, and none that was known to be decided before the request.
     Subscription { begins: bool, client: Arc<Client>, ask: OnRegistry },
     /// Count subscribers on all nodes.
     Counting(Counting),
@@ -62,8 +62,8 @@ impl Plan {
         Self::Local(Reply::OK)
     }
 
-    /// Proposes one action. `reply` returns `None` for an answer that `command` cannot get, and for a refusal without
-    /// a reply of its own.
+    /// Proposes one action. `reply` returns `None` for an answer that `command` cannot get, and for a refusal
+    /// without a reply of its own.
     pub(crate) fn write(
         command: &'static str,
         action: Action,
@@ -167,8 +167,8 @@ impl Clone for Box<dyn Visitor> {
 /// Names of one step of a walk.
 pub(crate) struct WalkStep {
     pub(crate) names: Vec<(Arc<[u8]>, Kind)>,
-    /// There were no more names at that moment. Reading again would never end while clients write keys with ascending
-    /// names.
+    /// There were no more names at that moment. Reading again would never end while clients write keys with
+    /// ascending names.
     is_last: bool,
 }
 
@@ -254,8 +254,8 @@ impl WalkStep {
     }
 }
 
-/// Prefix of the virtual keys, which report on the Raft group. They can be read like keys, but are never written or
-/// listed.
+/// Prefix of the virtual keys, which report on the Raft group. They can be read like keys, but are never
+/// written or listed.
 pub const VIRTUAL_PREFIX: &[u8] = b"tenure:";
 
 impl View<'_> {
@@ -320,8 +320,8 @@ impl View<'_> {
         self.value(key).map(|value| value.kind())
     }
 
-    /// Returns the remaining time in milliseconds: `None` if the key is absent, `Some(None)` if it never expires.
-    /// Only the log expires keys, so a key that is still there has at least 1 ms.
+    /// Returns the remaining time in milliseconds: `None` if the key is absent, `Some(None)` if it never
+    /// expires. Only the log expires keys, so a key that is still there has at least 1 ms.
     pub(crate) fn remaining_ms(&self, key: &Key) -> Option<Option<u64>> {
         match self.entry(key) {
             Some(entry) => Some(entry.remaining_ms(self.clock)),
@@ -329,7 +329,8 @@ impl View<'_> {
         }
     }
 
-    /// Returns the expiry time in milliseconds since 1970; `None` and `Some(None)` as for [`Self::remaining_ms`].
+    /// Returns the expiry time in milliseconds since 1970; `None` and `Some(None)` as for
+    /// [`Self::remaining_ms`].
     pub(crate) fn end_ms(&self, key: &Key) -> Option<Option<i64>> {
         match self.entry(key) {
             Some(entry) => Some(entry.expires_at.map(|end| self.wall_zero.wall_ms(end))),

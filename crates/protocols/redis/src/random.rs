@@ -1,7 +1,8 @@
-//! Pseudorandom numbers (SplitMix64) from a seed of the node, for `SPOP`, `SRANDMEMBER`, `HRANDFIELD` and `RANDOMKEY`.
+//! Pseudorandom numbers (SplitMix64) from a seed of the node, for `SPOP`, `SRANDMEMBER`, `HRANDFIELD` and
+//! `RANDOMKEY`.
 //!
-//! Each request has a new seed. A command draws before it proposes: the drawn elements are part of the proposal or of the reply.
-//! The log never draws, so that all nodes apply the same.
+//! Each request has a new seed. A command draws before it proposes: the drawn elements are part of the
+//! proposal or of the reply. The log never draws, so that all nodes apply the same.
 
 /// SplitMix64 generator.
 #[derive(Clone)]
@@ -12,7 +13,8 @@ impl Random {
         Self(seed.into())
     }
 
-    /// Returns a number below `end`, which must not be 0. All are equally likely, but for one part in 2^64 / `end`.
+    /// Returns a number below `end`, which must not be 0. All are equally likely, but for one part in 2^64 /
+    /// `end`.
     pub(crate) fn below(&mut self, end: usize) -> usize {
         // The constants and shifts are those of SplitMix64.
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);

@@ -1,8 +1,9 @@
 //! Read-modify-write of one value, with optimistic concurrency control.
 //!
-//! For commands that the log has no action for, such as `APPEND`, or that draw random numbers, such as `SPOP`. The node reads the
-//! value, computes the new one and proposes it with a guard: the log applies it only if the key is unchanged. After a conflict it
-//! starts again; after [`TRANSACTION_ATTEMPTS_MAX`] conflicts the client gets `TRYAGAIN` and nothing was done.
+//! For commands that the log has no action for, such as `APPEND`, or that draw random numbers, such as
+//! `SPOP`. The node reads the value, computes the new one and proposes it with a guard: the log applies it
+//! only if the key is unchanged. After a conflict it starts again; after [`TRANSACTION_ATTEMPTS_MAX`]
+//! conflicts the client gets `TRYAGAIN` and nothing was done.
 
 use std::sync::Arc;
 

@@ -1,13 +1,14 @@
-//! Detects Redlock clients that treat the three nodes as three independent Redis servers, and warns in the log.
+//! Detects Redlock clients that treat the three nodes as three independent Redis servers, and warns in the
+//! log.
 //!
-//! Such a client sets one random value under one key on each node. Here that is the same key: the first `SET` is granted
-//! and the others are refused because of it, so the client never reaches its majority. The sign is a refusal by the very
-//! value that was requested, granted a moment ago and never renewed. A client that retries on another node after a lost
-//! reply looks the same, once. So the warning needs several such locks ([`REDLOCK_SIGHTINGS_MIN`]) with different values,
-//! some time apart.
+//! Such a client sets one random value under one key on each node. Here that is the same key: the first `SET`
+//! is granted and the others are refused because of it, so the client never reaches its majority. The sign is
+//! a refusal by the very value that was requested, granted a moment ago and never renewed. A client that
+//! retries on another node after a lost reply looks the same, once. So the warning needs several such locks
+//! ([`REDLOCK_SIGHTINGS_MIN`]) with different values, some time apart.
 //!
-//! This is only a hint, and no request waits for it. Only a few of many refusals start a check. Each check makes a quorum round,
-//! and is dropped if that fails.
+//! This is only a hint, and no request waits for it. Only a few of many refusals start a check. Each check
+//! makes a quorum round, and is dropped if that fails.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -45,7 +46,8 @@ struct Attempt {
     value: Arc<[u8]>,
 }
 
-/// Requested locks, each with the index of its action: `SET … NX` with an expiry and a value that looks random.
+/// Requested locks, each with the index of its action: `SET … NX` with an expiry and a value that looks
+/// random.
 pub(crate) struct Attempts(Vec<(usize, Attempt)>);
 
 impl Attempts {
@@ -63,7 +65,8 @@ impl Attempts {
         Self(attempts)
     }
 
-    /// Checks one refused lock in the background, unless another was checked within [`REDLOCK_LOOK_INTERVAL`].
+    /// Checks one refused lock in the background, unless another was checked within
+    /// [`REDLOCK_LOOK_INTERVAL`].
     pub(crate) fn look<G: Group>(self, results: &[Result<Answer, Failure>], group: &G, node: &Arc<Node>) {
         let is_refused =
             |place: usize| matches!(results.get(place), Some(Ok(Answer::Set { written: false, .. })));

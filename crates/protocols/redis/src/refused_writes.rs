@@ -1,7 +1,9 @@
-//! Counts and logs the writes that are refused here although Redis accepts them: those beyond a limit, and unknown commands.
+//! Counts and logs the writes that are refused here although Redis accepts them: those beyond a limit, and
+//! unknown commands.
 //!
-//! Many clients swallow such errors, so only the operator can notice them. The commands that have a counter are a closed list:
-//! a name that a client makes up never becomes a label, and is never logged. Neither are keys and values.
+//! Many clients swallow such errors, so only the operator can notice them. The commands that have a counter
+//! are a closed list: a name that a client makes up never becomes a label, and is never logged. Neither are
+//! keys and values.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -105,7 +107,8 @@ impl RefusedWrite {
         Some(Self::UnknownCommand { command: OTHER, name: logged })
     }
 
-    /// Counts the refusal, and logs it unless its command was logged a short time ago. Ignores a command that only reads.
+    /// Counts the refusal, and logs it unless its command was logged a short time ago. Ignores a command that
+    /// only reads.
     pub(crate) fn record(self, node: &Node, client: SocketAddr) {
         // A Sentinel has no keys.
         if node.options.purpose != Purpose::Keys {
@@ -152,7 +155,8 @@ impl RefusedWrites {
         self.counts(|_| true)
     }
 
-    /// Returns the counts of the commands that were refused within [`REFUSAL_RECENT_MS`] before a wall-clock time.
+    /// Returns the counts of the commands that were refused within [`REFUSAL_RECENT_MS`] before a wall-clock
+    /// time.
     pub fn recent(&self, now_ms: i64) -> Vec<RefusalCount> {
         self.counts(|counter| is_within(counter.refused_ms, REFUSAL_RECENT_MS, now_ms))
     }

@@ -1,7 +1,7 @@
 //! Implements [`Group`] for the Raft replica of `consensus`, and maps its errors to [`Failure`] in one place.
 //!
-//! Every write and every linearizable read of a Redis client goes through here. Nothing is retried here: retries are the work of
-//! `consensus`. A [`Failure`] becomes the error reply.
+//! Every write and every linearizable read of a Redis client goes through here. Nothing is retried here:
+//! retries are the work of `consensus`. A [`Failure`] becomes the error reply.
 
 use consensus::{EventBatch, Member, ProposeError, ReadError, Reading, Replica, SubscriberCounter};
 use domain::{Action, Answer, Interest, Serial};

@@ -30,8 +30,8 @@ pub enum Reply {
     /// Array of pairs; in RESP2 one flat array.
     Pairs(Vec<(Reply, Reply)>),
     Push(Vec<Reply>),
-    /// Several replies to one request, one for each name that it subscribes to or unsubscribes from. They are sent
-    /// even if the client disabled replies, as in Redis.
+    /// Several replies to one request, one for each name that it subscribes to or unsubscribes from. They are
+    /// sent even if the client disabled replies, as in Redis.
     Several(Vec<Reply>),
 }
 

@@ -1,7 +1,7 @@
 //! Arguments of a request, which a command handler takes one after the other.
 //!
-//! The table of commands checks their least number before a handler runs. If an argument is still missing, that is a
-//! syntax error, as in Redis.
+//! The table of commands checks their least number before a handler runs. If an argument is still missing,
+//! that is a syntax error, as in Redis.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Rights of Redis clients: the permission of each command, and the keys and channels of the user.
 //!
-//! Each command is checked before its handler runs, also in transactions and scripts. Listings and messages are filtered. The
-//! decision is made by the crate `access`; errors have the texts of Redis 7.2.
+//! Each command is checked before its handler runs, also in transactions and scripts. Listings and messages
+//! are filtered. The decision is made by the crate `access`; errors have the texts of Redis 7.2.
 
 use access::gate::DEFAULT_USER;
 use access::{Caller, Login, ReadScope, Refused};
@@ -61,7 +61,8 @@ impl Session {
         node.options.gate.admit(&caller, needs).map_err(|refused| error(&caller, refused))
     }
 
-    /// Checks the right to the keys of all users, for a command that concerns them. `needs` is the permission of the command.
+    /// Checks the right to the keys of all users, for a command that concerns them. `needs` is the permission
+    /// of the command.
     pub(crate) fn permit_all_keys(
         &self,
         node: &Node,
@@ -188,8 +189,8 @@ fn error(caller: &Caller, refused: Refused) -> Error {
     }
 }
 
-/// Returns the name that must be in the scope of a subscriber: the key of a keyspace channel, else the channel itself. Every user may
-/// subscribe to keyevent channels; their messages are filtered.
+/// Returns the name that must be in the scope of a subscriber: the key of a keyspace channel, else the
+/// channel itself. Every user may subscribe to keyevent channels; their messages are filtered.
 fn scope_of(channel: &[u8]) -> Option<&[u8]> {
     if channel.starts_with(KEYEVENT) {
         return None;

@@ -1,9 +1,9 @@
 //! Redis server of one node: accepts connections, and drains on shutdown.
 //!
 //! When a node starts, the crate `node` creates two: one for keys and one as a Sentinel. It hands in the
-//! listener, the clocks and the task spawner ([`Environment`]). A client above the listener's limit gets an error and is closed. A
-//! failed accept is logged, and the server goes on. A drain answers every request that was read before it closes the
-//! connections.
+//! listener, the clocks and the task spawner ([`Environment`]). A client above the listener's limit gets an
+//! error and is closed. A failed accept is logged, and the server goes on. A drain answers every request that
+//! was read before it closes the connections.
 
 #[cfg(test)]
 mod tests;
@@ -131,8 +131,8 @@ impl<G: Group> Server<G> {
         self.node.metrics.clone()
     }
 
-    /// Serves the connections of `incoming` until it ends or [`drain`](Self::drain) is called, and delivers published
-    /// messages. Must be called once. A failed accept is logged; the listener must pause after it.
+    /// Serves the connections of `incoming` until it ends or [`drain`](Self::drain) is called, and delivers
+    /// published messages. Must be called once. A failed accept is logged; the listener must pause after it.
     pub async fn serve<S>(&self, mut incoming: impl Stream<Item = io::Result<Accepted<S>>> + Unpin)
     where
         S: AsyncRead + AsyncWrite + Send + 'static,
@@ -166,8 +166,8 @@ impl<G: Group> Server<G> {
         }
     }
 
-    /// Stops accepting and reading. Returns when every request that was read is answered and every reply is with the
-    /// client. A client that does not read its replies delays this: the caller sets the timeout.
+    /// Stops accepting and reading. Returns when every request that was read is answered and every reply is
+    /// with the client. A client that does not read its replies delays this: the caller sets the timeout.
     pub async fn drain(&self) {
         self.draining.send_replace(true);
         let mut answering = self.answering.subscribe();

@@ -1,8 +1,8 @@
 //! State of one connection between its requests: protocol version, database, authentication, `MULTI` queue.
 //!
-//! [`Session::plan`] turns a request into a [`Plan`] without waiting. The connection calls it in the order of the
-//! requests. A request that is refused leaves the connection open. `QUIT`, `CLIENT KILL`, an HTTP request and a
-//! protocol error close it, and so does `SUBSCRIBE` on a node that is out of service.
+//! [`Session::plan`] turns a request into a [`Plan`] without waiting. The connection calls it in the order of
+//! the requests. A request that is refused leaves the connection open. `QUIT`, `CLIENT KILL`, an HTTP request
+//! and a protocol error close it, and so does `SUBSCRIBE` on a node that is out of service.
 
 use std::sync::Arc;
 
@@ -258,8 +258,8 @@ impl Session {
 
 // Subscriptions.
 impl Session {
-    /// Whether the connection has subscriptions and speaks RESP2. There a message looks like a reply, so few commands
-    /// are allowed.
+    /// Whether the connection has subscriptions and speaks RESP2. There a message looks like a reply, so few
+    /// commands are allowed.
     pub(crate) fn is_listening(&self) -> bool {
         self.protocol == Protocol::Resp2 && self.has_subscriptions()
     }
@@ -313,7 +313,8 @@ fn is_http(name: &[u8]) -> bool {
     name.eq_ignore_ascii_case(b"post") || name.eq_ignore_ascii_case(b"host:")
 }
 
-/// Returns the error for an unknown command. It repeats as many arguments as Redis does: clients compare this text.
+/// Returns the error for an unknown command. It repeats as many arguments as Redis does: clients compare this
+/// text.
 fn unknown_command(name: &[u8], arguments: Arguments) -> Error {
     let mut echoed = String::new();
     for argument in arguments {

@@ -1,7 +1,8 @@
-//! Test double of the Raft group: a real `domain::State` in memory, a clock that the test moves, and failures on request.
+//! Test double of the Raft group: a real `domain::State` in memory, a clock that the test moves, and failures
+//! on request.
 //!
-//! The unit tests of the crate `redis` use it: [`Model`] under a whole server, [`Bench`] for single requests without a
-//! connection. A wrong use panics and fails the test.
+//! The unit tests of the crate `redis` use it: [`Model`] under a whole server, [`Bench`] for single requests
+//! without a connection. A wrong use panics and fails the test.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -80,7 +81,8 @@ struct Inner {
 }
 
 impl Model {
-    /// Makes the group fail from now on. The known leader stays: a real node that is cut off keeps believing in it.
+    /// Makes the group fail from now on. The known leader stays: a real node that is cut off keeps believing
+    /// in it.
     pub(crate) fn fail(&self, failure: Option<Failure>) {
         self.0.lock().failure = failure;
     }

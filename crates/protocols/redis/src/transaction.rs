@@ -1,10 +1,11 @@
-//! Transactions (`MULTI` to `EXEC`, `WATCH`) with optimistic concurrency control. A transaction is executed at `EXEC`.
+//! Transactions (`MULTI` to `EXEC`, `WATCH`) with optimistic concurrency control. A transaction is executed
+//! at `EXEC`.
 //!
 //! * A transaction that only writes is proposed as one command.
 //! * One that only reads uses one quorum round and no log entry.
-//! * One that does both runs on copies of its keys first ([`Overlay`]). Its writes are then proposed with guards: the
-//!   log applies them only if no key that it read has changed. After a conflict it runs again, up to
-//!   [`TRANSACTION_ATTEMPTS_MAX`] times; then the client gets `TRYAGAIN` and nothing was done.
+//! * One that does both runs on copies of its keys first ([`Overlay`]). Its writes are then proposed with
+//!   guards: the log applies them only if no key that it read has changed. After a conflict it runs again, up
+//!   to [`TRANSACTION_ATTEMPTS_MAX`] times; then the client gets `TRYAGAIN` and nothing was done.
 //!
 //! A watched key is a guard with an earlier read. If it has changed, `EXEC` returns null.
 //!
@@ -62,8 +63,8 @@ impl Queue {
     }
 }
 
-/// Keys watched since the last `EXEC`. Shared with the plans of the `WATCH` commands, which run after the later
-/// requests of the pipeline were planned.
+/// Keys watched since the last `EXEC`. Shared with the plans of the `WATCH` commands, which run after the
+/// later requests of the pipeline were planned.
 pub(crate) type Watched = Arc<Mutex<Watch>>;
 
 #[derive(Debug, Default)]
@@ -328,8 +329,8 @@ impl TransactionResult {
     }
 }
 
-/// Proposes the effects of a run on copies. Returns `None` if a guard does not hold; then nothing was done. Without
-/// writes, the guards are only compared with the state.
+/// Proposes the effects of a run on copies. Returns `None` if a guard does not hold; then nothing was done.
+/// Without writes, the guards are only compared with the state.
 pub(crate) async fn commit<G: Group>(
     group: &G,
     reading: &G::Reading,
@@ -346,8 +347,8 @@ pub(crate) async fn commit<G: Group>(
     Ok(is_consistent.then(Vec::new))
 }
 
-/// Whether the guards hold. For absent keys this is unknown until the state records removals, which the first guard
-/// in the log starts.
+/// Whether the guards hold. For absent keys this is unknown until the state records removals, which the first
+/// guard in the log starts.
 async fn guards_hold<G: Group>(group: &G, reading: &G::Reading, guards: &[Guard]) -> Result<bool, Error> {
     let (hold, is_traced) =
         reading.look(|view| (guards.iter().all(|guard| view.state.holds(guard)), view.state.is_traced()));
@@ -399,8 +400,8 @@ mod tests {
     use crate::options::Options;
     use crate::testing::{Bench, set};
 
-    /// Returns the replies to `EXEC` and `GET n` when another client sets `k` between read and proposal, `times`
-    /// times.
+    /// Returns the replies to `EXEC` and `GET n` when another client sets `k` between read and proposal,
+    /// `times` times.
     fn exec_while(times: usize, watch: bool) -> (String, String) {
         let mut bench = Bench::new(Options::default());
         bench.say("SET k 1");

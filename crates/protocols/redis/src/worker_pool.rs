@@ -1,8 +1,9 @@
 //! Worker lanes for scripts and transactions, on threads apart from the one that serves clients.
 //!
-//! A script first runs in the quick lane: four at a time, with 5 ms of CPU time each. If it needs more, it is stopped
-//! without effect and runs again from the start in the slow lane: one at a time, with 100 ms. After that the client gets an error
-//! and nothing was done. So a flood of endless scripts delays only other slow scripts.
+//! A script first runs in the quick lane: four at a time, with 5 ms of CPU time each. If it needs more, it is
+//! stopped without effect and runs again from the start in the slow lane: one at a time, with 100 ms. After
+//! that the client gets an error and nothing was done. So a flood of endless scripts delays only other slow
+//! scripts.
 
 use std::sync::Arc;
 

@@ -1,7 +1,8 @@
 //! Handshakes with clients and other nodes, for one listener.
 //!
-//! `node` passes every accepted connection through it. A client that fails is disconnected, and the log says why: at most once a
-//! minute for the same reason. A silent client delays no other: it counts towards the limit of [`Handshakes`] only from its first byte.
+//! `node` passes every accepted connection through it. A client that fails is disconnected, and the log says
+//! why: at most once a minute for the same reason. A silent client delays no other: it counts towards the
+//! limit of [`Handshakes`] only from its first byte.
 
 use std::io;
 use std::net::SocketAddr;
@@ -90,8 +91,8 @@ impl Acceptor {
         Self(None)
     }
 
-    /// Creates the acceptor of a listener, whose name appears in the log. Handshakes run on `runtime`, a limited number at a time, or
-    /// without one where the connections are accepted.
+    /// Creates the acceptor of a listener, whose name appears in the log. Handshakes run on `runtime`, a
+    /// limited number at a time, or without one where the connections are accepted.
     pub fn new(
         listener: &'static str,
         protocol: Protocol,
@@ -133,9 +134,11 @@ impl Acceptor {
 }
 
 impl Secured {
-    /// Returns the stream, and the owner of the client's certificate if it has shown one. An error is the reason for the log.
+    /// Returns the stream, and the owner of the client's certificate if it has shown one. An error is the
+    /// reason for the log.
     pub(crate) async fn accept(&self, socket: TcpStream) -> Result<(crate::Stream, Option<Owner>), String> {
-        // The first byte shows whether the client speaks TLS. If TLS is optional, any other client is served without it.
+        // The first byte shows whether the client speaks TLS. If TLS is optional, any other client is served
+        // without it.
         let first = first_byte(&socket).await;
         if self.is_optional && !matches!(first, Ok(HANDSHAKE_RECORD)) {
             return Ok((Either::Left(socket), None));

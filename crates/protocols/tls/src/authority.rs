@@ -1,7 +1,7 @@
 //! A certificate authority (CA) for clusters that have none: it signs the certificates of nodes and users.
 //!
-//! `tenure cert init|issue` uses it on an operator's machine, and `tenure dev --tls` for its nodes. The key of the CA never
-//! lies on a node: its owner can pass for any node and any user.
+//! `tenure cert init|issue` uses it on an operator's machine, and `tenure dev --tls` for its nodes. The key
+//! of the CA never lies on a node: its owner can pass for any node and any user.
 
 use std::net::IpAddr;
 use std::time::{Duration, SystemTime};
@@ -63,7 +63,8 @@ pub fn self_sign(key: &str, name: &str, now: SystemTime, valid_for: Duration) ->
     Ok(params.self_signed(&key).map_err(Error::Signing)?.pem())
 }
 
-/// Signs a certificate for a node or a user. Only a node's is valid for a server, and only a node's has a node's name.
+/// Signs a certificate for a node or a user. Only a node's is valid for a server, and only a node's has a
+/// node's name.
 pub fn issue(authority: &Pair, request: &Request<'_>) -> Result<Pair, Error> {
     let key = new_key()?;
     Ok(Pair { certificate: certify(authority, &key, request)?, key })
@@ -94,7 +95,8 @@ pub fn certify(authority: &Pair, key: &str, request: &Request<'_>) -> Result<Str
     Ok(params.signed_by(&key, &issuer).map_err(Error::Signing)?.pem())
 }
 
-/// Creates a key on the curve P-256. With P-384, the default of `rcgen`, a handshake takes several times as long.
+/// Creates a key on the curve P-256. With P-384, the default of `rcgen`, a handshake takes several times as
+/// long.
 pub fn new_key() -> Result<String, Error> {
     Ok(KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(Error::Signing)?.serialize_pem())
 }

@@ -1,7 +1,7 @@
 //! Certificate, private key and CAs, read from PEM files and checked against each other.
 //!
-//! A node loads them at its start and at each reload; the operator's commands load them once. Every error names the file and says
-//! what to do. A key never appears in an error or a log.
+//! A node loads them at its start and at each reload; the operator's commands load them once. Every error
+//! names the file and says what to do. A key never appears in an error or a log.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -94,7 +94,8 @@ impl Credentials {
         Ok(Self { certified: Arc::new(certified), authorities: Arc::new(roots), certificates })
     }
 
-    /// Returns whether both have the same certificates. The keys need no comparison: each belongs to its certificate.
+    /// Returns whether both have the same certificates. The keys need no comparison: each belongs to its
+    /// certificate.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         self.certified.cert == other.certified.cert
             && self.authorities.roots == other.authorities.roots
@@ -102,7 +103,8 @@ impl Credentials {
     }
 }
 
-/// Reads the certificates of a PEM file, and returns their descriptions and their bytes. Fails if there is none.
+/// Reads the certificates of a PEM file, and returns their descriptions and their bytes. Fails if there is
+/// none.
 fn read_certificates(file: &Path) -> Result<(Vec<CertificateInfo>, Vec<CertificateDer<'static>>), Error> {
     let text = read(file)?;
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();

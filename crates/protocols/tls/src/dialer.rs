@@ -1,7 +1,8 @@
 //! Connections to other nodes and to servers, with TLS where it is in use.
 //!
-//! A node dials its peers with a [`Dialer`], and accepts only the certificate of the node that it expects. The operator's commands
-//! use a [`Client`], which checks the host name instead. An error ends the attempt; the caller decides whether to repeat it.
+//! A node dials its peers with a [`Dialer`], and accepts only the certificate of the node that it expects.
+//! The operator's commands use a [`Client`], which checks the host name instead. An error ends the attempt;
+//! the caller decides whether to repeat it.
 
 use std::io;
 use std::path::Path;
@@ -44,15 +45,17 @@ impl Dialer {
         Self { keyring, is_optional: mode == Mode::Optional, failures: Failures::default() }
     }
 
-    /// Connects to a node. If TLS is optional and the handshake fails, the connection is made without it: while a cluster is
-    /// switched over, the other node may not have a certificate yet.
+    /// Connects to a node. If TLS is optional and the handshake fails, the connection is made without it:
+    /// while a cluster is switched over, the other node may not have a certificate yet.
     pub async fn connect(&self, node: u64, address: &str) -> io::Result<Stream> {
         self.secure(open(address).await?, node, address).await
     }
 
-    /// Tests whether a new connection to a node works: opens one, waits until that node has accepted it, and closes it.
+    /// Tests whether a new connection to a node works: opens one, waits until that node has accepted it, and
+    /// closes it.
     ///
-    /// The test looks for wrong certificates and firewalls. So a node that takes the connection and then hangs is no error.
+    /// The test looks for wrong certificates and firewalls. So a node that takes the connection and then
+    /// hangs is no error.
     pub async fn probe(&self, node: u64, address: &str) -> io::Result<()> {
         let socket = timeout(HANDSHAKE_TIMEOUT, open(address)).await??;
         let accepted = async {
@@ -66,7 +69,8 @@ impl Dialer {
         timeout(HANDSHAKE_TIMEOUT, accepted).await.unwrap_or(Ok(()))
     }
 
-    /// Makes the handshake on an open socket, unless TLS is off. The peer must show the certificate of the node with this id.
+    /// Makes the handshake on an open socket, unless TLS is off. The peer must show the certificate of the
+    /// node with this id.
     async fn secure(&self, socket: TcpStream, node: u64, address: &str) -> io::Result<Stream> {
         let Some(keyring) = &self.keyring else { return Ok(Either::Left(socket)) };
         let name = ServerName::try_from(node_name(node)).expect("a DNS name");
@@ -107,8 +111,8 @@ impl Client {
         Ok(Self(Arc::new(config)))
     }
 
-    /// Returns a client for the listeners of a node, with that node's CAs. It shows the node's certificate only if they
-    /// require one, because the certificate may be valid only for servers.
+    /// Returns a client for the listeners of a node, with that node's CAs. It shows the node's certificate
+    /// only if they require one, because the certificate may be valid only for servers.
     pub fn of(keyring: &Keyring) -> Self {
         Self(keyring.client_of_listeners())
     }

@@ -1,4 +1,5 @@
-//! Reasons of failed handshakes, in words that show an operator what to change, and a limit on how often they are logged.
+//! Reasons of failed handshakes, in words that show an operator what to change, and a limit on how often they
+//! are logged.
 //!
 //! A client with a wrong certificate tries again many times a second.
 
@@ -15,8 +16,8 @@ use crate::limits::{FAILURES_MAX, HANDSHAKE_TIMEOUT, REPEATED_AFTER};
 pub(crate) struct Failures(Mutex<Vec<(String, Instant)>>);
 
 impl Failures {
-    /// Returns whether to log this failure now, and if so notes it as logged. The same reason is logged once in
-    /// [`REPEATED_AFTER`], and at most [`FAILURES_MAX`] different ones are.
+    /// Returns whether to log this failure now, and if so notes it as logged. The same reason is logged once
+    /// in [`REPEATED_AFTER`], and at most [`FAILURES_MAX`] different ones are.
     pub(crate) fn is_new(&self, why: &str) -> bool {
         let mut logged = self.0.lock();
         logged.retain(|(_, at)| at.elapsed() < REPEATED_AFTER);
@@ -45,7 +46,8 @@ pub(crate) fn reason(error: &io::Error) -> String {
         };
     };
 
-    // An alert is the other end's objection to this node. `InvalidCertificate` is this node's objection to the other end.
+    // An alert is the other end's objection to this node. `InvalidCertificate` is this node's objection to
+    // the other end.
     match tls {
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
             "the other end does not speak TLS".into()

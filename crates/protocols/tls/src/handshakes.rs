@@ -1,8 +1,8 @@
 //! Handshakes of one listener on a thread of their own, a limited number at a time.
 //!
-//! A connection enters once its client has begun to speak TLS. After a failover thousands of clients connect at once. On Raft's
-//! thread their handshakes would delay the new leader until it loses its leadership. Without the limit they would slow each other down until all of
-//! them time out.
+//! A connection enters once its client has begun to speak TLS. After a failover thousands of clients connect
+//! at once. On Raft's thread their handshakes would delay the new leader until it loses its leadership.
+//! Without the limit they would slow each other down until all of them time out.
 
 use std::io;
 use std::os::fd::AsFd;
@@ -53,7 +53,8 @@ impl Handshakes {
             in_turn(&turns, handshake).await
         }));
 
-        // A listener at its limit drops this future to close the connection. That must end the task, which owns the socket.
+        // A listener at its limit drops this future to close the connection. That must end the task, which
+        // owns the socket.
         let mut stream = AbortOnDropHandle::new(task).await.map_err(|error| error.to_string())??;
         move_to_this_runtime(stream.get_mut().0).map_err(|error| reason(&error))?;
         Ok(stream)
@@ -68,7 +69,8 @@ async fn with_timeout<T>(handshake: impl Future<Output = io::Result<T>>) -> Resu
     }
 }
 
-/// Waits for a turn and runs a handshake. After [`TURN_MAX`] it goes on without its turn, so that slow clients cannot take them all.
+/// Waits for a turn and runs a handshake. After [`TURN_MAX`] it goes on without its turn, so that slow
+/// clients cannot take them all.
 async fn in_turn<T>(turns: &Semaphore, handshake: impl Future<Output = T>) -> T {
     let turn = turns.acquire().await.expect("nobody closes it");
     let mut handshake = pin!(handshake);
@@ -79,7 +81,8 @@ async fn in_turn<T>(turns: &Semaphore, handshake: impl Future<Output = T>) -> T 
     handshake.await
 }
 
-/// Registers a socket with the present runtime in place of its last one. Otherwise each request would wake both threads.
+/// Registers a socket with the present runtime in place of its last one. Otherwise each request would wake
+/// both threads.
 fn move_to_this_runtime(socket: &mut TcpStream) -> io::Result<()> {
     let duplicate = socket.as_fd().try_clone_to_owned()?;
     *socket = TcpStream::from_std(duplicate.into())?;

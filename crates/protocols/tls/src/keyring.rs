@@ -1,7 +1,9 @@
-//! The credentials that a node uses now. Replaced files take effect for the next handshake; open connections stay.
+//! The credentials that a node uses now. Replaced files take effect for the next handshake; open connections
+//! stay.
 //!
-//! `node` calls [`Keyring::reload`] every few seconds and on request. Files that do not fit together, as in the middle of a renewal, or
-//! that peers or clients would refuse, change nothing: the node keeps the old credentials, and reports the fault.
+//! `node` calls [`Keyring::reload`] every few seconds and on request. Files that do not fit together, as in
+//! the middle of a renewal, or that peers or clients would refuse, change nothing: the node keeps the old
+//! credentials, and reports the fault.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -35,7 +37,8 @@ struct Current {
 }
 
 impl Keyring {
-    /// Loads the files. A certificate that others refuse is no error: a node must be able to start with it and report that.
+    /// Loads the files. A certificate that others refuse is no error: a node must be able to start with it
+    /// and report that.
     pub fn open(files: Files, purpose: Purpose) -> Result<Self, Error> {
         let current = RwLock::new(Arc::new(Current::new(Credentials::load(&files)?, &purpose)));
         Ok(Self { files, purpose, current })
@@ -51,7 +54,8 @@ impl Keyring {
         }
     }
 
-    /// Loads the files again, and returns whether they have changed. After an error the old credentials stay in use.
+    /// Loads the files again, and returns whether they have changed. After an error the old credentials stay
+    /// in use.
     pub fn reload(&self, now: SystemTime) -> Result<bool, Error> {
         let new = Credentials::load(&self.files)?;
         let current = self.current();
@@ -59,7 +63,8 @@ impl Keyring {
             return Ok(false);
         }
 
-        // An expiry hides the other faults. So if the chain in use has expired, it is verified at its last valid second.
+        // An expiry hides the other faults. So if the chain in use has expired, it is verified at its last
+        // valid second.
         let mut last_valid = now;
         for certificate in &current.credentials.certificates {
             if certificate.file == self.files.certificate {
@@ -67,7 +72,8 @@ impl Keyring {
             }
         }
 
-        // A fault that the old credentials have as well is accepted, or they could never be renewed. Wrong dates never are.
+        // A fault that the old credentials have as well is accepted, or they could never be renewed. Wrong
+        // dates never are.
         let faults = self.purpose.faults(&new, now);
         let old_faults = self.purpose.faults(&current.credentials, last_valid);
         if faults.iter().any(|fault| is_of_dates(fault) || !old_faults.contains(fault)) {
@@ -91,7 +97,8 @@ impl Keyring {
         self.current.read().servers[protocol as usize].clone()
     }
 
-    /// Returns the configuration of a client of this node's listeners. It has the own certificate only if they require one.
+    /// Returns the configuration of a client of this node's listeners. It has the own certificate only if
+    /// they require one.
     pub(crate) fn client_of_listeners(&self) -> Arc<ClientConfig> {
         let Credentials { certified, authorities, .. } = &self.current().credentials;
         let own = self.purpose.needs_client_certificates.then(|| certified.clone());
@@ -121,7 +128,8 @@ impl Current {
     }
 }
 
-/// Returns the configuration of a listener. With `is_optional` it also accepts clients that show no certificate.
+/// Returns the configuration of a listener. With `is_optional` it also accepts clients that show no
+/// certificate.
 fn server_config(
     protocol: Protocol,
     certified: &Arc<CertifiedKey>,
@@ -152,7 +160,8 @@ pub(crate) fn client_config(authorities: Arc<RootCertStore>, own: Option<Arc<Cer
     }
 }
 
-/// Returns the algorithms of TLS. The default prefers a key exchange on P-384, which takes longer than the rest of the handshake.
+/// Returns the algorithms of TLS. The default prefers a key exchange on P-384, which takes longer than the
+/// rest of the handshake.
 #[expect(deprecated, reason = "the provider with post-quantum algorithms takes minutes to build")]
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];

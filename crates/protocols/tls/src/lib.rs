@@ -3,12 +3,13 @@
 //! * [`Owner`]: the node or user that a certificate belongs to.
 //! * [`Files`], [`Credentials`]: certificate, key and CAs, as read from their files.
 //! * [`Keyring`]: the credentials in use; it loads changed files that are fit for their [`Purpose`].
-//! * [`Acceptor`], [`Dialer`], [`Client`]: handshakes of listeners, between nodes, and of the operator's commands.
+//! * [`Acceptor`], [`Dialer`], [`Client`]: handshakes of listeners, between nodes, and of the operator's
+//!   commands.
 //! * [`resolve`]: the addresses of a host, also while the name server is slow or down.
 //! * [`authority`]: issues certificates for clusters that have no CA of their own.
 //!
-//! `tenure` uses it for every listener, for the connections between nodes and for the operator's commands. A failed handshake ends
-//! one connection and is logged with its reason.
+//! `tenure` uses it for every listener, for the connections between nodes and for the operator's commands. A
+//! failed handshake ends one connection and is logged with its reason.
 
 mod acceptor;
 pub mod authority;

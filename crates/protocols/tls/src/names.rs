@@ -1,7 +1,8 @@
 //! Resolves host names in the background, and keeps the last addresses of each.
 //!
-//! A name server that is slow or down must not delay an election or an order. So a connection waits only briefly for a fresh
-//! answer, and then uses the previous one. Only the first look-up of a name can fail a connection.
+//! A name server that is slow or down must not delay an election or an order. So a connection waits only
+//! briefly for a fresh answer, and then uses the previous one. Only the first look-up of a name can fail a
+//! connection.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,8 +19,8 @@ use crate::limits::NAMES_MAX;
 static SYSTEM: LazyLock<Resolver> =
     LazyLock::new(|| Resolver::new(|address| Ok(address.to_socket_addrs()?.collect())));
 
-/// Returns the IP addresses of HOST:PORT. If the name was resolved before, and its look-up fails or takes longer than `wait`, it
-/// returns the previous answer.
+/// Returns the IP addresses of HOST:PORT. If the name was resolved before, and its look-up fails or takes
+/// longer than `wait`, it returns the previous answer.
 pub async fn resolve(address: &str, wait: Duration) -> io::Result<Vec<SocketAddr>> {
     SYSTEM.resolve(address, wait).await
 }
@@ -56,7 +57,8 @@ impl Resolver {
         let is_known = !name.borrow().addresses.is_empty();
         let answered = async { drop(name.wait_for(|name| name.running_since != Some(started)).await) };
 
-        // The wait counts from the start of the look-up, so one that hangs does not delay each later connection again.
+        // The wait counts from the start of the look-up, so one that hangs does not delay each later
+        // connection again.
         if is_known {
             let _ = timeout_at(started + wait, answered).await;
         } else {
@@ -70,7 +72,8 @@ impl Resolver {
         Ok(name.addresses.clone())
     }
 
-    /// Starts a look-up unless one is running. Returns a watch of the name's state, and the start of its look-up.
+    /// Starts a look-up unless one is running. Returns a watch of the name's state, and the start of its
+    /// look-up.
     fn start_look_up(&self, address: &str) -> io::Result<(watch::Receiver<Name>, Instant)> {
         let mut names = self.names.lock();
         if names.len() >= NAMES_MAX && !names.contains_key(address) {
@@ -86,7 +89,8 @@ impl Resolver {
         let started = Instant::now();
         name.send_modify(|name| name.running_since = Some(started));
 
-        // The look-up blocks, and gets a thread of its own. With `spawn_blocking` a stopping node would wait for it.
+        // The look-up blocks, and gets a thread of its own. With `spawn_blocking` a stopping node would wait
+        // for it.
         let look_up = self.look_up.clone();
         let address = address.to_owned();
         let result = name.clone();
@@ -102,7 +106,8 @@ impl Resolver {
 }
 
 impl Name {
-    /// Stores the answer of a look-up. A failure keeps the last addresses, and only the first failure in a row is logged.
+    /// Stores the answer of a look-up. A failure keeps the last addresses, and only the first failure in a
+    /// row is logged.
     fn record(&mut self, address: &str, answer: io::Result<Vec<SocketAddr>>) {
         self.running_since = None;
 
@@ -154,7 +159,8 @@ mod tests {
         // The second look-up has no answer yet, so the first one's is returned.
         assert_eq!(resolver.resolve(HOST, Duration::ZERO).await?, addresses(1));
 
-        // A call that can wait joins that look-up, and gets the new address. `biased` lets it begin to wait first.
+        // A call that can wait joins that look-up, and gets the new address. `biased` lets it begin to wait
+        // first.
         let late = async { answer.send(Ok(addresses(2))).unwrap() };
         let (resolved, ()) = tokio::join!(biased; resolver.resolve(HOST, LONG), late);
         assert_eq!(resolved?, addresses(2));

@@ -1,7 +1,8 @@
 //! Owner of a certificate: a node of the cluster, or a user.
 //!
-//! The certificate of node 3 has the DNS name `node-3.tenure.internal`, besides the addresses of the node. Any other certificate
-//! belongs to the user that its common name names. So a user's certificate never passes for that of a node.
+//! The certificate of node 3 has the DNS name `node-3.tenure.internal`, besides the addresses of the node.
+//! Any other certificate belongs to the user that its common name names. So a user's certificate never passes
+//! for that of a node.
 
 use std::fmt;
 

@@ -1,4 +1,5 @@
-//! Verifies a node's own certificate as its peers and clients do at their next handshake: chain, names, key usage, dates and owner.
+//! Verifies a node's own certificate as its peers and clients do at their next handshake: chain, names, key
+//! usage, dates and owner.
 //!
 //! Every set of files is checked. Open connections hide such a fault until a restart or an election.
 
@@ -30,8 +31,8 @@ const EXPIRED: &str = "the certificate or an intermediate one has expired; renew
 const NOT_YET_VALID: &str = "the certificate or an intermediate one is not valid yet; compare the clocks";
 
 impl Purpose {
-    /// Returns the causes for which a peer or a client refuses the certificate at this time, as messages for the operator. Empty if
-    /// all accept it.
+    /// Returns the causes for which a peer or a client refuses the certificate at this time, as messages for
+    /// the operator. Empty if all accept it.
     pub(crate) fn faults(&self, credentials: &Credentials, now: SystemTime) -> Vec<String> {
         let (own, intermediates) =
             credentials.certified.cert.split_first().expect("a file without one is refused");
@@ -48,14 +49,16 @@ impl Purpose {
         };
         let mut verified = as_server(&credentials.authorities);
 
-        // Clients can trust another CA than the one that signs their own certificates, such as a public one. Peers cannot.
+        // Clients can trust another CA than the one that signs their own certificates, such as a public one.
+        // Peers cannot.
         if self.node.is_none() && verified == Err(CertificateError::UnknownIssuer.into()) {
             verified = as_server(&roots_of_machine());
         }
         let mut faults = Vec::from_iter(verified.err().map(|error| cause(&error, "server")));
 
         if let Some(node) = self.node {
-            // A node that dials a peer shows the same certificate as a client. Both checks can find the same fault.
+            // A node that dials a peer shows the same certificate as a client. Both checks can find the same
+            // fault.
             let verifier =
                 WebPkiClientVerifier::builder_with_provider(Arc::clone(&credentials.authorities), provider());
             let verifier = verifier.build().expect("there is a CA, and no revocation list");
@@ -93,14 +96,16 @@ impl Purpose {
     }
 }
 
-/// Returns whether the fault is that a certificate has expired or is not valid yet. Other faults can hide behind it.
+/// Returns whether the fault is that a certificate has expired or is not valid yet. Other faults can hide
+/// behind it.
 pub(crate) fn is_of_dates(fault: &str) -> bool {
     [EXPIRED, NOT_YET_VALID].contains(&fault)
 }
 
 /// Checks the plain key usages, which OpenSSL reads and rustls does not.
 fn key_usage_fault(own: &[u8], intermediates: &[CertificateDer<'_>]) -> Option<String> {
-    // Returns the key usages, and whether it is a CA's certificate. `None` if it lists none, which allows all.
+    // Returns the key usages, and whether it is a CA's certificate. `None` if it lists none, which allows
+    // all.
     let usage_of = |certificate: &[u8]| {
         let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
         Some((*parsed.key_usage().ok()??.value, parsed.is_ca()))
@@ -129,7 +134,8 @@ fn roots_of_machine() -> RootCertStore {
     roots
 }
 
-/// Returns the message for a failed verification. `usage` is the role in which it was verified: `server` or `client`.
+/// Returns the message for a failed verification. `usage` is the role in which it was verified: `server` or
+/// `client`.
 fn cause(error: &Error, usage: &str) -> String {
     use CertificateError::*;
     match error {

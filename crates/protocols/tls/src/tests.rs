@@ -1,4 +1,5 @@
-//! Handshakes over loopback: every kind of wrong certificate at every protocol, optional TLS, and replaced files.
+//! Handshakes over loopback: every kind of wrong certificate at every protocol, optional TLS, and replaced
+//! files.
 
 use std::cell::Cell;
 use std::fs;
@@ -94,7 +95,8 @@ async fn connection() -> (TcpStream, TcpStream) {
     (client, listener.accept().await.unwrap().0)
 }
 
-/// Lets a client with these files connect, and returns the server's result: the owner of the certificate, or the reason of its refusal.
+/// Lets a client with these files connect, and returns the server's result: the owner of the certificate, or
+/// the reason of its refusal.
 async fn handshake_result(server: &Secured, own: Option<&Files>, trusted: &Path) -> String {
     let client = Client::load(trusted, own.map(|files| (files.certificate.as_path(), files.key.as_path())));
     let (ours, theirs) = connection().await;
@@ -142,7 +144,8 @@ async fn wrong_certificate_is_refused_with_reason() {
     }
 }
 
-/// Node 1 dials node 2. Each row has the certificate of the server that answers, and a part of the error if it must be refused.
+/// Node 1 dials node 2. Each row has the certificate of the server that answers, and a part of the error if
+/// it must be refused.
 #[tokio::test]
 async fn node_accepts_only_the_node_it_dials() {
     let (ours, other) = (Authority::new("ours"), Authority::new("other"));
@@ -216,8 +219,8 @@ async fn silent_client_is_disconnected() {
     assert_eq!(begun.elapsed().as_secs(), HANDSHAKE_TIMEOUT.as_secs());
 }
 
-/// Clients that send one byte and then nothing take all turns of the listener. A proper client must connect long before they
-/// time out.
+/// Clients that send one byte and then nothing take all turns of the listener. A proper client must connect
+/// long before they time out.
 #[tokio::test]
 async fn stalled_clients_let_others_connect() {
     let ours = Authority::new("ours");
@@ -287,8 +290,8 @@ fn keyring_of_node_1(files: &Files, host: &str) -> Keyring {
         .unwrap()
 }
 
-/// Each row has a new certificate for node 1 that peers or clients would refuse, and a part of the message. The old one must stay
-/// in use. `namesake` is another CA with the same name.
+/// Each row has a new certificate for node 1 that peers or clients would refuse, and a part of the message.
+/// The old one must stay in use. `namesake` is another CA with the same name.
 #[test]
 fn renewal_that_others_refuse_is_refused() {
     let (ours, other, now) = (Authority::new("ours"), Authority::new("other"), SystemTime::now());
@@ -313,8 +316,8 @@ fn renewal_that_others_refuse_is_refused() {
     }
 }
 
-/// The certificate in use has expired, is from an untrusted CA, and lacks the node's host. Its renewal still has the last
-/// two faults, and must be loaded all the same.
+/// The certificate in use has expired, is from an untrusted CA, and lacks the node's host. Its renewal still
+/// has the last two faults, and must be loaded all the same.
 #[test]
 fn known_fault_does_not_block_renewal() {
     let (ours, now) = (Authority::new("ours"), SystemTime::now());
@@ -339,8 +342,8 @@ fn joined_files_keep_every_certificate() {
     assert_eq!(Vec::from_iter(subjects), ["old", "new"]);
 }
 
-/// The second dialer trusts the server, but its own certificate is from another CA. With TLS 1.3 its handshake succeeds,
-/// and only the probe's read shows the refusal.
+/// The second dialer trusts the server, but its own certificate is from another CA. With TLS 1.3 its
+/// handshake succeeds, and only the probe's read shows the refusal.
 #[tokio::test]
 async fn probe_notices_refusal_of_own_certificate() {
     let (ours, other) = (Authority::new("ours"), Authority::new("other"));
@@ -352,8 +355,8 @@ async fn probe_notices_refusal_of_own_certificate() {
     assert!(refused.to_string().contains("the other end"), "{refused}");
 }
 
-/// Returns the keyring of node 1 with a chain of root, intermediate and own certificate. `change` gets the last two before they
-/// are signed. The intermediate one is valid for a day.
+/// Returns the keyring of node 1 with a chain of root, intermediate and own certificate. `change` gets the
+/// last two before they are signed. The intermediate one is valid for a day.
 fn with_intermediate(change: fn(&mut CertificateParams, &mut CertificateParams)) -> Keyring {
     let root = Authority::new("root");
     let issuer = Issuer::from_ca_cert_pem(&root.pair.certificate, KeyPair::from_pem(&root.pair.key).unwrap());

@@ -1,7 +1,9 @@
-//! The problems of the cluster itself: its quorum, its nodes, their versions, and nodes that do not belong to it.
+//! The problems of the cluster itself: its quorum, its nodes, their versions, and nodes that do not belong to
+//! it.
 //!
-//! The *view* is the diagnosis without its problems. Each problem has a code, a description, and the operator's next step. One that
-//! follows from another is marked with [`caused_by`], so that the operator sees the cause first.
+//! The *view* is the diagnosis without its problems. Each problem has a code, a description, and the
+//! operator's next step. One that follows from another is marked with [`caused_by`], so that the operator
+//! sees the cause first.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -82,8 +84,8 @@ fn slow_leader(view: &v1::Diagnosis) -> Vec<Problem> {
     symptoms.into_iter().map(problem).collect()
 }
 
-/// Returns the problem of a state that nears its capacity. A node that has just started may not know the smallest voter yet, so the
-/// lowest capacity counts.
+/// Returns the problem of a state that nears its capacity. A node that has just started may not know the
+/// smallest voter yet, so the lowest capacity counts.
 fn low_memory(view: &v1::Diagnosis) -> Option<Problem> {
     let reports = view.nodes.iter().filter_map(|node| node.status.as_ref()?.memory.as_ref());
     let memory = reports.min_by_key(|memory| (memory.capacity_bytes, Reverse(memory.state_bytes)))?;
@@ -130,7 +132,8 @@ fn tolerance(view: &v1::Diagnosis, of_nodes: &[Problem]) -> Option<Problem> {
     Some(caused_by(cause, problem))
 }
 
-/// Returns the problem of a cluster that has shrunk below the voters that tolerate a failure, unless an operator has accepted that.
+/// Returns the problem of a cluster that has shrunk below the voters that tolerate a failure, unless an
+/// operator has accepted that.
 fn too_few_voters(view: &v1::Diagnosis, voters: usize) -> Option<Problem> {
     if !leader(view)?.status.as_ref()?.lacks_voters {
         return None;
@@ -149,7 +152,8 @@ fn too_few_voters(view: &v1::Diagnosis, voters: usize) -> Option<Problem> {
     Some(Code::TooFewVoters.warning(what, next))
 }
 
-/// Returns the problems of a node that does not do its part. `is_serving` is whether the cluster as a whole commits.
+/// Returns the problems of a node that does not do its part. `is_serving` is whether the cluster as a whole
+/// commits.
 fn node_faults(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
     let v1::Member { name, api, peer, voter, .. } = node.member.clone().unwrap_or_default();
 
@@ -208,7 +212,8 @@ fn caused_by_first(problems: Vec<Problem>) -> Vec<Problem> {
     marked
 }
 
-/// Returns all problems of one node: its faults first, then its clock, its service, its disk space, a drain and its lag.
+/// Returns all problems of one node: its faults first, then its clock, its service, its disk space, a drain
+/// and its lag.
 fn node_problems(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
     let v1::Member { id, name, .. } = node.member.clone().unwrap_or_default();
     let status = node.status.clone().unwrap_or_default();
@@ -270,7 +275,8 @@ pub(crate) fn outsider(answer: &v1::StatusResponse, view: &v1::Diagnosis) -> Pro
     let v1::Member { id, name, api, .. } = sender(answer).cloned().unwrap_or_default();
     let fault = answer.node.as_ref().map_or("", |node| &node.fault);
 
-    // A node without a cluster id has an empty data directory. The member list shows whether it has lost its data, or is new.
+    // A node without a cluster id has an empty data directory. The member list shows whether it has lost its
+    // data, or is new.
     let problem = if !fault.is_empty() {
         Code::NodeOutOfService.critical(
             format!("{name} at {api} is out of service: {fault}"),

@@ -1,11 +1,13 @@
-//! The diagnosis of a cluster: the view of all nodes, the failure tolerance, and the problems with their next steps.
+//! The diagnosis of a cluster: the view of all nodes, the failure tolerance, and the problems with their next
+//! steps.
 //!
-//! [`diagnose`] is a pure function of the nodes' answers. A node collects them from its peers, and serves the result
-//! over gRPC and HTTP. The command line collects them from its endpoints, so it also works with nodes of older versions.
+//! [`diagnose`] is a pure function of the nodes' answers. A node collects them from its peers, and serves the
+//! result over gRPC and HTTP. The command line collects them from its endpoints, so it also works with nodes
+//! of older versions.
 //!
-//! In reading order: `survey` (the answers), `view` (the nodes and the quorum), `problem` (the codes), and the problems of the
-//! `cluster`, of `trading`, of [`security`] and of the nodes' `self_checks`. [`verdict`] says whether an account can trade, and
-//! [`limits`] has the thresholds.
+//! In reading order: `survey` (the answers), `view` (the nodes and the quorum), `problem` (the codes), and
+//! the problems of the `cluster`, of `trading`, of [`security`] and of the nodes' `self_checks`. [`verdict`]
+//! says whether an account can trade, and [`limits`] has the thresholds.
 
 mod cluster;
 pub mod limits;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-/// Timeout of a node's quorum round. With the time that it needs to answer, a diagnosis takes less than two seconds.
+/// Timeout of a node's quorum round. With the time that it needs to answer, a diagnosis takes less than two
+/// seconds.
 pub const QUORUM_WAIT: Duration = Duration::from_secs(1);
 
 /// Replication lag in log entries above which a follower is a problem.

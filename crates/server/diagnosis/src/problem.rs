@@ -1,9 +1,10 @@
-//! The codes of problems. A problem is one finding of a diagnosis: what is wrong with the cluster, and the operator's next step.
+//! The codes of problems. A problem is one finding of a diagnosis: what is wrong with the cluster, and the
+//! operator's next step.
 //!
 //! Programs match on the codes, so a code must never be renamed.
 //!
-//! `cargo xtask reference` writes `docs/problems.md` from the doc comments: the meaning, the severity unless it is a warning, and the
-//! next step. Each group of codes is one table there.
+//! `cargo xtask reference` writes `docs/problems.md` from the doc comments: the meaning, the severity unless
+//! it is a warning, and the next step. Each group of codes is one table there.
 
 use wire::v1::{Problem, Severity};
 
@@ -33,7 +34,8 @@ codes! {
         NotInitialized => "not_initialized",
         /// No node could confirm that it leads. Nothing can be committed.
         /// * Severity: critical
-        /// * Next: Start the nodes that are down, or recover. See docs/operations.md#two-of-three-nodes-are-lost.
+        /// * Next: Start the nodes that are down, or recover. See
+        ///   docs/operations.md#two-of-three-nodes-are-lost.
         NoQuorum => "no_quorum",
         /// There is a leader, but it has committed nothing for 3 s.
         /// * Severity: critical
@@ -73,11 +75,13 @@ codes! {
         /// A removed node is still running.
         /// * Next: Stop it.
         NodeRemoved => "node_removed",
-        /// A node's state differs from the majority's, its data went back in time, or its cluster was recovered without it.
+        /// A node's state differs from the majority's, its data went back in time, or its cluster was
+        /// recovered without it.
         /// * Severity: critical
         /// * Next: See docs/operations.md#replace-a-node.
         NodeOutOfService => "node_out_of_service",
-        /// A member runs on an empty data directory. It refuses `tenure init` until its cluster has not called it for 10 s.
+        /// A member runs on an empty data directory. It refuses `tenure init` until its cluster has not
+        /// called it for 10 s.
         /// * Severity: critical
         /// * Next: See docs/operations.md#replace-a-node.
         NodeDataLost => "node_data_lost",
@@ -93,7 +97,8 @@ codes! {
         /// * Severity: critical
         /// * Next: Free space. See docs/operations.md#a-disk-is-full.
         DiskLow => "disk_low",
-        /// The state takes 80 % of what the voter with the least memory can hold. At 100 % new data is refused.
+        /// The state takes 80 % of what the voter with the least memory can hold. At 100 % new data is
+        /// refused.
         /// * Severity: critical at 100 %
         /// * Next: Delete keys or state, or add memory. See docs/operations.md#memory-is-low.
         MemoryLow => "memory_low",
@@ -111,13 +116,16 @@ codes! {
         /// * Next: See docs/tls.md#renew-certificates.
         CertificateExpiring => "certificate_expiring",
         /// A node cannot load its TLS files, or peers or clients refuse its certificate.
-        /// * Next: Correct them before a restart, then `tenure cert reload`. See docs/tls.md#renew-certificates.
+        /// * Next: Correct them before a restart, then `tenure cert reload`. See
+        ///   docs/tls.md#renew-certificates.
         CertificateUnusable => "certificate_unusable",
         /// A node cannot open a new connection to a member that runs. The failure tolerance is lower by that.
         /// * Next: Check the certificates of both, and the firewall.
         PeerConnectionFailed => "peer_connection_failed",
-        /// A node would not start from its files, or its id, data directory, addresses or `[tls]` were edited since its start.
-        /// * Next: `tenure node check FILE`; undo the edit, or restart that node while the others are healthy.
+        /// A node would not start from its files, or its id, data directory, addresses or `[tls]` were edited
+        /// since its start.
+        /// * Next: `tenure node check FILE`; undo the edit, or restart that node while the others are
+        ///   healthy.
         RestartUnsafe => "restart_unsafe",
         /// A listener beyond loopback also serves clients without TLS.
         /// * Next: Set `tls.mode = "required"`.
@@ -125,7 +133,8 @@ codes! {
         /// All databases together have 100,000 keys. New ones are refused, except the leases of the desk.
         /// * Next: Delete keys, and move caches to a Redis server.
         KeyStoreFull => "key_store_full",
-        /// A node cannot read the URL of a receiver of notifications, or has failed three times in a row to deliver to it.
+        /// A node cannot read the URL of a receiver of notifications, or has failed three times in a row to
+        /// deliver to it.
         /// * Next: `tenure notify test`. See docs/notifications.md#when-a-receiver-fails.
         NotificationFailed => "notification_failed",
     }
@@ -140,14 +149,15 @@ codes! {
         /// A circuit breaker is not closed.
         /// * Next: `tenure breaker list`. See docs/exchanges.md#circuit-breaker.
         BreakerOpen => "breaker_open",
-        /// A trading block stops a gateway account, or a direct one with `reconciliation = true`, which needs `watch`. The
-        /// status lists no other direct accounts.
+        /// A trading block stops a gateway account, or a direct one with `reconciliation = true`, which needs
+        /// `watch`. The status lists no other direct accounts.
         /// * Next: It depends on the cause. See docs/reconciliation.md#what-a-fault-stops.
         AccountClosed => "account_closed",
         /// Trading blocks stop some symbols of an account. The problem names up to 10.
         /// * Next: It depends on the cause. See docs/reconciliation.md#what-a-fault-stops.
         SymbolsClosed => "symbols_closed",
-        /// Valid orders of an account have failed for 10 s, and not through a fault of their bot. The problem has the last reason.
+        /// Valid orders of an account have failed for 10 s, and not through a fault of their bot. The problem
+        /// has the last reason.
         /// * Next: Remove that reason. See docs/service-levels.md#orders-that-keep-failing.
         OrdersFailing => "orders_failing",
         /// An account has orders whose state at the exchange is unknown.
@@ -156,20 +166,22 @@ codes! {
         /// A balance at the exchange differs from the log.
         /// * Next: Settle the finding. See docs/positions.md#findings.
         BalanceDiffers => "balance_differs",
-        /// A futures position at the exchange differs from the log, or trades are lost. Only reducing orders pass in its symbol.
+        /// A futures position at the exchange differs from the log, or trades are lost. Only reducing orders
+        /// pass in its symbol.
         /// * Next: Settle the finding. See docs/positions.md#findings.
         PositionDiffers => "position_differs",
         /// The exchange has liquidated or deleveraged a position. Only reducing orders pass in its symbol.
         /// * Next: Accept the finding. See docs/positions.md#findings.
         PositionLiquidated => "position_liquidated",
         /// The store of orders or keys is full.
-        /// * Next: Cancel open orders, and use keys that begin with a timestamp. See docs/guarantees.md#orders.
+        /// * Next: Cancel open orders, and use keys that begin with a timestamp. See
+        ///   docs/guarantees.md#orders.
         OrderStoreFull => "order_store_full",
         /// A strategy has fewer standbys than its `standbys_min`. At most 20 are listed.
         /// * Next: Start the standby. See docs/standby.md#fit-standbys.
         StandbysMissing => "standbys_missing",
-        /// A strategy with `standbys_min` has a position or open orders, and no bot: its lease has been free for 30 s, or its bot
-        /// reports itself as stopped.
+        /// A strategy with `standbys_min` has a position or open orders, and no bot: its lease has been free
+        /// for 30 s, or its bot reports itself as stopped.
         /// * Next: Start the bot, or flatten. See docs/standby.md#when-no-bot-works.
         BotMissing => "bot_missing",
         /// Three grants of a strategy with `standbys_min` have failed or expired within five minutes.
@@ -178,9 +190,11 @@ codes! {
         /// The machine of a bot has not reached the exchange for 15 s.
         /// * Next: Check its network, or `tenure lease hand-over`.
         BotCutOff => "bot_cut_off",
-        /// A bot has ended before its state files held an order. Only exits of its strategy pass in that symbol.
+        /// A bot has ended before its state files held an order. Only exits of its strategy pass in that
+        /// symbol.
         /// * Severity: critical
-        /// * Next: Follow its `next`: the order may be the only stop of a position. See docs/state.md#unclaimed-orders.
+        /// * Next: Follow its `next`: the order may be the only stop of a position. See
+        ///   docs/state.md#unclaimed-orders.
         OrdersUnclaimed => "orders_unclaimed",
         /// The state files of a bot cannot be saved. Only its exits pass.
         /// * Next: Remove the cause. See docs/state.md#state-files.
@@ -188,10 +202,12 @@ codes! {
         /// The state of all leases, or of one, has reached 80 % of its limit.
         /// * Next: `tenure lease state delete`
         StateNearlyFull => "state_nearly_full",
-        /// A Redis client holds a key with the name of a strategy's lease outside database 0. At most 20 are listed.
+        /// A Redis client holds a key with the name of a strategy's lease outside database 0. At most 20 are
+        /// listed.
         /// * Next: Connect it to database 0. See docs/redis.md#lease-commands.
         LeaseInOtherDatabase => "lease_in_other_database",
-        /// A key that is no string has the name of a strategy's lease, so no bot can acquire it. At most 20 are listed.
+        /// A key that is no string has the name of a strategy's lease, so no bot can acquire it. At most 20
+        /// are listed.
         /// * Next: Stop the Redis client that writes it, and `DEL` it.
         LeaseOfWrongType => "lease_of_wrong_type",
         /// No node reaches an exchange.
@@ -208,7 +224,8 @@ codes! {
         ApiKeyUnusable => "api_key_unusable",
     }
 
-    // These arrive as text in the notes of a node. `NoteKind` and `RiskCode`, which make the notes, document them.
+    // These arrive as text in the notes of a node. `NoteKind` and `RiskCode`, which make the notes, document
+    // them.
     notes {
         VenueKindUnknown => "venue_kind_unknown",
         LossLimitReached => "loss_limit_reached",
@@ -241,7 +258,8 @@ codes! {
 }
 
 impl Code {
-    /// Returns the code with this name, or `None` if it is unknown: a node of a later version can report new codes.
+    /// Returns the code with this name, or `None` if it is unknown: a node of a later version can report new
+    /// codes.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|code| code.as_str() == name)
     }
@@ -254,7 +272,8 @@ impl Code {
         self.problem(Severity::Critical, what, next)
     }
 
-    /// Returns a problem with this code. `what` describes it for people, and `next` is the operator's next step.
+    /// Returns a problem with this code. `what` describes it for people, and `next` is the operator's next
+    /// step.
     pub(crate) fn problem(
         self,
         severity: Severity,
@@ -273,12 +292,14 @@ impl Code {
     }
 }
 
-/// Marks a problem as the consequence of another one. Tables then show only the cause, so that one outage is one row.
+/// Marks a problem as the consequence of another one. Tables then show only the cause, so that one outage is
+/// one row.
 pub(crate) fn caused_by(cause: Option<Code>, problem: Problem) -> Problem {
     Problem { caused_by: cause.map(|code| code.as_str().into()), ..problem }
 }
 
-/// Names the node, venue, account or scope that a problem concerns. Notifications recognise a problem by its code and this subject.
+/// Names the node, venue, account or scope that a problem concerns. Notifications recognise a problem by its
+/// code and this subject.
 pub(crate) fn about(subject: &str, problem: Problem) -> Problem {
     Problem { subject: subject.into(), ..problem }
 }

@@ -48,7 +48,8 @@ fn expiring_certificate(node: &str, certificate: &v1::Certificate, now_ms: i64) 
     Some(about(node, problem))
 }
 
-/// Returns the problem of a node that serves clients with and without TLS, as while a cluster is switched over.
+/// Returns the problem of a node that serves clients with and without TLS, as while a cluster is switched
+/// over.
 fn optional_tls(node: &v1::DiagnosedNode) -> Option<Problem> {
     let listeners = node.optional_tls.join(", ");
     if listeners.is_empty() {

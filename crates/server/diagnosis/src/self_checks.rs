@@ -1,5 +1,6 @@
-//! The problems that the nodes find in their checks of themselves: faults that do no harm until the next restart or election, such as
-//! a wrong certificate, or a peer to which no new connection can be opened. The API calls them `latent_faults`.
+//! The problems that the nodes find in their checks of themselves: faults that do no harm until the next
+//! restart or election, such as a wrong certificate, or a peer to which no new connection can be opened. The
+//! API calls them `latent_faults`.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +17,8 @@ pub(crate) fn confirmed(survey: &Survey, answer: &v1::StatusResponse) -> Vec<v1:
 
 /// Returns whether a fault is real. A connection that failed only because its peer was not running is none.
 fn is_confirmed(survey: &Survey, fault: &v1::LatentFault) -> bool {
-    // A refused TLS handshake always counts: the same certificate can keep that peer from answering the survey.
+    // A refused TLS handshake always counts: the same certificate can keep that peer from answering the
+    // survey.
     if fault.tls {
         return true;
     }

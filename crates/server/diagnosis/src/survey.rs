@@ -1,7 +1,7 @@
 //! [`Survey`]: the nodes' answers to a status request, and the choice between answers that differ.
 //!
-//! An answer is *proven* if its node has made a quorum round, which confirms the leader. The *newest* answer is that of the node which
-//! has applied the most of the log.
+//! An answer is *proven* if its node has made a quorum round, which confirms the leader. The *newest* answer
+//! is that of the node which has applied the most of the log.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +28,8 @@ impl Survey {
         self.members().iter().filter(|member| self.answer_of(member.id).is_none())
     }
 
-    /// Drops the state of trading from each answer but the newest of its cluster. The diagnosis uses no other.
+    /// Drops the state of trading from each answer but the newest of its cluster. The diagnosis uses no
+    /// other.
     pub fn drop_older_trading(&mut self) {
         self.answers.sort_by_key(|answer| Reverse(applied(answer)));
 
@@ -54,9 +55,11 @@ impl Survey {
         self.answers.extract_if(.., |answer| cluster_id(answer) != own_cluster).collect()
     }
 
-    /// Returns the id of the cluster to diagnose: the one with a confirmed leader, else the one with the most nodes.
+    /// Returns the id of the cluster to diagnose: the one with a confirmed leader, else the one with the most
+    /// nodes.
     fn main_cluster(&self) -> &str {
-        // The rank of a cluster: whether it has a confirmed leader, then the number of its nodes that have answered.
+        // The rank of a cluster: whether it has a confirmed leader, then the number of its nodes that have
+        // answered.
         let mut ranks: BTreeMap<&str, (bool, usize)> = BTreeMap::new();
         for answer in &self.answers {
             let (has_leader, nodes) = ranks.entry(cluster_id(answer)).or_default();
@@ -89,8 +92,8 @@ impl Survey {
         self.answer_of(self.proven()?.proven_leader?)
     }
 
-    /// Returns the answer of the node that has applied the most. Among equals it is one that still has the state of trading: see
-    /// [`Self::drop_older_trading`].
+    /// Returns the answer of the node that has applied the most. Among equals it is one that still has the
+    /// state of trading: see [`Self::drop_older_trading`].
     pub(crate) fn newest(&self) -> Option<&v1::StatusResponse> {
         self.answers.iter().max_by_key(|answer| (applied(answer), trading_rows(answer)))
     }

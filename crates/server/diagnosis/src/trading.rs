@@ -1,8 +1,10 @@
-//! The problems of trading: everything that stops orders or would stop them after a failover, and orders with an unknown outcome.
+//! The problems of trading: everything that stops orders or would stop them after a failover, and orders with
+//! an unknown outcome.
 //!
-//! The *view* is the diagnosis without its problems. A *trading block* (`Closure` in the API) is the reason why an account or a symbol
-//! takes no orders. A *route* (`Way`) is a node's connectivity to an exchange. A problem that follows from another is marked with
-//! [`caused_by`], so that one fault of an exchange does not look like many.
+//! The *view* is the diagnosis without its problems. A *trading block* (`Closure` in the API) is the reason
+//! why an account or a symbol takes no orders. A *route* (`Way`) is a node's connectivity to an exchange. A
+//! problem that follows from another is marked with [`caused_by`], so that one fault of an exchange does not
+//! look like many.
 
 use std::collections::BTreeMap;
 
@@ -80,7 +82,8 @@ impl<'a> Causes<'a> {
         self.exchanges_down.contains_key(venue).then_some(Code::ExchangeDown)
     }
 
-    /// Returns the fault that keeps the leader from reconciling an account: one of the cluster, or of the account's exchange.
+    /// Returns the fault that keeps the leader from reconciling an account: one of the cluster, or of the
+    /// account's exchange.
     fn of_exchange(&self, account: &str) -> Option<Code> {
         if self.view.leader.is_none() {
             return Some(Code::NoQuorum);
@@ -105,7 +108,8 @@ impl<'a> Causes<'a> {
         (block.code == BlockCause::Key.as_str()).then_some(Code::AccountClosed)
     }
 
-    /// Returns the fault behind a trading block of an account. Only a block that ends by reading the exchange has one.
+    /// Returns the fault behind a trading block of an account. Only a block that ends by reading the exchange
+    /// has one.
     fn of_block(&self, account: &str, block_code: &str) -> Option<Code> {
         let waiting_for_exchange = [BlockCause::TakeOver, BlockCause::Unread, BlockCause::UnresolvedOrder];
         if waiting_for_exchange.iter().any(|cause| cause.as_str() == block_code) {
@@ -115,7 +119,8 @@ impl<'a> Causes<'a> {
         }
     }
 
-    /// Returns the fault that keeps the leader from using an account: its API key, the cluster, or its exchange.
+    /// Returns the fault that keeps the leader from using an account: its API key, the cluster, or its
+    /// exchange.
     fn of_account(&self, account: &str) -> Option<Code> {
         self.refused_key(account).or_else(|| self.of_exchange(account))
     }
@@ -126,14 +131,16 @@ fn exchange_down(venue: &str, fault: &str) -> Problem {
     about(venue, Code::ExchangeDown.warning(format!("no node reaches {venue}: {fault}"), next))
 }
 
-/// Returns the problem of a full order store. All accounts share the store, so the first obstacle serves for all.
+/// Returns the problem of a full order store. All accounts share the store, so the first obstacle serves for
+/// all.
 fn full_store(view: &v1::Diagnosis) -> Option<Problem> {
     let mut obstacles = view.verdicts.iter().flat_map(|verdict| &verdict.obstacles);
     let obstacle = obstacles.find(|obstacle| obstacle.code == Code::OrderStoreFull.as_str())?;
     Some(Code::OrderStoreFull.warning(&obstacle.what, &obstacle.next))
 }
 
-/// Returns the problem of an account whose valid orders keep failing, with the text of the widest such obstacle.
+/// Returns the problem of an account whose valid orders keep failing, with the text of the widest such
+/// obstacle.
 fn failing_orders(verdict: &v1::Verdict, causes: &Causes<'_>) -> Option<Problem> {
     let v1::Verdict { account, obstacles, .. } = verdict;
     let mut failing = obstacles.iter().filter(|obstacle| obstacle.code == Code::OrdersFailing.as_str());
@@ -148,7 +155,8 @@ fn failing_orders(verdict: &v1::Verdict, causes: &Causes<'_>) -> Option<Problem>
     Some(caused_by(causes.of_account(account), about(account, problem)))
 }
 
-/// Returns the problems of one account: its own trading block, those of its symbols, and its unresolved orders.
+/// Returns the problems of one account: its own trading block, those of its symbols, and its unresolved
+/// orders.
 fn account_problems(state: &v1::GatewayAccount, causes: &Causes<'_>) -> Vec<Problem> {
     let v1::GatewayAccount { account, unresolved, closure: block, closed_symbols, reconciled: _ } = state;
     let mut problems = Vec::new();
@@ -191,8 +199,8 @@ pub(crate) fn named_symbols<'a>(symbols: impl Iterator<Item = &'a String>) -> St
     }
 }
 
-/// Returns the problem of a *finding*: a difference between the exchange and the log that an operator must settle. One with a
-/// symbol concerns a futures position, and any other a balance.
+/// Returns the problem of a *finding*: a difference between the exchange and the log that an operator must
+/// settle. One with a symbol concerns a futures position, and any other a balance.
 fn finding_problem(finding: &v1::Finding) -> Problem {
     let v1::Finding { id, account, since_ms, what, .. } = finding;
     let Some(symbol) = &finding.symbol else { return balance_difference(finding) };

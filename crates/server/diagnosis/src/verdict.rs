@@ -1,10 +1,12 @@
-//! The verdict: whether an account can trade, and if not, why. It is decided only here, so that all displays agree.
+//! The verdict: whether an account can trade, and if not, why. It is decided only here, so that all displays
+//! agree.
 //!
-//! An *obstacle* is a reason why valid orders of an account are refused, such as a kill switch or an open circuit breaker. It *stops*
-//! if it refuses every order that it concerns, and is *planned* if an operator has ordered it.
+//! An *obstacle* is a reason why valid orders of an account are refused, such as a kill switch or an open
+//! circuit breaker. It *stops* if it refuses every order that it concerns, and is *planned* if an operator
+//! has ordered it.
 //!
-//! Each node makes the verdicts from its state with [`of_state`]. A diagnosis takes the newest, and adds what only the answers of all
-//! nodes show: that the cluster commits nothing.
+//! Each node makes the verdicts from its state with [`of_state`]. A diagnosis takes the newest, and adds what
+//! only the answers of all nodes show: that the cluster commits nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -21,7 +23,8 @@ use crate::trading::{because, named_symbols};
 
 /// Returns the verdict of each account of the desk in a term.
 pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
-    // These are the same for all accounts: the subjects with a kill switch or a trading mode, and the exceeded loss limits.
+    // These are the same for all accounts: the subjects with a kill switch or a trading mode, and the
+    // exceeded loss limits.
     let switches = &state.trading().switches;
     let switched: BTreeSet<&Subject> = switches.kills.keys().chain(switches.modes.keys()).collect();
     let loss_limits: BTreeSet<&LimitKey> = state.exceeded_loss_limits().collect();
@@ -68,7 +71,8 @@ fn cluster_obstacle(diagnosis: &v1::Diagnosis) -> Option<v1::Obstacle> {
     }
 }
 
-/// Sets the state of a verdict from its obstacles. Puts those that stop the whole account first, and keeps at most [`OBSTACLES_MAX`].
+/// Sets the state of a verdict from its obstacles. Puts those that stop the whole account first, and keeps at
+/// most [`OBSTACLES_MAX`].
 pub fn decide(verdict: &mut v1::Verdict) {
     verdict.obstacles.sort_by_key(|obstacle| !stops_account(obstacle));
     verdict.obstacles.truncate(OBSTACLES_MAX);
@@ -112,7 +116,8 @@ impl<'a> AccountDesk<'a> {
             .collect()
     }
 
-    /// Returns the obstacle of an account on which no strategy can trade any symbol, although no single stop covers them all.
+    /// Returns the obstacle of an account on which no strategy can trade any symbol, although no single stop
+    /// covers them all.
     fn all_strategies_stopped(&self) -> Option<v1::Obstacle> {
         if self.strategies.is_empty() {
             return Some(stop(
@@ -203,8 +208,8 @@ impl<'a> AccountDesk<'a> {
         by_cause.into_values().map(obstacle).collect()
     }
 
-    /// Returns the obstacles from switches that cover a part of the account's orders, and from exceeded loss limits. It describes at
-    /// most [`OBSTACLES_MAX`]: a desk can have thousands of switches.
+    /// Returns the obstacles from switches that cover a part of the account's orders, and from exceeded loss
+    /// limits. It describes at most [`OBSTACLES_MAX`]: a desk can have thousands of switches.
     fn switches_and_limits(
         &self,
         switched: &BTreeSet<&Subject>,

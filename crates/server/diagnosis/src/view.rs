@@ -1,4 +1,5 @@
-//! Combines the answers of one cluster's nodes into its *view*: the nodes, the quorum, the failure tolerance and the state of trading.
+//! Combines the answers of one cluster's nodes into its *view*: the nodes, the quorum, the failure tolerance
+//! and the state of trading.
 //!
 //! A node counts as the leader only if a quorum round has confirmed it, never because it claims to lead.
 
@@ -46,7 +47,8 @@ fn failure_tolerance(nodes: &[v1::DiagnosedNode]) -> u32 {
     let mut voters: Vec<&v1::DiagnosedNode> = nodes.iter().filter(|node| is_voter(node)).collect();
     let quorum = voters.len() / 2 + 1;
 
-    // A node that has just failed still counts as up for some seconds, so it must also have answered: only then is its version known.
+    // A node that has just failed still counts as up for some seconds, so it must also have answered: only
+    // then is its version known.
     voters.retain(|node| node.version.is_some() && node.up != Some(false));
 
     // A voter that cannot open new connections may be of no use in the next election.
@@ -54,8 +56,8 @@ fn failure_tolerance(nodes: &[v1::DiagnosedNode]) -> u32 {
     u32::try_from(connected.saturating_sub(quorum)).unwrap_or(u32::MAX)
 }
 
-/// Returns the leader's notes about trading, or those of all nodes if no leader has answered. The others' are otherwise ignored: a
-/// deposed leader that is cut off still has notes, and they are stale.
+/// Returns the leader's notes about trading, or those of all nodes if no leader has answered. The others' are
+/// otherwise ignored: a deposed leader that is cut off still has notes, and they are stale.
 fn leader_notes(survey: &Survey) -> Vec<v1::TradingNote> {
     match survey.leader() {
         Some(leader) => leader.notes.clone(),
@@ -97,7 +99,8 @@ fn nodes(survey: &Survey) -> Vec<v1::DiagnosedNode> {
 
     let mut nodes: Vec<_> = members.into_values().map(|member| node(survey, member.clone())).collect();
 
-    // Only the leader's list proves that a node was removed. The node itself can still report that it is a voter.
+    // Only the leader's list proves that a node was removed. The node itself can still report that it is a
+    // voter.
     let removed = survey.leader().is_some();
     for sender in unlisted.into_values() {
         let member = v1::Member { voter: sender.voter && !removed, ..sender.clone() };
@@ -142,7 +145,8 @@ fn node(survey: &Survey, member: v1::Member) -> v1::DiagnosedNode {
     }
 }
 
-/// Returns the version of a node's program, and the newest feature level that it can read. `None` if the node does not answer.
+/// Returns the version of a node's program, and the newest feature level that it can read. `None` if the node
+/// does not answer.
 fn build(survey: &Survey, id: u64, answer: &v1::StatusResponse) -> Option<(String, u32)> {
     if let Some(status) = &answer.node {
         return Some((status.version.clone(), known_level(status.newest_level)));
@@ -158,7 +162,8 @@ fn known_level(level: u32) -> u32 {
     level.max(FeatureLevel::UNRECORDED.0)
 }
 
-/// Gives a trading block, the reason why it takes no orders, to exactly those accounts that are not reconciled.
+/// Gives a trading block, the reason why it takes no orders, to exactly those accounts that are not
+/// reconciled.
 fn with_block(account: v1::GatewayAccount) -> v1::GatewayAccount {
     if account.reconciled {
         return v1::GatewayAccount { closure: None, ..account };

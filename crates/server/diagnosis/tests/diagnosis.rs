@@ -110,7 +110,8 @@ fn older_peer_counts_as_reachable() {
     assert_eq!((codes(&mixed), mixed.failure_tolerance), (vec!["versions_differ"], 1));
 }
 
-/// All nodes can read a higher feature level than the cluster has. A node that does not answer may be too old for it.
+/// All nodes can read a higher feature level than the cluster has. A node that does not answer may be too old
+/// for it.
 #[test]
 fn upgrade_waits_for_silent_node() {
     let unfinished =
@@ -123,8 +124,8 @@ fn upgrade_waits_for_silent_node() {
     assert!(!codes(&one_down).contains(&"upgrade_unfinished"), "{one_down:?}");
 }
 
-/// The third answer is from a node of another cluster, from node 3 with an empty data directory, or from a new node 4. In each
-/// case member 3 counts as unreachable.
+/// The third answer is from a node of another cluster, from node 3 with an empty data directory, or from a
+/// new node 4. In each case member 3 counts as unreachable.
 #[test]
 fn outsider_is_no_voter() {
     for (id, cluster, code) in
@@ -145,7 +146,8 @@ fn running_removed_node_is_reported() {
     assert_eq!((codes(&removed), removed.failure_tolerance), (vec!["node_removed"], 1));
 }
 
-/// The lag of a follower and the clock difference from an exchange are no problem at their limits, and are one just above.
+/// The lag of a follower and the clock difference from an exchange are no problem at their limits, and are
+/// one just above.
 #[test]
 fn thresholds_hold_at_their_values() {
     for (excess, expected) in [(0, vec![]), (1, vec!["node_lagging", "exchange_clock_skew"])] {
@@ -202,8 +204,8 @@ fn closed_symbols_make_one_problem() {
     }
 }
 
-/// Each case has the applied index of the three nodes. A node's kill switch has that index as its serial, so the diagnosis shows
-/// whose state it has taken.
+/// Each case has the applied index of the three nodes. A node's kill switch has that index as its serial, so
+/// the diagnosis shows whose state it has taken.
 #[test]
 fn dropping_older_trading_changes_nothing() {
     for applied in [[1, 1, 1], [2, 1, 1], [1, 2, 2]] {
@@ -251,7 +253,8 @@ fn add_trading_account(answer: &mut v1::StatusResponse) {
         vec![v1::Verdict { account: "main".into(), venue: "sim".into(), state, obstacles: vec![] }];
 }
 
-/// No node has committed for 4 s, and the disk of node 2 hangs. The account would be trading by the log alone.
+/// No node has committed for 4 s, and the disk of node 2 hangs. The account would be trading by the log
+/// alone.
 #[test]
 fn cluster_without_commits_stops_accounts() {
     let hung = diagnose_with(|answers| {
@@ -274,8 +277,9 @@ fn stuck_node_is_named() {
     assert!(diagnosis.problems[0].what.starts_with("node3 "));
 }
 
-/// The breaker is open, and the account is not reconciled and has unresolved orders. If no node reaches the exchange, that is the
-/// cause of the six other problems: those three, and the three routes. If only one node fails, the exchange is not blamed.
+/// The breaker is open, and the account is not reconciled and has unresolved orders. If no node reaches the
+/// exchange, that is the cause of the six other problems: those three, and the three routes. If only one node
+/// fails, the exchange is not blamed.
 #[test]
 fn exchange_outage_is_one_row() {
     let with_faults = |failing_nodes: usize| {

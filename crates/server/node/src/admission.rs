@@ -1,5 +1,6 @@
-//! Limits the connections of a listener. At the limit it closes the oldest connection that has sent no request, or else refuses the
-//! new one. So idle connections neither use up the descriptors of the node nor lock out its clients.
+//! Limits the connections of a listener. At the limit it closes the oldest connection that has sent no
+//! request, or else refuses the new one. So idle connections neither use up the descriptors of the node nor
+//! lock out its clients.
 //!
 //! Each accepted socket passes through it. The limits follow from the number of file descriptors.
 

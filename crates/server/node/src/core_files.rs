@@ -1,6 +1,7 @@
 //! Core files: a node writes none, because they would hold passwords, keys and orders.
 //!
-//! It runs when a node starts. The hard limit stays: `prlimit --pid PID --core=unlimited` allows a core file again.
+//! It runs when a node starts. The hard limit stays: `prlimit --pid PID --core=unlimited` allows a core file
+//! again.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 

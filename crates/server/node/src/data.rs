@@ -1,7 +1,9 @@
-//! Opens the data directory of a node and recovers the replica in it: log, snapshots, state store and history index.
+//! Opens the data directory of a node and recovers the replica in it: log, snapshots, state store and history
+//! index.
 //!
-//! It runs once at start. Commands on a stopped node use the same log options. A directory that this user cannot write ends the
-//! process with exit code 78. Without its state store or history index the node starts all the same.
+//! It runs once at start. Commands on a stopped node use the same log options. A directory that this user
+//! cannot write ends the process with exit code 78. Without its state store or history index the node starts
+//! all the same.
 
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
@@ -95,7 +97,8 @@ fn state_store(path: &Path) -> Option<Box<dyn StateStore>> {
     }
 }
 
-/// Turns a lack of permission for the data directory into an error after which the supervisor does not restart.
+/// Turns a lack of permission for the data directory into an error after which the supervisor does not
+/// restart.
 fn unwritable(config: &Config, error: anyhow::Error) -> anyhow::Error {
     let is_refusal = |cause: &std::io::Error| {
         use std::io::ErrorKind::{NotADirectory, PermissionDenied, ReadOnlyFilesystem};

@@ -1,7 +1,8 @@
 //! The limits of connections, derived from the limit of open files (`LimitNOFILE`).
 //!
-//! Every connection needs a file descriptor. Without a free one the log could not start its next segment and no peer could connect.
-//! So a fixed number is reserved, and the clients of Redis, Sentinel and gRPC share the rest.
+//! Every connection needs a file descriptor. Without a free one the log could not start its next segment and
+//! no peer could connect. So a fixed number is reserved, and the clients of Redis, Sentinel and gRPC share
+//! the rest.
 //!
 //! It runs first when a node starts. With fewer than 2112 descriptors the node does not start.
 
@@ -23,7 +24,8 @@ const API_CONNECTIONS_MIN: usize = 384;
 /// Connections of each of the listeners for Redis, Sentinel and gRPC, if there are enough descriptors.
 const CLIENTS_MAX: usize = redis::limits::CONNECTIONS_MAX;
 
-/// Descriptors that no listener can take: for the log, other files, and the connections to peers and exchanges.
+/// Descriptors that no listener can take: for the log, other files, and the connections to peers and
+/// exchanges.
 const FILES: usize = 448;
 
 /// Descriptors that are not shared among clients: 2048.
@@ -34,13 +36,16 @@ const RESERVE: usize = FILES
     + http::limits::CONNECTIONS_MAX
     + 2 * REFUSALS_MAX;
 
-/// Smallest useful number of shared descriptors. With fewer the node refuses to start, because that is a configuration error.
+/// Smallest useful number of shared descriptors. With fewer the node refuses to start, because that is a
+/// configuration error.
 const SHARED_MIN: usize = 64;
 
-/// The Sentinel gets at least one eighth of the shared descriptors. Its clients disconnect soon, or keep one connection.
+/// The Sentinel gets at least one eighth of the shared descriptors. Its clients disconnect soon, or keep one
+/// connection.
 const SENTINEL_SHARE: usize = 8;
 
-/// The limit of open files that a node asks for. What its listeners do not need is left for files and exchanges.
+/// The limit of open files that a node asks for. What its listeners do not need is left for files and
+/// exchanges.
 const FILES_WANTED: u64 = 65_536;
 
 /// Maximum numbers of connections that depend on the limit of open files.
@@ -52,7 +57,8 @@ pub(crate) struct ConnectionLimits {
 }
 
 impl ConnectionLimits {
-    /// Raises the limit of open files as far as needed and possible, and returns the resulting connection limits.
+    /// Raises the limit of open files as far as needed and possible, and returns the resulting connection
+    /// limits.
     pub(crate) fn allowed() -> Result<Self> {
         let files = raise(FILES_WANTED)?;
         let limits @ Self { redis, sentinel, api } = Self::within(files).map_err(Error::msg)?;
@@ -108,7 +114,8 @@ pub(crate) fn check_hard_limit() -> Result<(), String> {
         .map_err(|why| format!("in this shell {why}"))
 }
 
-/// Raises the soft limit of open files to `wanted`, or to the hard limit if that is lower. Returns the resulting limit.
+/// Raises the soft limit of open files to `wanted`, or to the hard limit if that is lower. Returns the
+/// resulting limit.
 fn raise(wanted: u64) -> Result<u64> {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
 

@@ -1,8 +1,9 @@
 //! Connections to exchanges, and the gateway accounts with their API keys, as the config file has them. The
 //! controller sends orders through them.
 //!
-//! The file is read at the start and at each SIGHUP. A reload adds venues and accounts, and finds new keys. It must never change or
-//! remove what an account uses: the outcome of an order in flight can only be learned at the exchange that it went to.
+//! The file is read at the start and at each SIGHUP. A reload adds venues and accounts, and finds new keys.
+//! It must never change or remove what an account uses: the outcome of an order in flight can only be learned
+//! at the exchange that it went to.
 //!
 //! If a key cannot be read, the node logs an error and runs on: it does more than trade.
 
@@ -63,8 +64,9 @@ impl Exchanges {
         Ok(Self(Mutex::new(opened)))
     }
 
-    /// Adds the new venues and accounts of `config`, and returns the keys that differ from those in use. After an error nothing has
-    /// changed. It reads files, without holding the lock; only one reload may run at a time.
+    /// Adds the new venues and accounts of `config`, and returns the keys that differ from those in use.
+    /// After an error nothing has changed. It reads files, without holding the lock; only one reload may run
+    /// at a time.
     pub(crate) fn reload(&self, config: &Config) -> Result<BTreeMap<AccountId, NewKey>> {
         let mut opened = self.opened().clone();
         let new_keys = opened.load(&config.venues, &config.accounts)?;
@@ -208,7 +210,8 @@ pub fn needs_restart(old: &Config, new: &Config) -> Vec<String> {
     BTreeSet::from_iter(old.accounts.iter().filter_map(edit)).into_iter().collect()
 }
 
-/// Returns the edit by which the tables of a file differ from an account in use and its venue. Another key is no such edit.
+/// Returns the edit by which the tables of a file differ from an account in use and its venue. Another key is
+/// no such edit.
 fn edit_for_restart(
     name: &str,
     account: &exchange::Account,
@@ -226,7 +229,8 @@ fn edit_for_restart(
     }
 }
 
-/// Returns the exchange at these addresses, with the adapter of the venue's kind, behind the venue's proxy if it has one.
+/// Returns the exchange at these addresses, with the adapter of the venue's kind, behind the venue's proxy if
+/// it has one.
 pub fn transport(venue: &exchange::Venue, endpoints: Endpoints) -> Result<Arc<dyn Venue>> {
     let proxy = venue.proxy().map_err(Error::msg)?;
     let proxy = proxy.map(|endpoint| Proxy { endpoint, login: venue.proxy_login.clone() });

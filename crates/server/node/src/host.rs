@@ -1,8 +1,8 @@
-//! The real environment that the library crates receive: clocks, random numbers, sockets, threads and the crash handler. Tests
-//! and the simulation pass in others.
+//! The real environment that the library crates receive: clocks, random numbers, sockets, threads and the
+//! crash handler. Tests and the simulation pass in others.
 //!
-//! A library that cannot continue calls `crash`, which aborts the process, and the supervisor restarts it. A connection that
-//! cannot be accepted is logged, and the listener stays open.
+//! A library that cannot continue calls `crash`, which aborts the process, and the supervisor restarts it. A
+//! connection that cannot be accepted is logged, and the listener stays open.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io;
@@ -25,8 +25,9 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::logging;
 
-/// Environment variable for tests that need days of log time. It names a file with the number of milliseconds by which the nodes'
-/// monotonic clocks are ahead. A node that listens beyond loopback refuses to start with it: every lease would expire early.
+/// Environment variable for tests that need days of log time. It names a file with the number of milliseconds
+/// by which the nodes' monotonic clocks are ahead. A node that listens beyond loopback refuses to start with
+/// it: every lease would expire early.
 pub const TEST_STOPWATCH: &str = "TENURE_TEST_STOPWATCH";
 
 const TEST_STOPWATCH_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -64,9 +65,9 @@ pub fn follow_test_stopwatch(file: PathBuf) -> io::Result<()> {
     std::thread::Builder::new().name("test stopwatch".into()).spawn(follow).map(drop)
 }
 
-/// Environment variable for tests that crash nodes while they send orders. It names a file with the name of a [`Step`]. The node
-/// that reaches this step removes the file and aborts, or hangs forever if the file says `hang STEP`. A node that listens beyond
-/// loopback refuses to start with it.
+/// Environment variable for tests that crash nodes while they send orders. It names a file with the name of a
+/// [`Step`]. The node that reaches this step removes the file and aborts, or hangs forever if the file says
+/// `hang STEP`. A node that listens beyond loopback refuses to start with it.
 pub const TEST_CRASH: &str = "TENURE_TEST_CRASH";
 
 /// Returns the observer that crashes the node for [`TEST_CRASH`]. Without that variable it does nothing.
@@ -119,7 +120,8 @@ pub fn wall_ms() -> i64 {
     SystemClock.wall_ms()
 }
 
-/// Returns the CPU time of this thread. Scripts are limited by it, so that load of other processes does not count.
+/// Returns the CPU time of this thread. Scripts are limited by it, so that load of other processes does not
+/// count.
 pub fn thread_time() -> Duration {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     Duration::try_from(time).unwrap_or_default()
@@ -193,7 +195,8 @@ pub(crate) fn crash_on_panic() {
     }));
 }
 
-/// Makes the kernel kill this process when its parent exits for any reason. Fails if `parent` has already exited.
+/// Makes the kernel kill this process when its parent exits for any reason. Fails if `parent` has already
+/// exited.
 pub fn end_with_parent(parent: u32) -> io::Result<()> {
     rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
     // The parent may have exited before the call above.
@@ -205,8 +208,9 @@ pub fn end_with_parent(parent: u32) -> io::Result<()> {
     }
 }
 
-/// Idle time before the first TCP keepalive probe, as in Redis. A client whose machine vanished is disconnected after this time
-/// and three probes. Until then it would still receive elements that it waits for.
+/// Idle time before the first TCP keepalive probe, as in Redis. A client whose machine vanished is
+/// disconnected after this time and three probes. Until then it would still receive elements that it waits
+/// for.
 const CLIENT_IDLE_MAX: Duration = Duration::from_secs(300);
 
 /// Turns TCP keepalive on: three probes, spread over another [`CLIENT_IDLE_MAX`].
@@ -217,8 +221,8 @@ fn keep_alive(socket: &TcpStream) -> io::Result<()> {
     Ok(sockopt::set_tcp_keepcnt(socket, 3)?)
 }
 
-/// Accepts connections. After an error of one connection, or with too many open files, it pauses and continues: such an error
-/// must not close the listener.
+/// Accepts connections. After an error of one connection, or with too many open files, it pauses and
+/// continues: such an error must not close the listener.
 pub fn accept(listener: TcpListener) -> impl Stream<Item = io::Result<TcpStream>> + Send + Unpin {
     let accepted = futures_util::stream::unfold(listener, |listener| async move {
         loop {

@@ -1,4 +1,5 @@
-//! The connections that a listener passes to its server: within the connection limit, and after their TLS handshake.
+//! The connections that a listener passes to its server: within the connection limit, and after their TLS
+//! handshake.
 //!
 //! A connection that is refused or fails is left out, so the streams have no errors.
 

@@ -1,11 +1,11 @@
-//! One node in the foreground (`tenure node`): opens the data directory, serves all listeners, and drains on SIGTERM (graceful
-//! shutdown). The crate `tenure` runs it for systemd, for `tenure dev` or for an operator.
+//! One node in the foreground (`tenure node`): opens the data directory, serves all listeners, and drains on
+//! SIGTERM (graceful shutdown). The crate `tenure` runs it for systemd, for `tenure dev` or for an operator.
 //!
-//! A wrong configuration ends it with exit code 78, which systemd does not restart. Any other failure ends the process, and the
-//! supervisor starts it again.
+//! A wrong configuration ends it with exit code 78, which systemd does not restart. Any other failure ends
+//! the process, and the supervisor starts it again.
 //!
-//! `data.rs` opens the data directory, `listeners.rs` binds the ports, and `servers.rs` serves and drains them. [`host`] has the clocks,
-//! random numbers, sockets and threads that the other library crates receive.
+//! `data.rs` opens the data directory, `listeners.rs` binds the ports, and `servers.rs` serves and drains
+//! them. [`host`] has the clocks, random numbers, sockets and threads that the other library crates receive.
 
 mod admission;
 pub mod config;
@@ -92,8 +92,8 @@ pub fn run(file: &Path) -> Result<()> {
     served
 }
 
-/// Recovers the node, serves it until a signal arrives, and drains it. The main thread runs Raft, the peers and gRPC: to wake
-/// another thread costs more than a gRPC request.
+/// Recovers the node, serves it until a signal arrives, and drains it. The main thread runs Raft, the peers
+/// and gRPC: to wake another thread costs more than a gRPC request.
 async fn serve(config: Config, file: &Path) -> Result<()> {
     // Without a handler, a SIGHUP during the recovery would end the process.
     let hangup = signal(SignalKind::hangup())?;
@@ -156,8 +156,8 @@ async fn reload(file: &Path, servers: &Servers) -> Result<()> {
     Ok(())
 }
 
-/// Turns an error that only a change of the file can fix into one after which the supervisor does not restart. An unknown host
-/// name is not such an error: it may resolve later.
+/// Turns an error that only a change of the file can fix into one after which the supervisor does not
+/// restart. An unknown host name is not such an error: it may resolve later.
 fn misconfigured(error: ConfigError) -> anyhow::Error {
     if matches!(error, ConfigError::UnknownHost { .. }) {
         return error.into();

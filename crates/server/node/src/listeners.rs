@@ -12,8 +12,9 @@ use tokio::runtime::{Builder, Handle};
 
 use crate::config::{Config, Listener};
 
-/// Length of the queue of connections that are not accepted yet. After the loss of a node all its clients connect at once, and
-/// one that finds the queue full retries only a second later. The kernel has its own limit as well.
+/// Length of the queue of connections that are not accepted yet. After the loss of a node all its clients
+/// connect at once, and one that finds the queue full retries only a second later. The kernel has its own
+/// limit as well.
 const BACKLOG: u32 = 4096;
 
 /// Bound ports, which refuse connections until [`Sockets::listen`].
@@ -65,7 +66,8 @@ impl Sockets {
     }
 }
 
-/// Starts a thread with its own runtime for work that takes long, or must be done while the main thread is busy.
+/// Starts a thread with its own runtime for work that takes long, or must be done while the main thread is
+/// busy.
 pub(super) fn start_runtime(name: &str) -> Result<Handle> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let handle = runtime.handle().clone();

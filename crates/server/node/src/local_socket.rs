@@ -1,8 +1,8 @@
 //! A Unix socket that serves gRPC to root and to the node's own user, without TLS.
 //! It still works when all certificates have expired.
 //!
-//! It is opened with the other listeners. `tenure --endpoints unix:PATH …` connects to it. Without it the node runs all the same,
-//! and logs why.
+//! It is opened with the other listeners. `tenure --endpoints unix:PATH …` connects to it. Without it the
+//! node runs all the same, and logs why.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -37,8 +37,8 @@ impl Drop for Socket {
 /// Pause after a connection that could not be accepted.
 const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// Opens the socket in the directory that systemd made for the service (`RuntimeDirectory=`), or else in the data directory. Both
-/// are closed to other users.
+/// Opens the socket in the directory that systemd made for the service (`RuntimeDirectory=`), or else in the
+/// data directory. Both are closed to other users.
 pub(crate) fn open(data: &Path) -> BoxStream<'static, io::Result<Accepted>> {
     let directory = std::env::var_os("RUNTIME_DIRECTORY").map_or_else(|| data.to_owned(), PathBuf::from);
     let path = directory.join(NAME);

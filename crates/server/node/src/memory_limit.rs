@@ -1,4 +1,5 @@
-//! Finds the memory that this process may use: the least of what its machine, its control groups and its resource limits allow.
+//! Finds the memory that this process may use: the least of what its machine, its control groups and its
+//! resource limits allow.
 
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -9,15 +10,15 @@ use rustix::process::{Resource, getrlimit};
 
 const CONTROL_GROUPS: &str = "/sys/fs/cgroup";
 
-/// Resource limits count addresses, also unused ones: the stacks of threads, and the rest of the allocator's last arena.
-/// The limit of all addresses counts the program's code too.
+/// Resource limits count addresses, also unused ones: the stacks of threads, and the rest of the allocator's
+/// last arena. The limit of all addresses counts the program's code too.
 const RESERVED_BYTES: [(Resource, u64); 2] = [(Resource::Data, 128 << 20), (Resource::As, 256 << 20)];
 
 /// The C library's setting for the number of its arenas. It reads it only at the start of a process.
 const ARENAS_MAX: &str = "MALLOC_ARENA_MAX";
 
-/// Replaces this process by one whose C library has one arena, if its addresses are limited. Otherwise each thread reserves 64 MiB
-/// of them, and an empty node uses up 1 GiB.
+/// Replaces this process by one whose C library has one arena, if its addresses are limited. Otherwise each
+/// thread reserves 64 MiB of them, and an empty node uses up 1 GiB.
 pub(crate) fn spare_addresses() -> io::Result<()> {
     if getrlimit(Resource::As).current.is_none() || env::var_os(ARENAS_MAX).is_some() {
         return Ok(());
@@ -48,8 +49,8 @@ fn total_in(meminfo: &str) -> Option<u64> {
     Some(kibibytes << 10)
 }
 
-/// Returns the files with the memory limits of the control groups in `/proc/self/cgroup`, and of the groups above them. In a container
-/// only the root may exist.
+/// Returns the files with the memory limits of the control groups in `/proc/self/cgroup`, and of the groups
+/// above them. In a container only the root may exist.
 fn limit_files(groups: &str) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for line in groups.lines() {

@@ -1,7 +1,8 @@
-//! Runs the crate `notify` on a thread of its own, and gives it the diagnosis, the peers, the disk and the network.
+//! Runs the crate `notify` on a thread of its own, and gives it the diagnosis, the peers, the disk and the
+//! network.
 //!
-//! Nothing here can stop the node: a URL that cannot be read is a problem in the status, and a ledger that cannot be read or written
-//! only repeats messages.
+//! Nothing here can stop the node: a URL that cannot be read is a problem in the status, and a ledger that
+//! cannot be read or written only repeats messages.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -33,7 +34,8 @@ pub(crate) struct Notifications {
 /// The node's implementation of [`notify::Host`].
 struct NotifierHost {
     replica: Replica,
-    /// Set at the start. The diagnosis includes the notifier's own warnings, so it cannot exist before the notifier.
+    /// Set at the start. The diagnosis includes the notifier's own warnings, so it cannot exist before the
+    /// notifier.
     cluster: OnceLock<Cluster>,
     new_strategies: Mutex<NewStrategies>,
     data: PathBuf,
@@ -108,7 +110,8 @@ impl notify::Host for NotifierHost {
             let answer = cluster.diagnose(tonic::Request::new(v1::DiagnoseRequest {})).await;
             let mut view = answer.ok().and_then(|answer| answer.into_inner().diagnosis).unwrap_or_default();
 
-            // A strategy whose bots are still being installed has no standby yet, and the operator knows that.
+            // A strategy whose bots are still being installed has no standby yet, and the operator knows
+            // that.
             let mut new_strategies = self.new_strategies.lock();
             new_strategies.remove_expected(
                 &mut view.problems,

@@ -11,8 +11,8 @@ use venue::Endpoint;
 use venue::connect::first_to_connect;
 use venue::limits::NEXT_ADDRESS_DELAY;
 
-/// Time for which a connection waits for the name server, if the name was resolved before. Exchanges change their addresses often,
-/// so a fresh one is worth a quarter of the timeout for a connection.
+/// Time for which a connection waits for the name server, if the name was resolved before. Exchanges change
+/// their addresses often, so a fresh one is worth a quarter of the timeout for a connection.
 const LOOK_UP_WAIT: Duration = Duration::from_millis(500);
 
 /// Connects to the first IP address of the host that answers.

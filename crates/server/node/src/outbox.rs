@@ -1,7 +1,8 @@
-//! A bounded queue of messages with a thread that delivers them, so that a receiver that stalls never blocks the node.
+//! A bounded queue of messages with a thread that delivers them, so that a receiver that stalls never blocks
+//! the node.
 //!
-//! Standard error and the socket of systemd each have one. A message that does not fit or cannot be delivered is dropped and
-//! counted.
+//! Standard error and the socket of systemd each have one. A message that does not fit or cannot be delivered
+//! is dropped and counted.
 
 use std::collections::VecDeque;
 use std::io;
@@ -14,7 +15,8 @@ const QUEUED_BYTES_MAX: usize = 4 << 20;
 /// Time for the queued messages when the process ends. A receiver that works takes them within milliseconds.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Pause after the last queued message. To wake the thread for each line of each order would cost more than to write it.
+/// Pause after the last queued message. To wake the thread for each line of each order would cost more than
+/// to write it.
 const GATHER_PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) struct Outbox {

@@ -1,7 +1,7 @@
 //! Finds the causes for which a node would not start, without starting it and without changing anything.
 //!
-//! It runs before a start, for `tenure node check`, and in the self-checks of a running node. It does not read the log or the
-//! snapshots. An error names the setting and the correction.
+//! It runs before a start, for `tenure node check`, and in the self-checks of a running node. It does not
+//! read the log or the snapshots. An error names the setting and the correction.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -11,7 +11,8 @@ use store::{Identity, RealDisk};
 use crate::config::{Config, Listener};
 use crate::{descriptors, listeners, logging, otlp};
 
-/// Checks the disk, the owner of the data, the passwords, the limit of open files and the addresses. Returns warnings.
+/// Checks the disk, the owner of the data, the passwords, the limit of open files and the addresses. Returns
+/// warnings.
 pub fn check_start(config: &Config) -> Result<Vec<String>, String> {
     check_files(config)?;
     descriptors::check_hard_limit()?;
@@ -52,7 +53,8 @@ pub fn check_start(config: &Config) -> Result<Vec<String>, String> {
     Ok(warnings)
 }
 
-/// Checks that a node which runs with `running` would start from `file` again, as the same member at the same addresses.
+/// Checks that a node which runs with `running` would start from `file` again, as the same member at the same
+/// addresses.
 pub(crate) fn check_restart(file: &Path, running: &Config, is_member: bool) -> Result<(), String> {
     let config = Config::load(file).map_err(describe)?;
     if let Some(setting) = changed_setting(running, &config) {

@@ -1,6 +1,8 @@
-//! Takes the samples for charts on a thread of their own, and keeps them in the file `samples` of the data directory.
+//! Takes the samples for charts on a thread of their own, and keeps them in the file `samples` of the data
+//! directory.
 //!
-//! The file is only a cache. It is never synced and in no backup, and a missing or damaged one must never stop the node.
+//! The file is only a cache. It is never synced and in no backup, and a missing or damaged one must never
+//! stop the node.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -18,7 +20,8 @@ use crate::listeners::start_runtime;
 
 const FILE: &str = "samples";
 
-/// Time between two writes of the file. After a restart the other nodes supply the samples since the last one.
+/// Time between two writes of the file. After a restart the other nodes supply the samples since the last
+/// one.
 const SAVE_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(crate) fn start(replica: &Replica, data: &Path) -> Result<()> {

@@ -1,7 +1,9 @@
-//! TLS of a node: the certificates of its file, the acceptor of each listener, and the dialer for the other nodes.
+//! TLS of a node: the certificates of its file, the acceptor of each listener, and the dialer for the other
+//! nodes.
 //!
-//! The files are read at the start; a wrong file is an error of the configuration. Afterwards replaced files take effect by
-//! themselves. If they are wrong, the node keeps the old certificates, and the self-checks report the fault.
+//! The files are read at the start; a wrong file is an error of the configuration. Afterwards replaced files
+//! take effect by themselves. If they are wrong, the node keeps the old certificates, and the self-checks
+//! report the fault.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -55,8 +57,8 @@ impl Security {
         Ok(Self { settings, clients: Some(clients), peers: peers.map(Arc::new), half_open, operator: None })
     }
 
-    /// Returns the acceptor of a listener. Handshakes run on `runtime`, except those that must not wait for many others: of the other
-    /// nodes, and of health checks.
+    /// Returns the acceptor of a listener. Handshakes run on `runtime`, except those that must not wait for
+    /// many others: of the other nodes, and of health checks.
     pub fn acceptor(&self, listener: Listener, runtime: &Handle) -> Acceptor {
         let keyring = if listener == Listener::Peer { self.for_peers() } else { self.clients.clone() };
         let Some(keyring) = keyring else { return Acceptor::plain() };
@@ -135,7 +137,8 @@ fn describe(error: tls::Error) -> String {
     format!("{:#}", anyhow::Error::from(error))
 }
 
-/// Returns the advertised hosts of the listeners for clients with TLS. A node on the network may leave unused ones on loopback.
+/// Returns the advertised hosts of the listeners for clients with TLS. A node on the network may leave unused
+/// ones on loopback.
 fn hosts_for_clients(config: &Config) -> Vec<String> {
     let is_local =
         |listener| host(&config.advertise(listener)).parse().is_ok_and(|ip: IpAddr| ip.is_loopback());

@@ -1,5 +1,5 @@
-//! Finds faults that do no harm until the next restart or election: in the node's certificates, in its other files, and in new
-//! connections to its peers. Open connections and loaded files hide them.
+//! Finds faults that do no harm until the next restart or election: in the node's certificates, in its other
+//! files, and in new connections to its peers. Open connections and loaded files hide them.
 //!
 //! The status of the node lists the results. A fault is logged once.
 

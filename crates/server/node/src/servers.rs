@@ -1,7 +1,8 @@
 //! The servers of a node: gRPC, peers, Redis, Sentinel and HTTP, and the controller of orders.
 //!
-//! They start once the node has recovered, and are drained on a signal. A drain answers every request that was read. It takes at
-//! most [`STOP_TIMEOUT`]; the rest is then abandoned as in a crash, which loses nothing acknowledged.
+//! They start once the node has recovered, and are drained on a signal. A drain answers every request that
+//! was read. It takes at most [`STOP_TIMEOUT`]; the rest is then abandoned as in a crash, which loses nothing
+//! acknowledged.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,11 +36,12 @@ use crate::otlp::Exporters;
 use crate::security::Security;
 use crate::self_checks::SelfChecks;
 
-/// Time for clients to close their connections after a drain, before they are closed here. All requests that were read have been
-/// answered by then.
+/// Time for clients to close their connections after a drain, before they are closed here. All requests that
+/// were read have been answered by then.
 const STOP_GRACE: Duration = Duration::from_secs(5);
 
-/// Limit of a planned stop, shorter than that of the supervisor (`TimeoutStopSec` in `deploy/tenure.service`).
+/// Limit of a planned stop, shorter than that of the supervisor (`TimeoutStopSec` in
+/// `deploy/tenure.service`).
 const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Passwords of the Redis protocol. None: clients need no password.
@@ -214,7 +216,8 @@ impl Servers {
         })
     }
 
-    /// Applies the settings of a reloaded file that need no restart. A new API key is used as soon as the exchange has confirmed it.
+    /// Applies the settings of a reloaded file that need no restart. A new API key is used as soon as the
+    /// exchange has confirmed it.
     pub(crate) async fn reload(&self, config: &Config) -> Result<()> {
         self.notifications.reload(config);
 
@@ -228,8 +231,8 @@ impl Servers {
         Ok(())
     }
 
-    /// Transfers leadership first, so that the new leader answers the pending requests. Then closes the listeners, each after its
-    /// last answer, then Raft.
+    /// Transfers leadership first, so that the new leader answers the pending requests. Then closes the
+    /// listeners, each after its last answer, then Raft.
     pub(crate) async fn drain(self) {
         let stopping = async {
             tokio::join!(self.replica.drain(), self.notifications.stop());

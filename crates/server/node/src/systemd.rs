@@ -1,7 +1,7 @@
 //! Reports the state of a node to systemd (`Type=notify`): recovery, readiness, role, watchdog and stop.
 //!
-//! Without `NOTIFY_SOCKET` in the environment, as under `tenure dev`, it does nothing. A report that cannot be sent is logged and
-//! never stops the node: systemd then acts on its own timeouts.
+//! Without `NOTIFY_SOCKET` in the environment, as under `tenure dev`, it does nothing. A report that cannot
+//! be sent is logged and never stops the node: systemd then acts on its own timeouts.
 
 use std::io;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -20,10 +20,12 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 /// itself need less.
 const PROGRESS_BYTES_MIN: u64 = 64 << 10;
 
-/// Time that a recovery gets from its last progress on. It must cover the phases that only compute, such as decoding a snapshot.
+/// Time that a recovery gets from its last progress on. It must cover the phases that only compute, such as
+/// decoding a snapshot.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Pause after which the role is compared again. Most changes are noticed at once; the loss of the quorum is not.
+/// Pause after which the role is compared again. Most changes are noticed at once; the loss of the quorum is
+/// not.
 const ROLE_INTERVAL: Duration = Duration::from_secs(1);
 
 fn is_supervised() -> bool {

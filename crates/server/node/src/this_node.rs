@@ -79,7 +79,8 @@ fn note_to_wire(Note { kind, what, next, account, subject }: Note) -> v1::Tradin
     v1::TradingNote { is_warning: kind.is_warning(), code: kind.code().into(), what, next, account, subject }
 }
 
-/// Returns the note about the commands that were refused lately, if there are any. They are a closed list, so it is short.
+/// Returns the note about the commands that were refused lately, if there are any. They are a closed list, so
+/// it is short.
 fn refused_writes_note(recent: &[RefusalCount]) -> Option<v1::TradingNote> {
     if recent.is_empty() {
         return None;

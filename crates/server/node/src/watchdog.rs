@@ -1,5 +1,6 @@
-//! Watchdog: aborts the process when its main thread hangs for 20 s. Raft runs on that thread, and the other threads would still
-//! report a healthy node. The supervisor then restarts it. The watchdog starts once the node has recovered its data.
+//! Watchdog: aborts the process when its main thread hangs for 20 s. Raft runs on that thread, and the other
+//! threads would still report a healthy node. The supervisor then restarts it. The watchdog starts once the
+//! node has recovered its data.
 //!
 //! While the main thread works, systemd's watchdog gets heartbeats as well. It covers a process that does not
 //! run at all.
@@ -18,8 +19,8 @@ const TICK_INTERVAL: Duration = Duration::from_millis(250);
 /// Interval at which the watchdog's thread reads that counter.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Consecutive checks without a new count before the process is aborted. Checks are counted instead of time, because a suspended
-/// process makes no checks either.
+/// Consecutive checks without a new count before the process is aborted. Checks are counted instead of time,
+/// because a suspended process makes no checks either.
 const STALLED_CHECKS_MAX: u32 = 20;
 
 /// Starts the watchdog for the runtime of this thread.

@@ -1,8 +1,10 @@
-//! A [`Courier`] delivers the messages of one receiver from this node, in their order, or calls its heartbeat URL.
+//! A [`Courier`] delivers the messages of one receiver from this node, in their order, or calls its heartbeat
+//! URL.
 //!
-//! Any node can deliver any message, but first takes the *turn* for the receiver: it marks the turn as its own, and then asks the other
-//! nodes. If none of them has marked it too, no node that it reaches is sending, and it knows all that they have delivered. A node that
-//! fails gives the turn up for a pause, in which another one tries.
+//! Any node can deliver any message, but first takes the *turn* for the receiver: it marks the turn as its
+//! own, and then asks the other nodes. If none of them has marked it too, no node that it reaches is sending,
+//! and it knows all that they have delivered. A node that fails gives the turn up for a pause, in which
+//! another one tries.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -101,14 +103,16 @@ impl Courier<'_> {
         pause
     }
 
-    /// Sends a message. The turn is kept through the pauses that the receiver needs, so that the other nodes obey them too.
+    /// Sends a message. The turn is kept through the pauses that the receiver needs, so that the other nodes
+    /// obey them too.
     async fn deliver(&self, receiver: &Receiver, due: &Due) -> Duration {
         let notifier = self.notifier;
         let message = Message::of(due, notifier.settings.borrow().cluster.clone());
         let began = Instant::now();
         let result = notifier.post(receiver, Some(&message)).await;
 
-        // Two nodes whose requests hang must not pass the turn between them: the pause has room for an attempt of each other node.
+        // Two nodes whose requests hang must not pass the turn between them: the pause has room for an
+        // attempt of each other node.
         let backoff = self.record(&result).max(2 * began.elapsed() + RETRY_PAUSE_MIN);
 
         if let Err(Failure { retry_after, .. }) = result {
@@ -210,8 +214,8 @@ impl Notifier {
         notes
     }
 
-    /// Sends a test message to the receiver with this name, or to all if the name is empty. The caller must not cancel it: that could
-    /// leave an incident open at PagerDuty.
+    /// Sends a test message to the receiver with this name, or to all if the name is empty. The caller must
+    /// not cancel it: that could leave an incident open at PagerDuty.
     pub async fn test(&self, only: &str) -> Vec<v1::NotificationTest> {
         let _alone = self.testing.lock().await;
         let settings = self.settings.borrow().clone();

@@ -1,7 +1,8 @@
 //! The [`Ledger`]: the incidents that a node knows, and which of their messages were delivered.
 //!
-//! It is not in the log, because it must work without a quorum. Each node keeps a copy on its disk, and merges it with those of the
-//! others. Everything in it only grows, so merges in any order give the same result, and none depends on a clock.
+//! It is not in the log, because it must work without a quorum. Each node keeps a copy on its disk, and
+//! merges it with those of the others. Everything in it only grows, so merges in any order give the same
+//! result, and none depends on a clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,9 +34,11 @@ pub(crate) struct Incident {
     pub end: Option<End>,
     /// The incident ends when all are over.
     pub subjects: BTreeMap<String, Subject>,
-    /// A node reported a lost quorum that the others never lost. A start that was not delivered yet is withdrawn.
+    /// A node reported a lost quorum that the others never lost. A start that was not delivered yet is
+    /// withdrawn.
     pub is_refuted: bool,
-    /// The deliveries by the name of the receiver. One that was added after the end has no entry, and gets nothing.
+    /// The deliveries by the name of the receiver. One that was added after the end has no entry, and gets
+    /// nothing.
     pub deliveries: BTreeMap<String, Delivery>,
 }
 
@@ -53,7 +56,8 @@ pub(crate) struct Subject {
     pub is_over: bool,
 }
 
-/// An end is due for each start that it has not followed yet: a node that was cut off can have sent one after the others' end.
+/// An end is due for each start that it has not followed yet: a node that was cut off can have sent one after
+/// the others' end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Delivery {
     /// The nodes that have delivered the start.
@@ -184,7 +188,8 @@ impl Incident {
         self.id.topic == topic && self.subjects.get(subject).is_some_and(|subject| !subject.is_over)
     }
 
-    /// Withdraws a false alarm, unless a receiver has it already. It is over at once, so that it hides no true one.
+    /// Withdraws a false alarm, unless a receiver has it already. It is over at once, so that it hides no
+    /// true one.
     pub(crate) fn refute(&mut self) {
         if self.deliveries.values().all(|delivery| delivery.started_by.is_empty()) {
             self.is_refuted = true;
@@ -205,7 +210,8 @@ impl Incident {
     }
 
     fn merge(&mut self, mut other: Self) {
-        // The subjects stay with the report that names them. A subject of the other report begins an incident of its own.
+        // The subjects stay with the report that names them. A subject of the other report begins an incident
+        // of its own.
         if other.start < self.start {
             std::mem::swap(self, &mut other);
         }

@@ -1,13 +1,17 @@
-//! Notifications: the nodes send the start and the end of each incident to webhooks, without a quorum and without the log.
+//! Notifications: the nodes send the start and the end of each incident to webhooks, without a quorum and
+//! without the log.
 //!
 //! In reading order:
-//! * what is sent: `topic` (problems that belong together), `tracker` (when an incident begins and ends), `report` (its facts);
-//! * who sends it: `ledger` (what the nodes tell each other), `notifier` (the loops of a node), `courier` (one receiver);
+//! * what is sent: `topic` (problems that belong together), `tracker` (when an incident begins and ends),
+//!   `report` (its facts);
+//! * who sends it: `ledger` (what the nodes tell each other), `notifier` (the loops of a node), `courier`
+//!   (one receiver);
 //! * how: `target` (the secret URL), `message` (the formats), `request` (HTTP).
 //!
 //! [`limits`] has the delays. The node passes in the diagnosis, its peers, its disk and the connections.
 //!
-//! Architecture invariant: a message counts as delivered only after the receiver has accepted it. In doubt it is sent twice.
+//! Architecture invariant: a message counts as delivered only after the receiver has accepted it. In doubt it
+//! is sent twice.
 
 mod courier;
 mod ledger;

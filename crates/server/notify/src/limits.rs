@@ -1,4 +1,5 @@
-//! The delays and limits of notifications, each with its reason. Only the interval of the heartbeat can be configured.
+//! The delays and limits of notifications, each with its reason. Only the interval of the heartbeat can be
+//! configured.
 
 use std::time::Duration;
 
@@ -14,20 +15,24 @@ pub const URL_BYTES_MAX: usize = 4096;
 /// Pause between two diagnoses of a node.
 pub const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Longest time between two diagnoses that counts as watched. A node that was frozen for longer knows nothing about that time.
+/// Longest time between two diagnoses that counts as watched. A node that was frozen for longer knows nothing
+/// about that time.
 pub const ROUND_GAP_MAX: Duration = Duration::from_secs(6);
 
-/// Time for which a lost quorum or a failing exchange must last. It outlasts a failover and a short rate limit.
+/// Time for which a lost quorum or a failing exchange must last. It outlasts a failover and a short rate
+/// limit.
 pub const OUTAGE_DELAY: Duration = Duration::from_secs(10);
 
-/// Time for which a stop must be lost. The report of its end can come a moment before that of the sale which made it needless.
+/// Time for which a stop must be lost. The report of its end can come a moment before that of the sale which
+/// made it needless.
 pub const LOST_STOP_DELAY: Duration = Duration::from_secs(2);
 
-/// Time for which most other problems must last. It outlasts the restart of a node or a bot by systemd, and with the 6 s in which a
-/// standby expires it leaves time to deliver within 30 s.
+/// Time for which most other problems must last. It outlasts the restart of a node or a bot by systemd, and
+/// with the 6 s in which a standby expires it leaves time to deliver within 30 s.
 pub const FAULT_DELAY: Duration = Duration::from_secs(15);
 
-/// Time for which a problem must last if it harms nothing yet, or if it can be the aftermath of another incident.
+/// Time for which a problem must last if it harms nothing yet, or if it can be the aftermath of another
+/// incident.
 pub const MINOR_DELAY: Duration = Duration::from_secs(60);
 
 /// Time for which a node can be away after a drain or SIGTERM. It outlasts a reboot.
@@ -48,7 +53,8 @@ pub const FLAPPING_WINDOW: Duration = Duration::from_secs(30 * 60);
 /// [`END_DELAY`] of a flapping incident. It stays open across the repeats, which then send nothing.
 pub const FLAPPING_END_DELAY: Duration = Duration::from_secs(10 * 60);
 
-/// Subjects of one topic that are told apart. The others count as one: a desk can have thousands of kill switches.
+/// Subjects of one topic that are told apart. The others count as one: a desk can have thousands of kill
+/// switches.
 pub const SUBJECTS_MAX: usize = 20;
 
 /// Ended incidents that the nodes keep. A receiver that is down for longer misses the oldest.
@@ -57,7 +63,8 @@ pub const ENDED_INCIDENTS_MAX: usize = 32;
 /// Problems that one message lists.
 pub const PROBLEMS_LISTED_MAX: usize = 6;
 
-/// Length of one text in a message. The first problem, its next step and the state of trading then fit into every format.
+/// Length of one text in a message. The first problem, its next step and the state of trading then fit into
+/// every format.
 pub const TEXT_BYTES_MAX: usize = 400;
 
 /// Timeout of the exchange of incidents with another node.
@@ -66,7 +73,8 @@ pub const SHARE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time for which a node that stops waits to announce that.
 pub const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Pause after another node had the turn for a receiver. Each node adds a part of it by its id, so that two do not collide again.
+/// Pause after another node had the turn for a receiver. Each node adds a part of it by its id, so that two
+/// do not collide again.
 pub const TURN_RETRY: Duration = Duration::from_secs(1);
 
 /// Timeout of a connection to a receiver, with proxy and TLS. After it another node can try.
@@ -81,7 +89,8 @@ pub const ANSWER_BYTES_MAX: usize = 32 << 10;
 /// Pause between two messages to one receiver. Slack and Telegram allow one a second.
 pub const MESSAGE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Pause after a node's first failed delivery. It doubles with each further one, and exceeds the time in which another node retries.
+/// Pause after a node's first failed delivery. It doubles with each further one, and exceeds the time in
+/// which another node retries.
 pub const RETRY_PAUSE_MIN: Duration = Duration::from_secs(2);
 
 /// Longest pause between two attempts of a node.

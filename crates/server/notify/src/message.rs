@@ -1,7 +1,7 @@
 //! A [`Message`] as people read it, and its body in the format of each service.
 //!
-//! Names, reasons and the answers of exchanges are users' text, and appear in every line. So each format shows the whole message as
-//! plain text: nothing in it can mention, format or link.
+//! Names, reasons and the answers of exchanges are users' text, and appear in every line. So each format
+//! shows the whole message as plain text: nothing in it can mention, format or link.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -47,7 +47,8 @@ impl Message {
         Self { cluster, id: due.id.clone(), start: due.start.clone(), end: due.end.clone() }
     }
 
-    /// Returns a test message. Its id is the same for each test of a node, so a test resolves what an earlier one has left open.
+    /// Returns a test message. Its id is the same for each test of a node, so a test resolves what an earlier
+    /// one has left open.
     pub(crate) fn test(view: &wire::v1::Diagnosis, node: u64, name: &str, cluster: Option<String>) -> Self {
         let first = Problem {
             code: TEST.into(),
@@ -208,7 +209,8 @@ impl Message {
     }
 }
 
-/// Slack shows the block, and uses `text` for its push notifications. It reads `&`, `<` and `>` as control characters in both.
+/// Slack shows the block, and uses `text` for its push notifications. It reads `&`, `<` and `>` as control
+/// characters in both.
 fn slack(text: &str) -> Value {
     let escaped_size = |character: char| match character {
         '&' => "&amp;".len(),
@@ -227,7 +229,8 @@ fn slack(text: &str) -> Value {
     })
 }
 
-/// Discord has no plain text, so the message is a code block. A backtick could end that, and cannot be escaped there.
+/// Discord has no plain text, so the message is a code block. A backtick could end that, and cannot be
+/// escaped there.
 fn discord(text: &str) -> Value {
     let (opening, closing) = ("```\n", "\n```");
     let text =

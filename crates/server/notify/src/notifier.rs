@@ -1,7 +1,8 @@
-//! The [`Notifier`] of one node: it diagnoses the cluster, shares its ledger with the other nodes, saves it, and runs a courier for
-//! each receiver.
+//! The [`Notifier`] of one node: it diagnoses the cluster, shares its ledger with the other nodes, saves it,
+//! and runs a courier for each receiver.
 //!
-//! These run side by side, and none waits for another: a hanging disk is still reported, and a hanging receiver holds up only itself.
+//! These run side by side, and none waits for another: a hanging disk is still reported, and a hanging
+//! receiver holds up only itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,8 +28,8 @@ use crate::tracker::Tracker;
 pub trait Host: Send + Sync {
     fn diagnose(&self) -> BoxFuture<'_, v1::Diagnosis>;
 
-    /// Passes the gossip to [`Notifier::answer`] of each other member, and returns the answers that arrive within
-    /// [`SHARE_TIMEOUT`](crate::limits::SHARE_TIMEOUT).
+    /// Passes the gossip to [`Notifier::answer`] of each other member, and returns the answers that arrive
+    /// within [`SHARE_TIMEOUT`](crate::limits::SHARE_TIMEOUT).
     fn share(&self, gossip: Gossip) -> BoxFuture<'_, Vec<Gossip>>;
 
     /// Stores the ledger for the next start.
@@ -120,7 +121,8 @@ impl Notifier {
         tokio::join!(self.watch_cluster(), self.save_changes(), self.run_couriers());
     }
 
-    /// Takes the gossip of another node, and returns that of this one. A node without receivers takes no part.
+    /// Takes the gossip of another node, and returns that of this one. A node without receivers takes no
+    /// part.
     pub fn answer(&self, gossip: Gossip) -> Option<Gossip> {
         if self.message_receivers().is_empty() {
             return None;

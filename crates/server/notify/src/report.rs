@@ -1,6 +1,7 @@
 //! The facts in the messages of an incident: its [`Start`] and its [`End`], as one node has seen them.
 //!
-//! They are fixed when the incident begins or ends, so any node can deliver them later. All texts are single lines of limited length.
+//! They are fixed when the incident begins or ends, so any node can deliver them later. All texts are single
+//! lines of limited length.
 
 use diagnosis::Code;
 use serde::{Deserialize, Serialize};
@@ -73,7 +74,8 @@ impl Problems {
     }
 }
 
-/// Returns whether a problem must wake a person. Danger to a position does, although the cluster itself is healthy.
+/// Returns whether a problem must wake a person. Danger to a position does, although the cluster itself is
+/// healthy.
 fn is_critical(problem: &v1::Problem) -> bool {
     let endangers_position = matches!(
         Code::from_name(&problem.code),
@@ -149,12 +151,14 @@ fn describe_accounts(view: &v1::Diagnosis, state: TradingState, problem: Option<
     }))
 }
 
-/// Escapes line breaks, so that a user's text cannot pose as a line of the message, and cuts it at [`TEXT_BYTES_MAX`].
+/// Escapes line breaks, so that a user's text cannot pose as a line of the message, and cuts it at
+/// [`TEXT_BYTES_MAX`].
 pub(crate) fn one_line(text: &str) -> String {
     cut(&text::printable(text), TEXT_BYTES_MAX, char::len_utf8)
 }
 
-/// Returns the text, or its beginning and an ellipsis, so that the sizes of its characters add up to at most `limit`.
+/// Returns the text, or its beginning and an ellipsis, so that the sizes of its characters add up to at most
+/// `limit`.
 pub(crate) fn cut(text: &str, limit: usize, size: fn(char) -> usize) -> String {
     if text.chars().map(size).sum::<usize>() <= limit {
         return text.to_owned();

@@ -1,6 +1,8 @@
-//! One HTTP request to a receiver, on a connection of its own. It follows no redirect, and ends within [`REQUEST_TIMEOUT`].
+//! One HTTP request to a receiver, on a connection of its own. It follows no redirect, and ends within
+//! [`REQUEST_TIMEOUT`].
 //!
-//! An error has nothing of the URL and nothing of the answer but its status: a receiver can echo the URL in any part of it.
+//! An error has nothing of the URL and nothing of the answer but its status: a receiver can echo the URL in
+//! any part of it.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -31,7 +33,8 @@ impl From<String> for Failure {
     }
 }
 
-/// Posts the body, or calls the URL by GET if there is none. `wall_ms` is the present time, for a `Retry-After` with a date.
+/// Posts the body, or calls the URL by GET if there is none. `wall_ms` is the present time, for a
+/// `Retry-After` with a date.
 pub(crate) async fn send(
     network: &dyn Connect,
     target: &Target,
@@ -62,7 +65,8 @@ async fn exchange(
     let handshake = http1::Builder::new().max_buf_size(ANSWER_BYTES_MAX).handshake(TokioIo::new(socket));
     let (mut sender, connection) = handshake.await.map_err(broken)?;
 
-    // The connection must be driven beside the request. When it ends, the request has its answer or its error.
+    // The connection must be driven beside the request. When it ends, the request has its answer or its
+    // error.
     let answer = async {
         let response = sender.send_request(request).await.map_err(broken)?;
         check_response(response, wall_ms).await
@@ -156,7 +160,8 @@ mod tests {
     use super::*;
     use crate::Kind;
 
-    /// A receiver that gives this answer, and then keeps the connection open. Without one it cannot be reached.
+    /// A receiver that gives this answer, and then keeps the connection open. Without one it cannot be
+    /// reached.
     struct Answering(Option<String>);
 
     impl Connect for Answering {

@@ -1,7 +1,8 @@
 //! Sorts the problems of a diagnosis into *topics*, so that one fault is one incident.
 //!
-//! Most codes are a topic of their own. The faults of a node share one, as do the two outages of the cluster, and an exchange that is
-//! down shares one with its circuit breaker. A *symptom* is a topic with one subject, such as a node, and its problems.
+//! Most codes are a topic of their own. The faults of a node share one, as do the two outages of the cluster,
+//! and an exchange that is down shares one with its circuit breaker. A *symptom* is a topic with one subject,
+//! such as a node, and its problems.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,7 +30,8 @@ pub(crate) type Symptoms<'a> = BTreeMap<&'a str, BTreeMap<&'a str, Symptom<'a>>>
 
 pub(crate) struct Symptom<'a> {
     pub problems: Vec<&'a v1::Problem>,
-    /// Time for which it must last. `None` if it follows from another problem: it then begins no incident, but keeps one open.
+    /// Time for which it must last. `None` if it follows from another problem: it then begins no incident,
+    /// but keeps one open.
     pub delay: Option<Duration>,
 }
 
@@ -37,7 +39,8 @@ pub(crate) struct Symptom<'a> {
 ///
 /// `is_reported` returns whether an open incident names a topic's subject.
 pub(crate) fn symptoms(view: &v1::Diagnosis, is_reported: impl Fn(&str, &str) -> bool) -> Symptoms<'_> {
-    // Reported subjects get their places first. One that a newcomer had pushed among the other subjects would seem to be over.
+    // Reported subjects get their places first. One that a newcomer had pushed among the other subjects would
+    // seem to be over.
     let (reported, new): (Vec<_>, Vec<_>) = view.problems.iter().partition(|problem| {
         let rule = rule(Code::from_name(&problem.code), &problem.code);
         rule.is_some_and(|(topic, _)| is_reported(topic, subject_of(problem)))
@@ -77,7 +80,8 @@ fn subject_of(problem: &v1::Problem) -> &str {
     if is(problem, Code::ModeRestricted) { &problem.what } else { &problem.subject }
 }
 
-/// Whether the diagnosis may have left out subjects of a topic. A node lists only [`SUBJECTS_MAX`] warnings of one code.
+/// Whether the diagnosis may have left out subjects of a topic. A node lists only [`SUBJECTS_MAX`] warnings
+/// of one code.
 pub(crate) fn is_truncated(view: &v1::Diagnosis, topic: &str) -> bool {
     view.notes.iter().filter(|note| note.code == topic).count() >= SUBJECTS_MAX
 }
@@ -157,7 +161,8 @@ fn is_consequence(view: &v1::Diagnosis, problem: &v1::Problem) -> bool {
         return true;
     }
 
-    // The diagnosis blames an exchange only if several nodes fail to reach it. A single node's failure opens the breaker, too.
+    // The diagnosis blames an exchange only if several nodes fail to reach it. A single node's failure opens
+    // the breaker, too.
     if is(problem, Code::ExchangeUnreachable) {
         return view.breakers.iter().any(|breaker| breaker.state() == v1::BreakerState::Open);
     }

@@ -1,7 +1,9 @@
-//! The [`Tracker`]: turns a node's diagnoses into the starts and ends of incidents in its ledger. It does no I/O and reads no clock.
+//! The [`Tracker`]: turns a node's diagnoses into the starts and ends of incidents in its ledger. It does no
+//! I/O and reads no clock.
 //!
-//! No node is in charge. Any node begins an incident when a symptom has lasted for its delay, and any node ends it when no node has
-//! seen the symptom for some time. A node judges only what it can see: without a quorum it judges nothing but the quorum.
+//! No node is in charge. Any node begins an incident when a symptom has lasted for its delay, and any node
+//! ends it when no node has seen the symptom for some time. A node judges only what it can see: without a
+//! quorum it judges nothing but the quorum.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,8 +31,8 @@ pub(crate) struct Tracker {
 }
 
 struct Pending {
-    /// Share of its delay for which the symptom has lasted. It falls while the symptom is away, so a node that crashes again and again
-    /// is reported if it is down most of the time.
+    /// Share of its delay for which the symptom has lasted. It falls while the symptom is away, so a node
+    /// that crashes again and again is reported if it is down most of the time.
     progress: f64,
     /// The delay of its topic, by which the progress falls.
     delay: Duration,
@@ -94,8 +96,8 @@ impl Tracker {
 
     /// Takes the ledger of another node.
     pub(crate) fn merge(&mut self, mut other: Ledger, now: Duration) {
-        // A node that was cut off from peers and receivers returns with the news of a lost quorum. If this node had one all the time,
-        // that is a false alarm.
+        // A node that was cut off from peers and receivers returns with the news of a lost quorum. If this
+        // node had one all the time, that is a false alarm.
         let is_watching = self.observed_at.is_some_and(|last| now - last <= ROUND_GAP_MAX);
         let had_quorum = is_watching && self.quorum_since.is_some_and(|since| now - since >= OUTAGE_DELAY);
         if had_quorum {
@@ -189,8 +191,8 @@ impl Tracker {
         self.ledger.forget_oldest();
     }
 
-    /// Begins an incident for each topic with a symptom that has lasted. It takes all pending subjects of the topic: bots that die
-    /// with one machine are one message.
+    /// Begins an incident for each topic with a symptom that has lasted. It takes all pending subjects of the
+    /// topic: bots that die with one machine are one message.
     fn begin_incidents(&mut self, round: &Round<'_>) {
         for (&topic, symptoms) in &round.symptoms {
             let mut subjects = BTreeMap::new();
@@ -262,7 +264,8 @@ impl Round<'_> {
             return true;
         }
 
-        // Without a quorum this node's state can be old. Without the leader's answer its warnings are missing.
+        // Without a quorum this node's state can be old. Without the leader's answer its warnings are
+        // missing.
         if !self.sees_leader() {
             return false;
         }
@@ -301,7 +304,8 @@ impl Round<'_> {
         Silence { sightings: subject.sightings, length }
     }
 
-    /// Returns the problems of other topics that a message should list: for a lost quorum, the nodes that are missing.
+    /// Returns the problems of other topics that a message should list: for a lost quorum, the nodes that are
+    /// missing.
     fn context_of(&self, topic: &str) -> Vec<&v1::Problem> {
         let of_nodes = self.symptoms.get(NODE).filter(|_| topic == QUORUM);
         of_nodes.into_iter().flat_map(BTreeMap::values).flat_map(|symptom| symptom.problems.clone()).collect()

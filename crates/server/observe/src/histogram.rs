@@ -21,7 +21,8 @@ pub struct Histogram {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
     pub bounds: Vec<f64>,
-    /// Each duration counts in the lowest bucket whose bound it does not exceed. The last bucket has no bound.
+    /// Each duration counts in the lowest bucket whose bound it does not exceed. The last bucket has no
+    /// bound.
     pub counts: Vec<u64>,
     pub sum: f64,
 }
@@ -41,7 +42,8 @@ impl Histogram {
         self.sum_us.fetch_add(took_us, Relaxed);
     }
 
-    /// Returns the present counts. The values are read one by one, so the sum can differ from the counts by concurrent records.
+    /// Returns the present counts. The values are read one by one, so the sum can differ from the counts by
+    /// concurrent records.
     pub fn read(&self) -> Distribution {
         let seconds = |us: u64| us as f64 / 1e6;
         Distribution {

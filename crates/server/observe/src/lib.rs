@@ -1,8 +1,8 @@
-//! Instruments that the crates of a node share: a [`Histogram`] of durations, counters of [`Requests`], and the [`Span`]s of a
-//! [`Trace`].
+//! Instruments that the crates of a node share: a [`Histogram`] of durations, counters of [`Requests`], and
+//! the [`Span`]s of a [`Trace`].
 //!
-//! The crates only record. `node` exports: it reads the numbers at each scrape, and installs the tracer. Without a tracer no span is
-//! made, and a client's trace is still passed on, so that log lines have its id.
+//! The crates only record. `node` exports: it reads the numbers at each scrape, and installs the tracer.
+//! Without a tracer no span is made, and a client's trace is still passed on, so that log lines have its id.
 
 mod histogram;
 mod requests;

@@ -1,8 +1,8 @@
 //! Trace context in the W3C format, and spans.
 //!
-//! An edge starts a span for each request, and handles the request in its scope. `consensus` carries the context beside the commands,
-//! never in them. Spans get only ids and words of closed lists, so that no secret can reach a collector. A malformed `traceparent` is
-//! ignored, as the standard demands.
+//! An edge starts a span for each request, and handles the request in its scope. `consensus` carries the
+//! context beside the commands, never in them. Spans get only ids and words of closed lists, so that no
+//! secret can reach a collector. A malformed `traceparent` is ignored, as the standard demands.
 
 use std::fmt;
 use std::sync::OnceLock;
@@ -36,8 +36,8 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// Parses the header `VERSION-TRACE_ID-PARENT_ID-FLAGS`, whose parts are lower-case hexadecimal numbers of fixed lengths.
-    /// Returns `None` if it is malformed.
+    /// Parses the header `VERSION-TRACE_ID-PARENT_ID-FLAGS`, whose parts are lower-case hexadecimal numbers
+    /// of fixed lengths. Returns `None` if it is malformed.
     pub fn parse(traceparent: &str) -> Option<Self> {
         let mut parts = traceparent.trim().split('-');
         let mut next_hex = |digits| {

@@ -16,11 +16,13 @@ use crate::{Channel, Error, Reason};
 /// The kind of a hedged call. It decides which node gets a copy, and which error ends the call.
 #[derive(Clone, Copy)]
 pub(crate) enum Hedge {
-    /// The next node gets a copy after `pause`, whatever its state: a stop takes effect also without a quorum.
+    /// The next node gets a copy after `pause`, whatever its state: a stop takes effect also without a
+    /// quorum.
     AnyNode { pause: Duration },
     /// A linearizable read. Only a node that confirms a quorum gets a copy.
     Read,
-    /// An order, a cancel or a report. As `Read`, so that a cluster without a quorum leaves no order in its frozen nodes.
+    /// An order, a cancel or a report. As `Read`, so that a cluster without a quorum leaves no order in its
+    /// frozen nodes.
     Order,
 }
 
@@ -32,7 +34,8 @@ struct NextCopy {
 }
 
 impl Nodes {
-    /// Sends a call until a node answers it, an error ends it, or no node is left. The caller needs a timeout.
+    /// Sends a call until a node answers it, an error ends it, or no node is left. The caller needs a
+    /// timeout.
     pub(crate) async fn hedged<T, F, Fut>(&self, hedge: Hedge, call: F) -> Result<T, Error>
     where
         F: Fn(Channel) -> Fut,
@@ -42,8 +45,8 @@ impl Nodes {
         Ok(response)
     }
 
-    /// Sends a hedged call to the nodes with the indices in `unasked`, each at most once. Returns the index of the node that has
-    /// answered first, and its answer.
+    /// Sends a hedged call to the nodes with the indices in `unasked`, each at most once. Returns the index
+    /// of the node that has answered first, and its answer.
     pub(super) async fn hedged_among<T, F, Fut>(
         &self,
         mut unasked: Vec<usize>,
@@ -70,8 +73,8 @@ impl Nodes {
                     };
 
                     if hedge.ends_with(&error) {
-                        // A lost lease refuses every copy of an order. Any other obstacle, such as a kill switch, can be gone
-                        // when a late copy is executed.
+                        // A lost lease refuses every copy of an order. Any other obstacle, such as a kill
+                        // switch, can be gone when a late copy is executed.
                         let may_pass_later = matches!(hedge, Hedge::Order) && !error.is_lease_lost();
                         return if may_pass_later { confirm_refusal(error, copies, failed).await } else { Err(error) };
                     }
@@ -117,26 +120,27 @@ impl Hedge {
 
     /// Returns the rule for the next copy after a node has failed. It is due at once.
     fn after_failure(self, error: &Error) -> NextCopy {
-        // Only an error that suggests a lost quorum starts a search for a node with one. After any other the next node gets the
-        // call directly: a call waits longer for an election than the search does.
+        // Only an error that suggests a lost quorum starts a search for a node with one. After any other the
+        // next node gets the call directly: a call waits longer for an election than the search does.
         let doubts_quorum = matches!(error.reason(), Some(Reason::NoQuorum | Reason::OutcomeUnknown));
         NextCopy { pause: Duration::ZERO, needs_quorum: doubts_quorum && self.after_silence().needs_quorum }
     }
 
     /// Whether no further node gets a copy after this error.
     fn ends_with(self, error: &Error) -> bool {
-        // A full queue, or an exchange that cannot be reached, concerns only one node. A stop must get past it.
+        // A full queue, or an exchange that cannot be reached, concerns only one node. A stop must get past
+        // it.
         let tries_next = matches!(self, Self::AnyNode { .. })
             && matches!(error.reason(), Some(Reason::Limit | Reason::Refused));
         matches!(error, Error::Refused { .. }) && !tries_next
     }
 }
 
-/// Decides the result of an order that one node has refused, while other nodes may have `copies` of it. `failed` is the worst
-/// earlier error.
+/// Decides the result of an order that one node has refused, while other nodes may have `copies` of it.
+/// `failed` is the worst earlier error.
 ///
-/// A refusal does not use up the order's key, so a late copy could still place it. The result is a copy's success, the refusal if
-/// all copies have certainly failed, and otherwise an unknown outcome.
+/// A refusal does not use up the order's key, so a late copy could still place it. The result is a copy's
+/// success, the refusal if all copies have certainly failed, and otherwise an unknown outcome.
 async fn confirm_refusal<T>(
     refusal: Error,
     mut copies: impl Stream<Item = (usize, Result<T, Error>)> + Unpin,

@@ -1,7 +1,7 @@
 //! Calls that go to one node at a time, such as the release of a kill switch.
 //!
-//! It must never send a call to a second node while the first is silent. So that a frozen node does not get the call in the first
-//! place, each node must answer a probe right before it.
+//! It must never send a call to a second node while the first is silent. So that a frozen node does not get
+//! the call in the first place, each node must answer a probe right before it.
 
 use tokio::time::timeout;
 use tonic::{Response, Status};
@@ -12,8 +12,9 @@ use crate::limits::{CALL_TIMEOUT, HEDGE_AFTER};
 use crate::{Channel, Client, Error, Reason, v1};
 
 impl Nodes {
-    /// Sends a call to one node after the other, as long as `tries_next` accepts their errors. A timeout ends it. After a node
-    /// without a quorum it goes on at a node that has one: the first may be cut off or removed.
+    /// Sends a call to one node after the other, as long as `tries_next` accepts their errors. A timeout ends
+    /// it. After a node without a quorum it goes on at a node that has one: the first may be cut off or
+    /// removed.
     pub(crate) async fn in_turn<T, F, Fut>(&self, call: F, tries_next: fn(&Error) -> bool) -> Result<T, Error>
     where
         F: Fn(Channel) -> Fut,
@@ -43,8 +44,8 @@ impl Nodes {
                 None
             };
 
-            // An error that ends the call is its result, unless the request may have run at an earlier node whose connection
-            // broke. This node's refusal proves nothing about that.
+            // An error that ends the call is its result, unless the request may have run at an earlier node
+            // whose connection broke. This node's refusal proves nothing about that.
             let ends_call = next.is_none() && !tries_next(&error);
             let may_have_run = matches!(failed, Some(Error::Unknown { .. }));
             failed = Some(if ends_call && !may_have_run { error } else { error.or_worse(failed) });
@@ -68,7 +69,8 @@ impl Nodes {
     }
 }
 
-/// Succeeds if the node runs. It needs neither a quorum nor a permission, and a refusal is a sign of life too.
+/// Succeeds if the node runs. It needs neither a quorum nor a permission, and a refusal is a sign of life
+/// too.
 async fn probe(node: Channel) -> Result<Response<()>, Status> {
     match Client::access(node).who_am_i(v1::WhoAmIRequest {}).await {
         Err(status) if is_of_the_connection(&status) => Err(status),

@@ -1,7 +1,8 @@
-//! Failover between the nodes of a cluster. A call begins at the node that answered last, or at the one after a node that failed.
+//! Failover between the nodes of a cluster. A call begins at the node that answered last, or at the one after
+//! a node that failed.
 //!
-//! A frozen node keeps a request, and can execute it when its request id is long forgotten. So the effect of such a late copy decides
-//! how a call is sent:
+//! A frozen node keeps a request, and can execute it when its request id is long forgotten. So the effect of
+//! such a late copy decides how a call is sent:
 //!
 //! | a late copy | module | a silent node |
 //! |---|---|---|
@@ -74,8 +75,8 @@ impl Nodes {
         let (address, channel) = &self.channels[index];
         let answer = call(channel.clone()).await.map_err(|status| Error::from_endpoint(address, status));
 
-        // A refusal shows that the node works. One that fails, for example because it is cut off from its peers, must not get
-        // every retry.
+        // A refusal shows that the node works. One that fails, for example because it is cut off from its
+        // peers, must not get every retry.
         match answer {
             Ok(_) | Err(Error::Refused { .. }) => self.prefer(index),
             Err(_) => self.avoid(index),
@@ -83,8 +84,9 @@ impl Nodes {
         answer.map(Response::into_inner)
     }
 
-    /// Asks all candidates at once, and returns the first that confirms a quorum; `None` if none does within [`QUORUM_SEARCH`].
-    /// That is faster than trying the call at each: a node without a quorum takes seconds to refuse it.
+    /// Asks all candidates at once, and returns the first that confirms a quorum; `None` if none does within
+    /// [`QUORUM_SEARCH`]. That is faster than trying the call at each: a node without a quorum takes seconds
+    /// to refuse it.
     async fn first_with_quorum(&self, candidates: &[usize]) -> Option<usize> {
         let quorum_wait_ms = u32::try_from(QUORUM_SEARCH.as_millis()).unwrap_or(u32::MAX);
         let mut answers = FuturesUnordered::new();

@@ -13,10 +13,11 @@ use crate::limits::{HEDGE_AFTER, REPEAT_PAUSE};
 use crate::{Channel, Error};
 
 impl Nodes {
-    /// Sends a call to the nodes as [`Self::hedged`] does, and again to those that fail it. The caller needs a timeout.
+    /// Sends a call to the nodes as [`Self::hedged`] does, and again to those that fail it. The caller needs
+    /// a timeout.
     ///
-    /// A *round* is as many attempts as there are nodes. After `retry_deadline` it only completes the first round, unless an attempt
-    /// has an unknown outcome: then it goes on until a node gives the outcome.
+    /// A *round* is as many attempts as there are nodes. After `retry_deadline` it only completes the first
+    /// round, unless an attempt has an unknown outcome: then it goes on until a node gives the outcome.
     pub(crate) async fn repeated<T, F, Fut>(&self, call: F, retry_deadline: Instant) -> Result<T, Error>
     where
         F: Fn(Channel) -> Fut,
@@ -39,8 +40,8 @@ impl Nodes {
             tokio::select! {
                 biased;
                 Some((index, answer)) = pending.next() => match answer {
-                    // A refusal with reasons is the logged outcome of the request. Any other, such as an overload, is final only
-                    // if no other copy is pending or may have run.
+                    // A refusal with reasons is the logged outcome of the request. Any other, such as an
+                    // overload, is final only if no other copy is pending or may have run.
                     Err(error @ Error::Refused { .. }) if !error.reasons().is_empty() || (pending.is_empty() && !is_unknown) => {
                         return Err(error);
                     }

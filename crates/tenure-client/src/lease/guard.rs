@@ -1,7 +1,7 @@
 //! The lease guard, and the task that renews its lease in the background.
 //!
-//! The guard compares its deadline with the clock itself, so it is right also while the task does not run. Both read the clock under
-//! the lock of the state: no late answer can extend a lease that was seen as lost.
+//! The guard compares its deadline with the clock itself, so it is right also while the task does not run.
+//! Both read the clock under the lock of the state: no late answer can extend a lease that was seen as lost.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -24,8 +24,9 @@ use crate::{BootTime, Client, Error, Reason, request_id, v1};
 
 /// A held lease. A task renews it after a third of its TTL, and asks the next node whenever one is silent.
 ///
-/// A process can be suspended right after any check, so pass the [token](Self::token) to everything that the lease protects.
-/// Dropping the guard stops the renewals, and the lease expires. [`release`](Self::release) frees it at once.
+/// A process can be suspended right after any check, so pass the [token](Self::token) to everything that the
+/// lease protects. Dropping the guard stops the renewals, and the lease expires. [`release`](Self::release)
+/// frees it at once.
 #[must_use = "dropping the guard stops the renewals"]
 pub struct LeaseGuard {
     grant: Arc<Grant>,
@@ -33,15 +34,16 @@ pub struct LeaseGuard {
     task: JoinHandle<()>,
 }
 
-/// The reason why a lease is lost. The holder must stop; it can then acquire the lease again, under a new token.
+/// The reason why a lease is lost. The holder must stop; it can then acquire the lease again, under a new
+/// token.
 #[derive(Clone, Debug, thiserror::Error)]
 #[allow(clippy::exhaustive_enums, reason = "closed: released programs match it without a wildcard")]
 pub enum LeaseLost {
     /// The validity has passed: the cluster was unreachable, or this process was suspended.
     #[error("no renewal succeeded in time")]
     Overdue,
-    /// The lease is free, or held under another token: the cluster has refused a renewal, or the guard has given the lease up for
-    /// its watchdog or a hand-over.
+    /// The lease is free, or held under another token: the cluster has refused a renewal, or the guard has
+    /// given the lease up for its watchdog or a hand-over.
     #[error("{}", .0.message())]
     Refused(Status),
 }
@@ -84,8 +86,9 @@ impl LeaseGuard {
         self.grant.token
     }
 
-    /// Returns the end of the validity: until then the lease does not expire, even if no renewal succeeds any more. It counts from
-    /// the sending of the last successful request, and is in the past once the lease is lost.
+    /// Returns the end of the validity: until then the lease does not expire, even if no renewal succeeds any
+    /// more. It counts from the sending of the last successful request, and is in the past once the lease is
+    /// lost.
     pub fn valid_until(&self) -> BootTime {
         self.state.borrow().valid_until
     }
@@ -95,10 +98,12 @@ impl LeaseGuard {
         self.state.borrow().check().map(drop)
     }
 
-    /// Gives the [watchdog](LeaseOptions::with_watchdog) a sign of life, and fails if the lease is lost. It does no I/O.
+    /// Gives the [watchdog](LeaseOptions::with_watchdog) a sign of life, and fails if the lease is lost. It
+    /// does no I/O.
     ///
-    /// Call it where the bot has saved its state and could end. If an operator has asked for a hand-over, the lease is lost here,
-    /// and released in the background. A program that then ends must await [`Self::release`] first.
+    /// Call it where the bot has saved its state and could end. If an operator has asked for a hand-over, the
+    /// lease is lost here, and released in the background. A program that then ends must await
+    /// [`Self::release`] first.
     pub fn alive(&self) -> Result<(), LeaseLost> {
         if let Some(watchdog) = &self.grant.watchdog {
             watchdog.note_sign();
@@ -109,7 +114,8 @@ impl LeaseGuard {
         self.check()
     }
 
-    /// Awaits a future during which the bot counts as alive, such as an order that must outlast a failover or a kill switch.
+    /// Awaits a future during which the bot counts as alive, such as an order that must outlast a failover or
+    /// a kill switch.
     pub async fn waiting<T>(&self, future: impl Future<Output = T>) -> T {
         let _wait = self.grant.watchdog.as_ref().map(Watchdog::begin_wait);
         future.await
@@ -124,7 +130,8 @@ impl LeaseGuard {
         }
     }
 
-    /// Waits until the lease is valid for longer than `beyond`, and returns the new end of its validity. Cancel safe.
+    /// Waits until the lease is valid for longer than `beyond`, and returns the new end of its validity.
+    /// Cancel safe.
     pub async fn extended(&self, beyond: BootTime) -> Result<BootTime, LeaseLost> {
         let mut state = self.state.clone();
         loop {
@@ -139,14 +146,14 @@ impl LeaseGuard {
         }
     }
 
-    /// Stops the renewals and frees the lease, so that the next holder need not wait for its expiry. If this fails with an error
-    /// other than [a lost lease](Error::is_lease_lost), the lease expires.
+    /// Stops the renewals and frees the lease, so that the next holder need not wait for its expiry. If this
+    /// fails with an error other than [a lost lease](Error::is_lease_lost), the lease expires.
     pub async fn release(self) -> Result<(), Error> {
         self.free(false).await
     }
 
-    /// Releases the lease because the program has failed. If the grant was short, that does not restart the strategy's
-    /// `cancel_after_lease_loss_ms`, so a bot that keeps crashing does not keep its orders alive.
+    /// Releases the lease because the program has failed. If the grant was short, that does not restart the
+    /// strategy's `cancel_after_lease_loss_ms`, so a bot that keeps crashing does not keep its orders alive.
     pub async fn release_after_failure(self) -> Result<(), Error> {
         self.free(true).await
     }
@@ -191,13 +198,13 @@ impl State {
 }
 
 impl Grant {
-    /// The background task: renews the lease until it is lost. If the guard has given it up, releases it. `granted` is the time at
-    /// which the request for the lease was sent.
+    /// The background task: renews the lease until it is lost. If the guard has given it up, releases it.
+    /// `granted` is the time at which the request for the lease was sent.
     async fn hold(self: Arc<Self>, granted: BootTime) {
         let Some(watchdog) = &self.watchdog else { return self.renew_until_lost(granted).await };
 
-        // With a watchdog the task also reports on the bot. It ends early if the bot is silent for too long, or if `alive` has
-        // given the lease up for a hand-over.
+        // With a watchdog the task also reports on the bot. It ends early if the bot is silent for too long,
+        // or if `alive` has given the lease up for a hand-over.
         let mut state = self.state.subscribe();
         let silence = tokio::select! {
             () = self.renew_until_lost(granted) => None,
@@ -227,7 +234,8 @@ impl Grant {
             if answer.is_ok_and(|answer| answer.hand_over) {
                 watchdog.ask_to_give_way();
 
-                // A node usually holds its answer back, which paces this loop. From now on it answers at once.
+                // A node usually holds its answer back, which paces this loop. From now on it answers at
+                // once.
                 sleep(REPORT_INTERVAL).await;
             }
         }
@@ -242,8 +250,8 @@ impl Grant {
                 .await;
     }
 
-    /// Marks the lease as lost by the guard's own decision, so that the task releases it. `has_failed` is true for a hung bot, and
-    /// false for a hand-over.
+    /// Marks the lease as lost by the guard's own decision, so that the task releases it. `has_failed` is
+    /// true for a hung bot, and false for a hand-over.
     fn give_up(&self, why: &str, has_failed: bool) {
         self.given_up.get_or_init(|| has_failed);
         self.lose(Reason::Expired.status(format!("the lease was given up: {why}")));
@@ -272,7 +280,8 @@ impl Grant {
         timeout(CALL_TIMEOUT, asking).await.map_err(|_| no_answer())?.map(drop)
     }
 
-    /// Renews the lease until it is lost. While a renewal has no answer, the next node gets one too, so several can be in flight.
+    /// Renews the lease until it is lost. While a renewal has no answer, the next node gets one too, so
+    /// several can be in flight.
     async fn renew_until_lost(&self, granted: BootTime) {
         let mut renewals = Renewals::new(&self.options, granted);
         let mut attempts = FuturesUnordered::new();
@@ -300,7 +309,8 @@ impl Grant {
 
             match answer {
                 Ok(()) => {
-                    // The clock is read under the lock of the state, so a lease that the guard has seen as lost stays lost.
+                    // The clock is read under the lock of the state, so a lease that the guard has seen as
+                    // lost stays lost.
                     let is_extended = self.state.send_if_modified(|state| {
                         let extends = !state.is_refused() && renewals.has_succeeded(sent, BootTime::now());
                         if extends {
@@ -309,7 +319,8 @@ impl Grant {
                         extends
                     });
 
-                    // The other attempts are no longer needed. The next renewal begins at the node that has answered.
+                    // The other attempts are no longer needed. The next renewal begins at the node that has
+                    // answered.
                     if is_extended {
                         attempts.clear();
                         turns = self.nodes.turns().cycle();
@@ -318,7 +329,8 @@ impl Grant {
                 Err(ref error @ Error::Refused { ref status }) if error.is_lease_lost() => {
                     return self.lose(status.clone());
                 }
-                // Any other error proves nothing. The schedule decides when to retry, and when the lease is lost.
+                // Any other error proves nothing. The schedule decides when to retry, and when the lease is
+                // lost.
                 Err(error) => {
                     let why = error.status().map(Status::message);
                     tracing::warn!(
@@ -331,7 +343,8 @@ impl Grant {
         }
     }
 
-    /// Tries once to renew the lease at one node. Each attempt has its own request id, because it counts from its own sending.
+    /// Tries once to renew the lease at one node. Each attempt has its own request id, because it counts from
+    /// its own sending.
     async fn renew(&self, index: usize) -> Result<(), Error> {
         let request = v1::RenewRequest {
             name: self.options.name.clone(),

@@ -1,13 +1,13 @@
-//! Leases: acquiring one, and the guard that renews it. A holder runs for years, through failovers, so it never waits for a single
-//! node: after a pause the next one is asked as well.
+//! Leases: acquiring one, and the guard that renews it. A holder runs for years, through failovers, so it
+//! never waits for a single node: after a pause the next one is asked as well.
 //!
 //! Invariants:
 //! - Validity counts from the first sending of a request, never from its answer.
 //! - A renewal with an unknown outcome counts neither as success nor as loss.
 //! - A guard that has reported its lease as lost never becomes valid again.
 //!
-//! Read in this order: [`options`] and [`renewals`] (deadlines, without I/O), then [`guard`] with its [`watchdog`] and
-//! [`reports`], and [`state`].
+//! Read in this order: [`options`] and [`renewals`] (deadlines, without I/O), then [`guard`] with its
+//! [`watchdog`] and [`reports`], and [`state`].
 
 mod guard;
 mod options;
@@ -39,8 +39,8 @@ pub enum Acquisition {
 
 /// Leases.
 impl Client {
-    /// Waits until the lease is free, acquires it, and returns the guard that renews it. It retries through failures of nodes, and
-    /// fails only with an error that [is permanent](Error::is_permanent).
+    /// Waits until the lease is free, acquires it, and returns the guard that renews it. It retries through
+    /// failures of nodes, and fails only with an error that [is permanent](Error::is_permanent).
     ///
     /// To give up, wrap it in a timeout. A lease that is granted to an abandoned call expires after its TTL.
     pub async fn acquire(&self, options: &LeaseOptions) -> Result<LeaseGuard, Error> {
@@ -57,7 +57,8 @@ impl Client {
         }
     }
 
-    /// Requests the lease once, under one request id at all nodes. It times out after a third of the TTL, at most after 5 s.
+    /// Requests the lease once, under one request id at all nodes. It times out after a third of the TTL, at
+    /// most after 5 s.
     pub async fn try_acquire(&self, options: &LeaseOptions) -> Result<Acquisition, Error> {
         options.validate()?;
 
@@ -88,18 +89,20 @@ impl Client {
         })
     }
 
-    /// Waits for a held lease as its standby: the nodes list `holder` for as long as this runs. It writes nothing to the log, and
-    /// returns when the next attempt to acquire the lease is due: it is free, or no node can say.
+    /// Waits for a held lease as its standby: the nodes list `holder` for as long as this runs. It writes
+    /// nothing to the log, and returns when the next attempt to acquire the lease is due: it is free, or no
+    /// node can say.
     pub async fn stand_by(&self, held: &v1::Lease, holder: &str) {
         self.stand_by_as(held, |_| v1::Standby { holder: holder.into(), ..Default::default() }).await;
     }
 
-    /// Does the same as [`Self::stand_by`] for a standby that reports its condition. `describe` returns that for each
-    /// announcement, and gets the lease as it was seen last.
+    /// Does the same as [`Self::stand_by`] for a standby that reports its condition. `describe` returns that
+    /// for each announcement, and gets the lease as it was seen last.
     pub async fn stand_by_as(&self, held: &v1::Lease, mut describe: impl FnMut(&v1::Lease) -> v1::Standby) {
         let mut lease = held.clone();
         loop {
-            // The nodes list a standby only while it keeps announcing itself. Each answer has the present state of the lease.
+            // The nodes list a standby only while it keeps announcing itself. Each answer has the present
+            // state of the lease.
             let v1::Standby { holder, unfit, reaches_exchange } = describe(&lease);
             let request = &v1::StandByRequest { name: held.name.clone(), holder, unfit, reaches_exchange };
             let call = |node| async move { Self::leases(node).stand_by(request.clone()).await };
@@ -118,7 +121,8 @@ impl Client {
         }
     }
 
-    /// Waits until the next attempt to acquire a held lease is due: until it is released or expires, and at most 2 s.
+    /// Waits until the next attempt to acquire a held lease is due: until it is released or expires, and at
+    /// most 2 s.
     pub async fn wait_to_acquire(&self, held: &v1::Lease) {
         self.wait_until_free(held).await;
     }
@@ -131,7 +135,8 @@ impl Client {
             Ok::<(), Error>(())
         };
 
-        // If the watch fails, only the timer ends the wait: at the expiry of the lease, within the limits of the pause.
+        // If the watch fails, only the timer ends the wait: at the expiry of the lease, within the limits of
+        // the pause.
         let pause = held.remaining_ms.map_or(ACQUIRE_PAUSE_MAX, Duration::from_millis);
         tokio::select! {
             Ok(()) = freed => true,

@@ -39,7 +39,8 @@ impl<'a> Renewals<'a> {
             return Next::Lost;
         }
 
-        // After a success the next renewal is due in a third of the TTL. One without a success is retried much sooner.
+        // After a success the next renewal is due in a third of the TTL. One without a success is retried
+        // much sooner.
         let due = match self.tried {
             None => self.renewed + self.options.renew_after(),
             Some(tried) => tried + self.options.retry_after(),
@@ -52,8 +53,8 @@ impl<'a> Renewals<'a> {
         self.tried = Some(at);
     }
 
-    /// Records the success of a request that was sent at `sent`. Returns whether it extends the lease: answers can arrive out of
-    /// order, or after the lease was lost.
+    /// Records the success of a request that was sent at `sent`. Returns whether it extends the lease:
+    /// answers can arrive out of order, or after the lease was lost.
     pub(super) fn has_succeeded(&mut self, sent: BootTime, now: BootTime) -> bool {
         let extends = sent > self.renewed && now < self.valid_until();
         if extends {
@@ -87,7 +88,8 @@ mod tests {
         assert_eq!(renewals.next(start + ms(3000)), Next::Renew);
     }
 
-    /// No renewal is answered. The first is sent after 3.33 s and then one every 0.5 s, so eight fit into the validity of 6.98 s.
+    /// No renewal is answered. The first is sent after 3.33 s and then one every 0.5 s, so eight fit into the
+    /// validity of 6.98 s.
     #[test]
     fn renewal_retries_until_deadline() {
         let (options, start) = lease();
@@ -132,7 +134,8 @@ mod tests {
         assert_eq!(renewals.next(start + ms(6900)), Next::Renew);
     }
 
-    /// The success of a renewal is seen only at the end of the validity, as after a suspend. It must not revive the lease.
+    /// The success of a renewal is seen only at the end of the validity, as after a suspend. It must not
+    /// revive the lease.
     #[test]
     fn suspended_holder_stays_lost() {
         let (options, start) = lease();

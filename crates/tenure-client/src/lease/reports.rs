@@ -1,4 +1,5 @@
-//! The reports of a holder. They show operators the condition of its bot, and their answers bring a request to hand the lease over.
+//! The reports of a holder. They show operators the condition of its bot, and their answers bring a request
+//! to hand the lease over.
 
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -8,8 +9,9 @@ use crate::limits::{REPORT_HEDGE_AFTER, REPORT_INTERVAL, REPORT_TIMEOUT};
 use crate::{Client, Error, LeaseGuard, v1};
 
 impl Client {
-    /// Reports the condition of a holder's bot, and waits 2 s for a request to hand the lease over. Call it in a loop for as long
-    /// as you hold the lease. A guard [with a watchdog](crate::LeaseOptions::with_watchdog) does that by itself.
+    /// Reports the condition of a holder's bot, and waits 2 s for a request to hand the lease over. Call it
+    /// in a loop for as long as you hold the lease. A guard [with a
+    /// watchdog](crate::LeaseOptions::with_watchdog) does that by itself.
     ///
     /// A failure takes the same 2 s, so the loop needs no pause. Below feature level 7 every report fails.
     pub async fn report_holder(
@@ -21,8 +23,8 @@ impl Client {
     }
 }
 
-/// Sends one report, and returns the answer. A node holds that back for [`REPORT_INTERVAL`], unless a hand-over is requested or
-/// the bot hangs.
+/// Sends one report, and returns the answer. A node holds that back for [`REPORT_INTERVAL`], unless a
+/// hand-over is requested or the bot hangs.
 pub(super) async fn send(
     nodes: &Nodes,
     lease: &str,

@@ -12,7 +12,8 @@ const STATE: &str = "the state of a lease";
 impl Client {
     /// Returns a value of a lease's state. Linearizable.
     pub async fn state(&self, lease: &str, key: &str) -> Result<Option<Bytes>, Error> {
-        // The API reads only by prefix. A key sorts before all others that begin with it, so it is the first value if it exists.
+        // The API reads only by prefix. A key sorts before all others that begin with it, so it is the first
+        // value if it exists.
         let request = v1::ReadStateRequest {
             name: lease.into(),
             prefix: key.into(),
@@ -24,8 +25,8 @@ impl Client {
         Ok(first.filter(|value| value.key == key).map(|value| value.value))
     }
 
-    /// Sets a value of the state of a held lease, or with `None` deletes it. It fails with [a lost lease](Error::is_lease_lost)
-    /// once another grant may have begun.
+    /// Sets a value of the state of a held lease, or with `None` deletes it. It fails with [a lost
+    /// lease](Error::is_lease_lost) once another grant may have begun.
     pub async fn set_state(&self, lease: &LeaseGuard, key: &str, value: Option<Bytes>) -> Result<(), Error> {
         let request = v1::WriteStateRequest {
             name: lease.name().into(),
@@ -44,8 +45,8 @@ impl Client {
         self.call_hedged(Hedge::Read, call).await
     }
 
-    /// Returns all pages as one, with the header of the first. The pages are separate reads: a value whose revision exceeds the
-    /// serial in that header was written in between.
+    /// Returns all pages as one, with the header of the first. The pages are separate reads: a value whose
+    /// revision exceeds the serial in that header was written in between.
     pub async fn read_all_state(
         &self,
         request: v1::ReadStateRequest,
@@ -62,7 +63,8 @@ impl Client {
 
     /// Changes the state of a lease, whole or not at all. An empty `request_id` is replaced by a new one.
     ///
-    /// It goes to one node only, which has just answered: a silent node could execute it much later, and undo a later write.
+    /// It goes to one node only, which has just answered: a silent node could execute it much later, and undo
+    /// a later write.
     pub async fn write_state(
         &self,
         mut request: v1::WriteStateRequest,

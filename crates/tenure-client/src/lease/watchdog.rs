@@ -1,4 +1,5 @@
-//! The watchdog of a lease guard: the time since the bot's last sign of life, and a pending request to hand the lease over.
+//! The watchdog of a lease guard: the time since the bot's last sign of life, and a pending request to hand
+//! the lease over.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -27,8 +27,8 @@ async fn secured(own: &CertifiedKey<KeyPair>, client: &CertifiedKey<KeyPair>) ->
     Node::start_secured(TlsAcceptor::from(Arc::new(config))).await
 }
 
-/// The first endpoint shows a certificate that the client does not trust. It must get no call, and so no token. The second must
-/// get the token, without its line break.
+/// The first endpoint shows a certificate that the client does not trust. It must get no call, and so no
+/// token. The second must get the token, without its line break.
 #[tokio::test]
 async fn token_reaches_only_trusted_node() {
     let (trusted, bot) = (certificate(), certificate());

@@ -1,8 +1,8 @@
 //! Failover of single calls, and the meaning of their errors.
 //!
-//! `cluster` returns a client and scripted nodes, in the order in which it asks them. `expect` takes a node's next call. A node
-//! whose call the test keeps without an answer is *silent*. A *resume* is a call that can resume trading, such as the release of a
-//! kill switch: it goes to one node only, after a probe (`WhoAmI`).
+//! `cluster` returns a client and scripted nodes, in the order in which it asks them. `expect` takes a node's
+//! next call. A node whose call the test keeps without an answer is *silent*. A *resume* is a call that can
+//! resume trading, such as the release of a kill switch: it goes to one node only, after a probe (`WhoAmI`).
 
 use std::time::Duration;
 
@@ -62,7 +62,8 @@ async fn unreachable_cluster_has_executed_nothing() {
     assert!(matches!(&error, Error::NotExecuted { unreachable: Some(at), .. } if at == DOWN), "{error:?}");
 }
 
-/// The first node crashes with the order. The second must get the same request, with its id of 16 bytes, so that it runs once.
+/// The first node crashes with the order. The second must get the same request, with its id of 16 bytes, so
+/// that it runs once.
 #[tokio::test(start_paused = true)]
 async fn order_is_repeated_under_same_id() {
     let (client, [mut first, mut second]) = cluster();
@@ -176,7 +177,8 @@ async fn broken_resume_is_not_repeated() {
     assert!(second.is_unasked());
 }
 
-/// Any mode but `Halted` can resume trading. So if its node falls silent, the call times out, and no other node gets it.
+/// Any mode but `Halted` can resume trading. So if its node falls silent, the call times out, and no other
+/// node gets it.
 #[tokio::test(start_paused = true)]
 async fn unanswered_mode_stays_at_one_node() {
     for mode in [v1::TradingMode::Normal, v1::TradingMode::ReduceOnly, v1::TradingMode::CancelOnly] {
@@ -215,7 +217,8 @@ async fn order_passes_silent_node() {
     assert_eq!(began.elapsed(), HEDGE_AFTER);
 }
 
-/// The second node has no quorum at the first search, and has one at the next. Only then does it get a copy of the order.
+/// The second node has no quorum at the first search, and has one at the next. Only then does it get a copy
+/// of the order.
 #[tokio::test(start_paused = true)]
 async fn hedged_order_waits_for_election() {
     let (client, [mut silent, mut second]) = cluster();
@@ -227,8 +230,9 @@ async fn hedged_order_waits_for_election() {
     submitted.await.unwrap().unwrap();
 }
 
-/// The second node refuses an order of which the silent first node has a copy. A fenced token refuses that copy too. A kill switch
-/// can be released before it runs, so the client waits once more, and then reports an unknown outcome.
+/// The second node refuses an order of which the silent first node has a copy. A fenced token refuses that
+/// copy too. A kill switch can be released before it runs, so the client waits once more, and then reports an
+/// unknown outcome.
 #[tokio::test(start_paused = true)]
 async fn hedged_refusal_is_unknown_unless_fenced() {
     for (refusal, reported, took) in [
@@ -246,7 +250,8 @@ async fn hedged_refusal_is_unknown_unless_fenced() {
     }
 }
 
-/// The slow node refuses its copy too, while the client still waits for it. No copy is left, so the refusal is the result.
+/// The slow node refuses its copy too, while the client still waits for it. No copy is left, so the refusal
+/// is the result.
 #[tokio::test(start_paused = true)]
 async fn refusal_of_all_copies_is_certain() {
     let (client, [mut slow, mut second]) = cluster();
@@ -260,7 +265,8 @@ async fn refusal_of_all_copies_is_certain() {
     assert_eq!(submitted.await.unwrap().unwrap_err().reason(), Some(Reason::Killed));
 }
 
-/// A refusal shows that the second node works, so the next read begins there. Both reads together wait only one hedging delay.
+/// A refusal shows that the second node works, so the next read begins there. Both reads together wait only
+/// one hedging delay.
 #[tokio::test(start_paused = true)]
 async fn refused_read_passes_silent_node_once() {
     let (client, [mut silent, mut second]) = cluster();
@@ -302,7 +308,8 @@ async fn repeated_call_outlasts_an_election() {
     submitted.await.unwrap().unwrap();
 }
 
-/// The retry deadline has passed from the start. A call that both nodes refuse ends. One with an unknown outcome is repeated.
+/// The retry deadline has passed from the start. A call that both nodes refuse ends. One with an unknown
+/// outcome is repeated.
 #[tokio::test(start_paused = true)]
 async fn retry_deadline_ends_only_certain_failures() {
     let (client, [mut first, mut second]) = cluster();

@@ -1,7 +1,8 @@
 //! The lease guard: its validity, its renewals, and the loss of its lease.
 //!
-//! `cluster` returns a client and scripted nodes. `expect` takes a node's next call, and one that the test keeps without an answer
-//! makes that node *silent*. These tests run in real time, because a guard reads the boot clock.
+//! `cluster` returns a client and scripted nodes. `expect` takes a node's next call, and one that the test
+//! keeps without an answer makes that node *silent*. These tests run in real time, because a guard reads the
+//! boot clock.
 
 use std::time::Duration;
 
@@ -37,8 +38,8 @@ async fn granted(client: &Client, node: &mut Node, options: LeaseOptions) -> Lea
     guard.await.unwrap().unwrap()
 }
 
-/// The first node is silent, and the second grants the lease later. The first could have granted it at once, so the validity must
-/// count from before the first request arrived.
+/// The first node is silent, and the second grants the lease later. The first could have granted it at once,
+/// so the validity must count from before the first request arrived.
 #[tokio::test]
 async fn validity_counts_from_first_sending() {
     let (client, [mut first, mut second]) = cluster();
@@ -77,7 +78,8 @@ async fn renewal_passes_silent_node() {
     assert!(granted_until < until && until <= arrived + options().validity());
 }
 
-/// Every renewal has an unknown outcome. The lease must be lost at the end of its first validity, and no earlier.
+/// Every renewal has an unknown outcome. The lease must be lost at the end of its first validity, and no
+/// earlier.
 #[tokio::test]
 async fn unknown_renewal_neither_extends_nor_loses() {
     let (client, [mut node]) = cluster();
@@ -106,8 +108,8 @@ async fn fenced_renewal_ends_validity() {
     assert!(guard.valid_until() <= BootTime::now() && guard.check().is_err());
 }
 
-/// The lease is held, so the client announces itself as a standby and watches it. When the watch shows it free, the client acquires
-/// it, and its release has the new token.
+/// The lease is held, so the client announces itself as a standby and watches it. When the watch shows it
+/// free, the client acquires it, and its release has the new token.
 #[tokio::test]
 async fn held_lease_is_acquired_when_free() {
     let (client, [mut node]) = cluster();

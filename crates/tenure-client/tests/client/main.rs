@@ -1,5 +1,5 @@
-//! Tests of the client against nodes whose every answer the test writes. The end-to-end tests of the command line use it with a
-//! real cluster.
+//! Tests of the client against nodes whose every answer the test writes. The end-to-end tests of the command
+//! line use it with a real cluster.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 

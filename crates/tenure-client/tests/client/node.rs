@@ -1,6 +1,8 @@
-//! A gRPC server that passes each call to the test. A call that the test keeps and does not answer is a silent node.
+//! A gRPC server that passes each call to the test. A call that the test keeps and does not answer is a
+//! silent node.
 //!
-//! The connections of a [`cluster`] are in memory, so a test can pause the clock: no stall of the machine then sends a hedged copy.
+//! The connections of a [`cluster`] are in memory, so a test can pause the clock: no stall of the machine
+//! then sends a hedged copy.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -156,7 +158,8 @@ impl Listener {
         client
     }
 
-    /// Connects a client's socket to the server through a task that copies its bytes. Aborting that task breaks the connection.
+    /// Connects a client's socket to the server through a task that copies its bytes. Aborting that task
+    /// breaks the connection.
     fn serve(&self, mut socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) {
         let (mut near, far) = duplex(BUFFER_BYTES);
         self.incoming.send(Ok(far)).unwrap();

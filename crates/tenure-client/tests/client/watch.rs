@@ -1,7 +1,7 @@
 //! Watches that resume at another node.
 //!
-//! `cluster` returns a client and scripted nodes, and `expect` takes a node's next call. A *serial* is the sequence number of a
-//! change. Each message of a watch names the serial after which a new watch must resume.
+//! `cluster` returns a client and scripted nodes, and `expect` takes a node's next call. A *serial* is the
+//! sequence number of a change. Each message of a watch names the serial after which a new watch must resume.
 
 use tenure_client::{OrderWatch, Reason, v1};
 use tokio::join;
@@ -78,8 +78,8 @@ async fn quiet_watch_resumes_after_progress() {
     assert_eq!((order, request.after_serial, request.progress), ((91, 1), 90, true));
 }
 
-/// A watch without a start reads the present serial, 40, and breaks before its first change. It must resume after 40, and not at
-/// the serial of that later moment.
+/// A watch without a start reads the present serial, 40, and breaks before its first change. It must resume
+/// after 40, and not at the serial of that later moment.
 #[tokio::test(start_paused = true)]
 async fn watch_from_now_has_fixed_start() {
     let (client, [mut node]) = cluster();
@@ -99,7 +99,8 @@ async fn watch_from_now_has_fixed_start() {
     assert_eq!(join!(next(&mut watch), resume), ((41, 1), 40));
 }
 
-/// The second node begins with the present state, token 1, which the caller has seen. The next message must be that of token 2.
+/// The second node begins with the present state, token 1, which the caller has seen. The next message must
+/// be that of token 2.
 #[tokio::test(start_paused = true)]
 async fn resumed_lease_watch_skips_known_state() {
     let held = |token| v1::WatchResponse {

@@ -1,4 +1,5 @@
-//! `tenure audit` and `breaker history`: changes by operators and by the cluster itself, from the audit history.
+//! `tenure audit` and `breaker history`: changes by operators and by the cluster itself, from the audit
+//! history.
 //!
 //! If a node cannot answer, the next one is asked. If none can, the command fails and prints nothing.
 
@@ -32,7 +33,8 @@ pub enum AuditCommand {
         #[arg(long, default_value = "")]
         action: String,
     },
-    /// Compare the history files of each node with the hash chain that all nodes agree on. Exit code 1 if one differs.
+    /// Compare the history files of each node with the hash chain that all nodes agree on. Exit code 1 if one
+    /// differs.
     Verify,
 }
 

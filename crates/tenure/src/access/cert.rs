@@ -113,7 +113,8 @@ pub fn run(command: &CertCommand, format: Format) -> Result<()> {
     }
 }
 
-/// Lets each node at the endpoints load its certificates. Fails after the last one if some have none or wrong ones.
+/// Lets each node at the endpoints load its certificates. Fails after the last one if some have none or wrong
+/// ones.
 pub async fn reload(client: &Client, format: Format) -> Result<()> {
     let now = SystemTime::now();
     let mut certificates = Vec::new();

@@ -80,7 +80,8 @@ pub fn run(command: &ContextCommand, flags: &TargetFlags, format: Format) -> Res
     }
 }
 
-/// Returns the context that the flags describe, if a command could use it. Variables do not count: they may be another cluster's.
+/// Returns the context that the flags describe, if a command could use it. Variables do not count: they may
+/// be another cluster's.
 fn context_of(name: &str, flags: &TargetFlags) -> Result<Context, Failure> {
     contexts::check_name(name)?;
     if flags.endpoints.is_empty() {

@@ -1,4 +1,5 @@
-//! The commands that control access to the cluster: [`user`], [`role`], [`token`] and [`cert`]. [`audits`] shows the audit history.
+//! The commands that control access to the cluster: [`user`], [`role`], [`token`] and [`cert`]. [`audits`]
+//! shows the audit history.
 
 pub mod audits;
 pub mod cert;

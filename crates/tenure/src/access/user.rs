@@ -1,7 +1,7 @@
 //! `tenure user`: shows and changes users and their permissions, and enforces them.
 //!
-//! A password is hashed here, so that it never leaves this process. `enforce` asks every member of the cluster, and returns when
-//! all that can be reached have applied the change.
+//! A password is hashed here, so that it never leaves this process. `enforce` asks every member of the
+//! cluster, and returns when all that can be reached have applied the change.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, IsTerminal};
@@ -83,7 +83,8 @@ pub enum UserCommand {
         #[command(flatten)]
         why: Why,
     },
-    /// Set the password with which a user logs in to the Redis port. Reads it from the terminal or from standard input.
+    /// Set the password with which a user logs in to the Redis port. Reads it from the terminal or from
+    /// standard input.
     Password {
         /// Name of the user.
         name: String,

@@ -1,7 +1,8 @@
 //! `tenure bench …`: measures throughput and latency of leases and orders.
 //!
-//! With `--rate` the load is an open loop: latency counts from the time at which a request was due, not from when it was sent, so
-//! a stall of the cluster shows in every request that it delayed. Without it the loop is closed.
+//! With `--rate` the load is an open loop: latency counts from the time at which a request was due, not from
+//! when it was sent, so a stall of the cluster shows in every request that it delayed. Without it the loop is
+//! closed.
 //!
 //! A failed request is counted, and the benchmark goes on. At the end it prints one of the errors.
 
@@ -48,7 +49,8 @@ pub struct Load {
     /// Length of the measurement.
     #[arg(long, value_parser = humantime::parse_duration, default_value = "5s")]
     pub duration: Duration,
-    /// Requests per second in total, sent on schedule even when earlier ones have no answer yet. Default: as fast as possible.
+    /// Requests per second in total, sent on schedule even when earlier ones have no answer yet. Default: as
+    /// fast as possible.
     #[arg(long)]
     pub rate: Option<u64>,
 }
@@ -208,8 +210,8 @@ async fn drive(work: Vec<Work>, load: &Load, length: Duration) -> Result<(Vec<Wo
     Ok((work, total))
 }
 
-/// Repeats the requests of one client until `length` has passed since `started`. `due` is the offset of the next request and the
-/// interval between requests; without it the next one follows at once.
+/// Repeats the requests of one client until `length` has passed since `started`. `due` is the offset of the
+/// next request and the interval between requests; without it the next one follows at once.
 async fn repeat(
     mut work: Work,
     started: Instant,

@@ -1,6 +1,7 @@
 //! `tenure check …`: checks for monitoring systems, with one line of output and an exit code.
 //!
-//! If no node answers, the result is critical (2), or unknown (3) for a lease. The check of a backup asks no node.
+//! If no node answers, the result is critical (2), or unknown (3) for a lease. The check of a backup asks no
+//! node.
 
 use std::cmp::Reverse;
 use std::path::Path;
@@ -20,7 +21,8 @@ use wire::v1::Severity;
 
 use super::backup::Directory;
 
-/// Maximum number of problems in the line of `check health`. Monitoring systems cut long lines; `tenure status` lists all.
+/// Maximum number of problems in the line of `check health`. Monitoring systems cut long lines;
+/// `tenure status` lists all.
 const PROBLEMS_NAMED_MAX: usize = 20;
 
 #[derive(Subcommand, Debug)]
@@ -97,7 +99,8 @@ async fn health(client: &Client) -> Answer {
     Answer { check, status: Level::Ok, message: format!("no problems on {} nodes", cluster.nodes.len()) }
 }
 
-/// Returns the answer of `check health` for these problems: the critical ones first, and causes before their consequences.
+/// Returns the answer of `check health` for these problems: the critical ones first, and causes before their
+/// consequences.
 fn summary(mut problems: Vec<Problem>) -> Answer {
     let level =
         |problem: &Problem| if problem.severity == "critical" { Level::Critical } else { Level::Warning };
@@ -126,7 +129,8 @@ async fn quorum(client: &Client) -> Answer {
     }
 }
 
-/// Checks the age and the files of the last restore point, and whether log was lost before it. Reads no data: `tenure backup verify` does.
+/// Checks the age and the files of the last restore point, and whether log was lost before it. Reads no data:
+/// `tenure backup verify` does.
 fn backup(directory: &Path, max_age: Duration) -> Answer {
     let check = "backup";
     let answer = |status, message| Answer { check, status, message };
@@ -198,7 +202,8 @@ async fn cert(client: &Client) -> Answer {
     Answer { check, status, message: messages.join("; ") }
 }
 
-/// Asks each member that did not answer once more, for the reason. After its certificate has expired, the handshake names that.
+/// Asks each member that did not answer once more, for the reason. After its certificate has expired, the
+/// handshake names that.
 async fn silent_nodes(client: &Client, cluster: &Diagnosis) -> Vec<(Level, String)> {
     let silent = || cluster.nodes.iter().filter(|node| node.member && !node.reachable);
     let asked = match client.at(silent().map(|node| node.api.clone()).collect()) {

@@ -1,4 +1,5 @@
-//! The empty nodes on which `tenure init` and `tenure backup restore` create a cluster, and the login at them.
+//! The empty nodes on which `tenure init` and `tenure backup restore` create a cluster, and the login at
+//! them.
 
 use std::time::Duration;
 
@@ -26,8 +27,8 @@ pub(super) fn founder_failure(address: &str, status: &Status, next: &str) -> Fai
     Failure::new(Exit::NotPermitted, Reason::LoginRequired.name(), message, next)
 }
 
-/// Waits until every node has the first state, because a node with first admins refuses requests until then. Warns if a node is
-/// late, or refuses the login now.
+/// Waits until every node has the first state, because a node with first admins refuses requests until then.
+/// Warns if a node is late, or refuses the login now.
 pub(super) async fn wait_until_joined(client: &Client) {
     let deadline = Instant::now() + JOIN_TIMEOUT;
     loop {

@@ -1,7 +1,7 @@
 //! `tenure init`, `member`, `leader` and `drain`: creates the cluster and changes its members.
 //!
-//! `init` changes nothing unless every endpoint answers. Any other change goes to the first node that accepts it. If the
-//! connection breaks before the answer, the exit code is 7: the change may have been made.
+//! `init` changes nothing unless every endpoint answers. Any other change goes to the first node that accepts
+//! it. If the connection breaks before the answer, the exit code is 7: the change may have been made.
 
 use std::path::PathBuf;
 use std::time::Duration;

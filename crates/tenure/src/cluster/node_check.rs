@@ -1,8 +1,8 @@
-//! `tenure node check`: checks a node's configuration file, and what it refers to, without starting the node. With `--peers` it
-//! also checks the disk and tries every listener of the nodes at the endpoints.
+//! `tenure node check`: checks a node's configuration file, and what it refers to, without starting the node.
+//! With `--peers` it also checks the disk and tries every listener of the nodes at the endpoints.
 //!
-//! The first cause for which the node would not start, or for which others would refuse its certificate, ends it with exit code 1. Files
-//! that the node's user may not be able to read or write cause only warnings.
+//! The first cause for which the node would not start, or for which others would refuse its certificate, ends
+//! it with exit code 1. Files that the node's user may not be able to read or write cause only warnings.
 //!
 //! `--file-only` and the older `config check` fail only on the text of the file, so they work on any machine.
 
@@ -37,7 +37,8 @@ pub fn run(file: &Path) -> Result<()> {
 pub fn run_file_only(file: &Path) -> Result<()> {
     let config = load_text(file)?;
 
-    // The node may run on this machine after all, so a missing password or data directory is still worth a warning.
+    // The node may run on this machine after all, so a missing password or data directory is still worth a
+    // warning.
     let mut warnings = Vec::from_iter(config.check_data().err());
     warnings.extend(config.access_warnings(file));
     print_ok(file, &config, warnings);
@@ -49,7 +50,8 @@ fn print_ok(file: &Path, config: &Config, warnings: Vec<String>) {
     println!("{}: ok, node {} ({})", file.display(), config.node.id, config.name());
 }
 
-/// Returns the configuration and warnings, or the first cause for which the node would not start on this machine.
+/// Returns the configuration and warnings, or the first cause for which the node would not start on this
+/// machine.
 fn load(file: &Path) -> Result<(Config, Vec<String>)> {
     // After the text has passed, any other fault is one of this machine.
     load_text(file)?;
@@ -92,7 +94,8 @@ fn fault_of_machine(file: &Path, error: &anyhow::Error) -> anyhow::Error {
     Failure::new(Exit::Error, "ERROR", format!("{error:#}"), &next).into()
 }
 
-/// Checks this machine and the nodes at the endpoints, and prints all results. Fails if one of them is critical.
+/// Checks this machine and the nodes at the endpoints, and prints all results. Fails if one of them is
+/// critical.
 pub async fn run_with_peers(file: &Path, target: &Target, format: Format) -> Result<()> {
     let Target { endpoints, tls, .. } = target;
     let (config, warnings) = load(file)?;

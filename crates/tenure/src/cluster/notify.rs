@@ -18,7 +18,8 @@ use wire::v1;
 /// Timeout of one node's tests: three requests to PagerDuty and a pause, of 10 s each, after a diagnosis.
 const TEST_TIMEOUT: Duration = Duration::from_secs(45);
 
-/// Extends the timeout of a node's status, so that a busy node does not count as down. Without a quorum each node takes this long.
+/// Extends the timeout of a node's status, so that a busy node does not count as down. Without a quorum each
+/// node takes this long.
 const STATUS_WAIT: Duration = Duration::from_secs(2);
 
 #[derive(Subcommand, Debug)]
@@ -70,7 +71,8 @@ pub async fn run(client: &Client, command: NotifyCommand, format: Format) -> Res
     Ok(())
 }
 
-/// Returns the nodes at the endpoints, and the other members that they name. Before `init` there are no members.
+/// Returns the nodes at the endpoints, and the other members that they name. Before `init` there are no
+/// members.
 async fn senders(client: &Client) -> Vec<Sender> {
     let mut senders = BTreeMap::new();
     let mut members = Vec::new();
@@ -127,7 +129,8 @@ fn failure(address: &str, status: Status) -> Failure {
     Failure { message, ..Failure::unreachable(address, &status) }
 }
 
-/// Returns a row for each node and each receiver that any node has. A node that lacks one could not send the alarm if it were the last.
+/// Returns a row for each node and each receiver that any node has. A node that lacks one could not send the
+/// alarm if it were the last.
 fn rows(answers: Vec<(&str, Result<Vec<v1::NotificationTest>, Failure>)>) -> Vec<NotificationTest> {
     let tests = answers.iter().filter_map(|(_, answer)| answer.as_ref().ok()).flatten();
     let receivers = BTreeSet::from_iter(tests.map(|test| (&test.receiver, &test.kind)));

@@ -1,10 +1,11 @@
-//! `tenure recover`: turns one stopped node into a new cluster, after a majority of the nodes was lost for good.
+//! `tenure recover`: turns one stopped node into a new cluster, after a majority of the nodes was lost for
+//! good.
 //!
-//! The operator may be wrong about the other nodes. So the command first tries to connect to each, and refuses if one accepts,
-//! even with `--yes`.
+//! The operator may be wrong about the other nodes. So the command first tries to connect to each, and
+//! refuses if one accepts, even with `--yes`.
 //!
-//! It runs on the machine of that node. No entry is written before the operator has confirmed. If the command fails after that,
-//! the operator can run it again.
+//! It runs on the machine of that node. No entry is written before the operator has confirmed. If the command
+//! fails after that, the operator can run it again.
 
 use std::path::Path;
 use std::time::{Duration, SystemTime};

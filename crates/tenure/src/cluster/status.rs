@@ -1,5 +1,6 @@
-//! `tenure status`: the state of the cluster and its problems, each with the next command. `check`, `leader show` and `reconcile`
-//! read it here, too. Works while one node answers. Without an answer or a quorum the exit code is 5.
+//! `tenure status`: the state of the cluster and its problems, each with the next command. `check`,
+//! `leader show` and `reconcile` read it here, too. Works while one node answers. Without an answer or a
+//! quorum the exit code is 5.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,7 +16,8 @@ use tenure_client::Client;
 use tenure_json::diagnosis::{Diagnosis, Problem};
 use wire::v1;
 
-/// Timeout of the quorum round at members that are no endpoints. They are asked after the endpoints, within the same two seconds.
+/// Timeout of the quorum round at members that are no endpoints. They are asked after the endpoints, within
+/// the same two seconds.
 const SECOND_QUORUM_WAIT: Duration = Duration::from_millis(200);
 
 pub async fn run(client: &Client, format: Format) -> Result<()> {
@@ -36,8 +38,8 @@ pub async fn run(client: &Client, format: Format) -> Result<()> {
     Ok(())
 }
 
-/// Asks every endpoint for its status, then every other member that the answers name. It prefers that to `Diagnose`: nodes before 0.3.0
-/// lack it, and an operator can reach nodes that do not reach each other.
+/// Asks every endpoint for its status, then every other member that the answers name. It prefers that to
+/// `Diagnose`: nodes before 0.3.0 lack it, and an operator can reach nodes that do not reach each other.
 pub async fn diagnose(client: &Client) -> Result<Diagnosis> {
     let mut survey = Survey::default();
     let mut failed = Failure::usage("no endpoints: set --endpoints".into());
@@ -127,7 +129,8 @@ fn table(cluster: &Diagnosis) -> String {
     text
 }
 
-/// Returns the codes of the problems that follow from one, as an addition to its text. Only the JSON lists these problems.
+/// Returns the codes of the problems that follow from one, as an addition to its text. Only the JSON lists
+/// these problems.
 fn consequences(cluster: &Diagnosis, cause: &Problem) -> String {
     let following = cluster.problems.iter().filter(|problem| problem.caused_by.as_ref() == Some(&cause.code));
     let codes = Vec::from_iter(BTreeSet::from_iter(following.map(|problem| problem.code.as_str())));

@@ -1,7 +1,7 @@
 //! Changes to the data directory of a stopped node, given its configuration file.
 //!
-//! The store is locked meanwhile, so a running node is never changed. For a running node the command fails, and also if the
-//! directory belongs to another node.
+//! The store is locked meanwhile, so a running node is never changed. For a running node the command fails,
+//! and also if the directory belongs to another node.
 
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
@@ -19,8 +19,8 @@ use wire::v1;
 /// A file that exists in the data directory of every member.
 const IDENTITY: &str = "IDENTITY";
 
-/// Opens a stopped node and runs `work` on it. Afterwards all files belong to their old owner again: root may run this, and the
-/// node must still be able to open them.
+/// Opens a stopped node and runs `work` on it. Afterwards all files belong to their old owner again: root may
+/// run this, and the node must still be able to open them.
 pub async fn at<T>(config: &Config, work: impl AsyncFnOnce(StoppedNode) -> Result<T>) -> Result<T> {
     let data = &config.node.data;
     ensure!(data.join(IDENTITY).exists(), "node.data = {data:?} holds no data of a cluster member");
@@ -61,8 +61,8 @@ pub async fn move_member(file: &Path, new: v1::Member) -> Result<u64> {
     at(&config, store_address).await
 }
 
-/// Stores the current addresses of all nodes at each node of a stopped cluster, given their configuration files. Skips nodes that
-/// were never in a cluster.
+/// Stores the current addresses of all nodes at each node of a stopped cluster, given their configuration
+/// files. Skips nodes that were never in a cluster.
 pub async fn move_group(files: &[PathBuf]) -> Result<()> {
     let configs = files.iter().map(|file| Config::load(file)).collect::<Result<Vec<_>, _>>()?;
     for config in configs.iter().filter(|config| config.node.data.join(IDENTITY).exists()) {

@@ -1,4 +1,5 @@
-//! `tenure upgrade`: shows the version of each member, and raises the feature level, after which there is no downgrade.
+//! `tenure upgrade`: shows the version of each member, and raises the feature level, after which there is no
+//! downgrade.
 //!
 //! `finish` is refused, and nothing changes, while a member does not answer or cannot read the new level.
 
@@ -33,7 +34,8 @@ pub enum UpgradeCommand {
         #[arg(long, value_name = "VERSION", default_value = env!("CARGO_PKG_VERSION"))]
         to: String,
     },
-    /// Raise the feature level of the cluster, once all nodes run the new version. Older versions cannot open its data then.
+    /// Raise the feature level of the cluster, once all nodes run the new version. Older versions cannot open
+    /// its data then.
     Finish {
         /// Reason for the upgrade, kept in the audit history.
         #[arg(long)]

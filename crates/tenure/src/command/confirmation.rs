@@ -12,14 +12,15 @@ use wire::v1;
 
 use crate::args::Why;
 
-/// Timeout for the id of the cluster. The question must also come while the nodes hang: it can be that of a kill switch.
+/// Timeout for the id of the cluster. The question must also come while the nodes hang: it can be that of a
+/// kill switch.
 const ID_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The context of this process, if one applies.
 pub(super) static CONTEXT: OnceLock<String> = OnceLock::new();
 
-/// Asks for confirmation unless `--yes` is set, and returns the reason for the audit history. Without a terminal `--yes` is
-/// required.
+/// Asks for confirmation unless `--yes` is set, and returns the reason for the audit history. Without a
+/// terminal `--yes` is required.
 pub async fn confirmed(client: &Client, why: Why, question: &str) -> Result<v1::Reason, Failure> {
     if why.yes {
         return Ok(reason(why));

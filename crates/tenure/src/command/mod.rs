@@ -1,4 +1,5 @@
-//! Runs one of the operator's commands: connects to the nodes if it needs them, and asks for confirmation of a change.
+//! Runs one of the operator's commands: connects to the nodes if it needs them, and asks for confirmation of
+//! a change.
 
 pub mod check_result;
 mod confirmation;
@@ -97,7 +98,8 @@ pub fn with_target<T>(
     })
 }
 
-/// Whether a command asks the nodes at the endpoints. Any other one must work with a context that is missing or damaged.
+/// Whether a command asks the nodes at the endpoints. Any other one must work with a context that is missing
+/// or damaged.
 fn needs_cluster(command: &Command) -> bool {
     match command {
         Command::Redis(_) | Command::Member(Member::Update { config: Some(_), .. }) => false,

@@ -1,4 +1,5 @@
-//! Names the cause when a command without TLS fails at nodes that accept only TLS. The broken connection itself does not show it.
+//! Names the cause when a command without TLS fails at nodes that accept only TLS. The broken connection
+//! itself does not show it.
 //!
 //! It changes the texts of the error, never its exit code or reason code.
 
@@ -20,8 +21,8 @@ const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// First byte of a TLS alert. An HTTP/2 server begins with a short frame, whose first byte is 0.
 const ALERT: u8 = 0x15;
 
-/// Adds the cause to an error of a command that used no TLS. Keeps the error if a node answers without TLS: it has another cause
-/// then.
+/// Adds the cause to an error of a command that used no TLS. Keeps the error if a node answers without TLS:
+/// it has another cause then.
 pub fn explain(error: Error, endpoints: &[String]) -> Error {
     let Some(failure) = error.downcast_ref::<Failure>() else { return error };
     // A node that has refused the request has understood it.

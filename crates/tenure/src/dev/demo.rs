@@ -1,8 +1,9 @@
-//! `tenure dev --demo`: two bots that compete for the lease `demo`, and trade on the account `main` while they hold it.
+//! `tenure dev --demo`: two bots that compete for the lease `demo`, and trade on the account `main` while
+//! they hold it.
 //!
-//! The holder keeps a position, quotes on both sides and sometimes takes the market. After its turn it stops renewing, as if it had
-//! crashed, and the other bot takes over. A bot that is refused tries again in its next round, so the bots outlast failovers and kill
-//! switches.
+//! The holder keeps a position, quotes on both sides and sometimes takes the market. After its turn it stops
+//! renewing, as if it had crashed, and the other bot takes over. A bot that is refused tries again in its
+//! next round, so the bots outlast failovers and kill switches.
 
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
@@ -84,7 +85,8 @@ pub async fn add_strategy(client: &Client) -> Result<()> {
 
 /// Runs both bots until it is dropped.
 pub async fn trade(client: &Client) -> Infallible {
-    // The client warns of each retry, which would flood the terminal during a fault. All its tasks run on this thread.
+    // The client warns of each retry, which would flood the terminal during a fault. All its tasks run on
+    // this thread.
     let _quiet = tracing::subscriber::set_default(tracing::subscriber::NoSubscriber::new());
     tokio::join!(compete(client, "bot-1"), compete(client, "bot-2")).0
 }

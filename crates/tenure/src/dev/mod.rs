@@ -32,8 +32,8 @@ pub struct Dev {
     /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=7))]
     nodes: u16,
-    /// First port: node 1 listens from BASE_PORT+101, node 2 from BASE_PORT+201 and so on, the exchange on BASE_PORT+900 and
-    /// +901.
+    /// First port: node 1 listens from BASE_PORT+101, node 2 from BASE_PORT+201 and so on, the exchange on
+    /// BASE_PORT+900 and +901.
     #[arg(long, default_value_t = 7000, value_parser = clap::value_parser!(u16).range(1024..=64000))]
     base_port: u16,
     /// Keep the data in this directory. Default: a temporary directory that is removed at the end.
@@ -54,8 +54,8 @@ pub struct Dev {
     /// Add two bots that compete for a lease and trade, so that the console has something to show.
     #[arg(long, conflicts_with = "no_desk")]
     demo: bool,
-    /// Add the futures venue `usdm`, its gateway account `hedge` in hedge mode, and the strategy and lease `hedge`. Data that had them
-    /// keeps them.
+    /// Add the futures venue `usdm`, its gateway account `hedge` in hedge mode, and the strategy and lease
+    /// `hedge`. Data that had them keeps them.
     #[arg(long, conflicts_with = "test_network")]
     futures: bool,
     /// Let the exchange serve only the REST paths below /api, as Binance's test network does.
@@ -102,7 +102,8 @@ pub fn run(args: &Dev) -> Result<()> {
     result
 }
 
-/// Checks all ports first, so that a port in use is reported with its number at once, and not by a process that fails to start.
+/// Checks all ports first, so that a port in use is reported with its number at once, and not by a process
+/// that fails to start.
 fn check_ports(args: &Dev, ports: &Ports) -> Result<()> {
     let of_nodes = ports.ids().flat_map(|id| {
         Listener::ALL.map(|listener| (ports.node(id, listener), format!("node {id}, {}", listener.name())))
@@ -215,7 +216,8 @@ fn prepare(args: &Dev, layout: &Layout, id: u16) -> Result<Process> {
     layout.node(id, overrides)
 }
 
-/// Returns the prefix that keeps a printed command from using a context, or from reading a damaged file of contexts.
+/// Returns the prefix that keeps a printed command from using a context, or from reading a damaged file of
+/// contexts.
 fn without_context() -> &'static str {
     if matches!(implicit_context(), Ok(None)) { "" } else { "TENURE_CONTEXT=none " }
 }

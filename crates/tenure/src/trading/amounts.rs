@@ -1,14 +1,16 @@
 //! Amounts in tables for people, with the digits that a trader reads. JSON and CSV never pass through here.
 //!
-//! Only computed figures are rounded, such as profits, fees and average prices. Quantities, the prices of orders and fills, and
-//! balances stay exact, because users type them again or compare them with the exchange. No amount is rounded to zero, and a text
-//! that is not a decimal stays as it is. The console rounds amounts by the same rules, in its `decimal.js`.
+//! Only computed figures are rounded, such as profits, fees and average prices. Quantities, the prices of
+//! orders and fills, and balances stay exact, because users type them again or compare them with the
+//! exchange. No amount is rounded to zero, and a text that is not a decimal stays as it is. The console
+//! rounds amounts by the same rules, in its `decimal.js`.
 
 use std::collections::BTreeMap;
 
 use rust_decimal::{Decimal, RoundingStrategy};
 
-/// Cash is a currency, or a coin that follows one. Its name contains one of these, or is one of [`OTHER_CASH`].
+/// Cash is a currency, or a coin that follows one. Its name contains one of these, or is one of
+/// [`OTHER_CASH`].
 const DOLLAR_AND_EURO: [&str; 2] = ["USD", "EUR"];
 
 const OTHER_CASH: [&str; 18] = [
@@ -57,8 +59,8 @@ pub(super) fn computed_price(value: &str) -> String {
     round(price, places).normalize().to_string()
 }
 
-/// Formats the used share of a limit, where 1 is the whole limit. It shows 0 % only for an unused limit, and 100 % only for one
-/// that is reached.
+/// Formats the used share of a limit, where 1 is the whole limit. It shows 0 % only for an unused limit, and
+/// 100 % only for one that is reached.
 pub(super) fn percent(share: f64) -> String {
     if share > 0.0 && share < 0.01 {
         return "< 1 %".to_owned();
@@ -69,8 +71,8 @@ pub(super) fn percent(share: f64) -> String {
     format!("{} %", (share * 100.0 + FLOAT_ERROR).floor())
 }
 
-/// Whether the name of a symbol ends with cash. Positions and orders do not name their quote asset, and a wrong guess changes only
-/// the number of digits.
+/// Whether the name of a symbol ends with cash. Positions and orders do not name their quote asset, and a
+/// wrong guess changes only the number of digits.
 fn is_quoted_in_cash(symbol: &str) -> bool {
     // A futures contract can have a delivery date, as in BTCUSDT_991225.
     let pair = symbol.split_once('_').map_or(symbol, |(pair, _)| pair);
@@ -105,7 +107,8 @@ fn significant(amount: Decimal, digits: u32) -> String {
     round(amount, places_for_digits(amount, digits)).normalize().to_string()
 }
 
-/// Returns the decimal places at which an amount has this many significant digits: 4 for two digits of 0.00123.
+/// Returns the decimal places at which an amount has this many significant digits: 4 for two digits of
+/// 0.00123.
 fn places_for_digits(amount: Decimal, digits: u32) -> u32 {
     let digits_present = amount.mantissa().unsigned_abs().checked_ilog10().map_or(0, |exponent| exponent + 1);
     (amount.scale() + digits).saturating_sub(digits_present)

@@ -1,7 +1,8 @@
-//! `tenure desk …`: shows and changes the desk's configuration, which is replicated. `tenure config …` is its older name.
+//! `tenure desk …`: shows and changes the desk's configuration, which is replicated. `tenure config …` is its
+//! older name.
 //!
-//! `apply` begins with a dry run. If the file has errors, or the revision has changed since, the command fails and nothing is
-//! applied.
+//! `apply` begins with a dry run. If the file has errors, or the revision has changed since, the command
+//! fails and nothing is applied.
 
 use std::path::PathBuf;
 
@@ -30,7 +31,8 @@ use crate::command::confirmed;
 
 #[derive(Subcommand, Debug)]
 pub enum DeskCommand {
-    /// Set the whole desk from a file: venues, accounts, strategies and limits. Removes everything that is not in the file.
+    /// Set the whole desk from a file: venues, accounts, strategies and limits. Removes everything that is
+    /// not in the file.
     Apply(Apply),
     /// Show the desk in the format that `apply` reads.
     Show,
@@ -38,7 +40,8 @@ pub enum DeskCommand {
     Schema,
     /// Print the trading rules that an exchange publishes for its symbols, as tables for the desk file.
     Symbols(Symbols),
-    /// Set the trading day back to today, after the clocks of the nodes were ahead. The counters of the day stay.
+    /// Set the trading day back to today, after the clocks of the nodes were ahead. The counters of the day
+    /// stay.
     SetDay {
         /// Reason for the change, kept in the audit history.
         #[arg(long)]
@@ -62,8 +65,9 @@ pub struct Apply {
     /// Show what would change, without applying it.
     #[arg(long)]
     dry_run: bool,
-    /// Apply only if this is still the current revision, as `desk show` prints it. Default: the revision that `desk show` wrote
-    /// into the file, or that a file of `tenure setup` tracks; without one, the revision at the start of the command.
+    /// Apply only if this is still the current revision, as `desk show` prints it. Default: the revision that
+    /// `desk show` wrote into the file, or that a file of `tenure setup` tracks; without one, the revision at
+    /// the start of the command.
     #[arg(long, value_name = "REVISION")]
     expected: Option<String>,
     /// Reason for the change, kept in the audit history.
@@ -90,8 +94,8 @@ pub async fn run(client: &Client, command: DeskCommand, format: Format) -> Resul
     }
 }
 
-/// Prints an annotated example rather than a JSON schema, because the next step is to copy and change it. With JSON output it is
-/// the same desk.
+/// Prints an annotated example rather than a JSON schema, because the next step is to copy and change it.
+/// With JSON output it is the same desk.
 pub fn schema(format: Format) -> Result<()> {
     Ok(format.one(&Example { configuration: example() }, |_| EXAMPLE)?)
 }
@@ -109,8 +113,8 @@ async fn set_day(client: &Client, reason: String, format: Format) -> Result<()> 
     Ok(format.one(&TradingDay { day, changed }, |set| format!("the trading day {state} {}", set.day))?)
 }
 
-/// Applies a file to the desk. A dry run comes first, to show the changes and ask about removals. The change itself is applied
-/// only if the revision is still the one that the dry run compared with.
+/// Applies a file to the desk. A dry run comes first, to show the changes and ask about removals. The change
+/// itself is applied only if the revision is still the one that the dry run compared with.
 async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> {
     let Apply { file: path, dry_run, expected, reason, yes } = arguments;
     let file = DeskFile::read(&path)?;
@@ -186,7 +190,8 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
     print(format, &Applied::new(response, false))
 }
 
-/// Refuses the keys of protection below their feature level. A node of 0.4.0 would skip them, and report success.
+/// Refuses the keys of protection below their feature level. A node of 0.4.0 would skip them, and report
+/// success.
 async fn require_protection(client: &Client, request: &v1::ApplyRequest) -> Result<(), Failure> {
     let mut strategies = request.configuration.iter().flat_map(|desk| &desk.strategies);
     let Some(strategy) = strategies.find(|strategy| strategy.protect_positions || strategy.stop_required)
@@ -219,7 +224,8 @@ pub(super) async fn require_futures(client: &Client, part: &str) -> Result<(), F
     ))
 }
 
-/// Whether the desk with this revision is the example. Only a node knows the defaults that the example leaves out.
+/// Whether the desk with this revision is the example. Only a node knows the defaults that the example leaves
+/// out.
 async fn is_example(client: &Client, revision: Option<String>) -> bool {
     let request =
         v1::ApplyRequest { configuration: Some(example().into()), dry_run: true, ..Default::default() };

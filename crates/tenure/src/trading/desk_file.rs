@@ -57,7 +57,8 @@ impl DeskFile {
         Failure::new(Exit::Conflict, Reason::StaleRevision.name(), message, "tenure desk show")
     }
 
-    /// Returns the error for a file that tracks another revision than the `current` one, and would make these changes.
+    /// Returns the error for a file that tracks another revision than the `current` one, and would make these
+    /// changes.
     pub fn untracked_changes(&self, current: &str, changes: &[String]) -> Option<Failure> {
         let (tracked, line) = tracked_revision(&self.text)?;
         if tracked == current || changes.is_empty() {
@@ -76,7 +77,8 @@ impl DeskFile {
         Some(Failure::new(Exit::Conflict, Reason::StaleRevision.name(), message, &next))
     }
 
-    /// Writes the revision that was applied into a file that tracks it. Nothing else in the file changes, whatever was edited since.
+    /// Writes the revision that was applied into a file that tracks it. Nothing else in the file changes,
+    /// whatever was edited since.
     pub fn track(&self, file: &Path, applied: &str) -> io::Result<()> {
         let Some((tracked, _)) = tracked_revision(&self.text).filter(|(tracked, _)| *tracked != applied)
         else {
@@ -136,8 +138,8 @@ pub fn render(shown: &Shown) -> String {
     format!("{REVISION}{}\n{desk}", shown.revision)
 }
 
-/// Returns the line, from 1, that a problem such as `venues.sim.symbols.BTCUSDT.tick: must be above zero` refers to. For a
-/// missing key it is the line of its table.
+/// Returns the line, from 1, that a problem such as `venues.sim.symbols.BTCUSDT.tick: must be above zero`
+/// refers to. For a missing key it is the line of its table.
 fn line_of(text: &str, problem: &str) -> Option<usize> {
     let (mut path, _) = problem.split_once(": ")?;
     let root = DeTable::parse(text).ok()?.into_inner();

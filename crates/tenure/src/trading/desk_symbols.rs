@@ -1,6 +1,7 @@
 //! `tenure desk symbols`: prints the exchange's trading rules as tables for a desk file.
 //!
-//! The output is a part of a desk and never a whole one, which would remove all accounts if it were applied by mistake.
+//! The output is a part of a desk and never a whole one, which would remove all accounts if it were applied
+//! by mistake.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

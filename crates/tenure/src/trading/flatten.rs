@@ -1,4 +1,5 @@
-//! `tenure kill-switch engage --flatten`: the list of its market orders before the confirmation, and the report of what is left.
+//! `tenure kill-switch engage --flatten`: the list of its market orders before the confirmation, and the
+//! report of what is left.
 
 use std::time::Duration;
 

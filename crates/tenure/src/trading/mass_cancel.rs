@@ -1,6 +1,8 @@
-//! `tenure kill-switch engage --cancel` and `--flatten`: follows the cancels and the closing orders through failovers, and reports their counts.
+//! `tenure kill-switch engage --cancel` and `--flatten`: follows the cancels and the closing orders through
+//! failovers, and reports their counts.
 //!
-//! It begins once the kill switch is engaged. The cluster goes on if this command ends. Progress goes to standard error.
+//! It begins once the kill switch is engaged. The cluster goes on if this command ends. Progress goes to
+//! standard error.
 
 use std::time::Duration;
 
@@ -31,7 +33,8 @@ const ORDERS_NAMED_MAX: usize = 20;
 /// Time for counting orders. The question must not keep an operator from stopping trading.
 const COUNT_WITHIN: Duration = Duration::from_secs(2);
 
-/// Returns a sentence about the protective stops that a mass cancel in a scope would cancel; an empty one if there are none.
+/// Returns a sentence about the protective stops that a mass cancel in a scope would cancel; an empty one if
+/// there are none.
 pub(super) async fn stops_at_stake(client: &Client, Scope(subject): &Scope) -> String {
     // The stops of a futures account stay in any case.
     let count = async {
@@ -53,7 +56,8 @@ pub(super) async fn stops_at_stake(client: &Client, Scope(subject): &Scope) -> S
     }
 }
 
-/// Warns of the open orders in a scope that were placed by hand. No kill switch cancels them, so a flat account may not stay flat.
+/// Warns of the open orders in a scope that were placed by hand. No kill switch cancels them, so a flat
+/// account may not stay flat.
 async fn warn_of_orders_by_hand(client: &Client, Scope(subject): &Scope) {
     let count = count_open_orders(client, Default::default(), |order| {
         is_by_hand(order) && is_in_scope(subject, order)

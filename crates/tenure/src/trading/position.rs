@@ -18,8 +18,8 @@ use crate::command::{confirmed, reason};
 
 #[derive(Subcommand, Debug)]
 pub enum PositionCommand {
-    /// Show the position of each account and strategy in each symbol, after fees, and its stops. On futures also its margin and its
-    /// distance to liquidation.
+    /// Show the position of each account and strategy in each symbol, after fees, and its stops. On futures
+    /// also its margin and its distance to liquidation.
     List {
         /// Only positions of this account.
         #[arg(long)]
@@ -31,8 +31,8 @@ pub enum PositionCommand {
         #[arg(long)]
         symbol: Option<String>,
     },
-    /// Add a quantity to the position of a strategy: from the account's holdings, or with --from from trades that belong to no
-    /// strategy. Needs --reason.
+    /// Add a quantity to the position of a strategy: from the account's holdings, or with --from from trades
+    /// that belong to no strategy. Needs --reason.
     Adjust {
         /// Name of the account.
         #[arg(long)]
@@ -43,7 +43,8 @@ pub enum PositionCommand {
         /// Symbol, as in the desk file.
         #[arg(long)]
         symbol: String,
-        /// The position: long or short on a futures account in hedge mode. A short one has a negative quantity. Default: both.
+        /// The position: long or short on a futures account in hedge mode. A short one has a negative
+        /// quantity. Default: both.
         #[arg(long, ignore_case = true, value_parser = position_sides())]
         position_side: Option<v1::PositionSide>,
         /// Quantity to add; negative to subtract.
@@ -194,7 +195,8 @@ fn futures_table(positions: &[Position]) -> Table {
     ];
     let mut table = Table::with_head(&head);
 
-    // The exchange has one position, so the first row of each stands for it: that of the account, unless a filter hides it.
+    // The exchange has one position, so the first row of each stands for it: that of the account, unless a
+    // filter hides it.
     let is_same = |one: &Position, next: &Position| {
         (&one.account, &one.symbol, one.position_side) == (&next.account, &next.symbol, next.position_side)
     };

@@ -1,4 +1,5 @@
-//! `tenure reconcile`: shows which accounts agree with their exchange, and ends the differences that only a person can decide.
+//! `tenure reconcile`: shows which accounts agree with their exchange, and ends the differences that only a
+//! person can decide.
 //!
 //! The nodes refuse to close an order whose state at the exchange is known. The exit code is then 6.
 
@@ -36,11 +37,11 @@ pub enum ReconcileCommand {
         #[command(flatten)]
         why: Why,
     },
-    /// Show the balances that differ from the log, and that no trade or transfer explains. On futures also such positions, and
-    /// liquidations.
+    /// Show the balances that differ from the log, and that no trade or transfer explains. On futures also
+    /// such positions, and liquidations.
     Findings(AccountFilter),
-    /// Accept a finding after you have checked it at the exchange: its amount is booked as an adjustment, and it no longer limits
-    /// trading. Needs --reason.
+    /// Accept a finding after you have checked it at the exchange: its amount is booked as an adjustment, and
+    /// it no longer limits trading. Needs --reason.
     Accept {
         /// Id of the finding, as `tenure reconcile findings` shows it.
         id: u64,

@@ -1,9 +1,11 @@
 //! `tenure kill-switch`, `mode` and `breaker`: stops trading and resumes it.
 //!
-//! Commands that stop trading only ask for confirmation. Commands that resume it need a reason, which the nodes enforce.
+//! Commands that stop trading only ask for confirmation. Commands that resume it need a reason, which the
+//! nodes enforce.
 //!
-//! `engage`, `trip` and the mode `halted` also go to the next node if the first does not answer within 1 s. Every other change
-//! goes to another node only if the first certainly did nothing. If the outcome is unknown, the exit code is 7.
+//! `engage`, `trip` and the mode `halted` also go to the next node if the first does not answer within 1 s.
+//! Every other change goes to another node only if the first certainly did nothing. If the outcome is
+//! unknown, the exit code is 7.
 
 use std::collections::BTreeSet;
 
@@ -29,12 +31,13 @@ use crate::command::{confirmed, reason};
 
 #[derive(Subcommand, Debug)]
 pub enum KillSwitchCommand {
-    /// Stop all new orders in the scope until the kill switch is released. Cancels still work, unless the mode is halted.
+    /// Stop all new orders in the scope until the kill switch is released. Cancels still work, unless the
+    /// mode is halted.
     Engage {
         #[command(flatten)]
         scope: ScopeArgument,
-        /// Also cancel the open orders of the scope, and wait until they are closed. Exit code 7 if some are still open or unknown
-        /// after a minute without progress, 8 if orders of direct accounts stay open.
+        /// Also cancel the open orders of the scope, and wait until they are closed. Exit code 7 if some are
+        /// still open or unknown after a minute without progress, 8 if orders of direct accounts stay open.
         #[arg(long)]
         cancel: bool,
         /// Leave the stop orders that protect positions. On futures accounts reducing stops always stay.
@@ -74,7 +77,8 @@ pub enum ModeCommand {
     },
     /// Set the trading mode. A less restrictive mode than the current one needs --reason.
     Set {
-        /// normal, reduce-only (cancels, and orders that reduce a position), cancel-only, or halted (not even cancels).
+        /// normal, reduce-only (cancels, and orders that reduce a position), cancel-only, or halted (not even
+        /// cancels).
         mode: switch::Mode,
         #[command(flatten)]
         scope: ScopeArgument,
@@ -95,15 +99,16 @@ pub enum BreakerCommand {
         #[arg(long, default_value_t = 20)]
         limit: usize,
     },
-    /// Force the breaker open: no orders go to the venue until it is reset. Cancels still work, unless the mode is halted.
+    /// Force the breaker open: no orders go to the venue until it is reset. Cancels still work, unless the
+    /// mode is halted.
     Trip {
         /// Name of the venue.
         venue: String,
         #[command(flatten)]
         why: Why,
     },
-    /// Close the breaker, whether an operator or the cluster has opened it, except while the venue bans the cluster or cannot be
-    /// reached. Afterwards it opens and closes automatically again.
+    /// Close the breaker, whether an operator or the cluster has opened it, except while the venue bans the
+    /// cluster or cannot be reached. Afterwards it opens and closes automatically again.
     Reset {
         /// Name of the venue.
         venue: String,
@@ -309,8 +314,8 @@ async fn show_modes(client: &Client, ScopeFilter { scope }: ScopeFilter, format:
 struct EffectiveSwitch<T> {
     #[serde(flatten)]
     own: T,
-    /// The switches of `all` and of scopes that contain this one. For a strategy with several accounts they may cover only some
-    /// of them.
+    /// The switches of `all` and of scopes that contain this one. For a strategy with several accounts they
+    /// may cover only some of them.
     covered_by: Vec<T>,
 }
 
@@ -320,7 +325,8 @@ impl<T> EffectiveSwitch<T> {
     }
 }
 
-/// Returns the switch of a scope, or its default state if it was never set. Fails if the desk has nothing of that name.
+/// Returns the switch of a scope, or its default state if it was never set. Fails if the desk has nothing of
+/// that name.
 async fn effective_switch<T>(
     client: &Client,
     scope: &Scope,

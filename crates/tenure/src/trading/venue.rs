@@ -1,4 +1,5 @@
-//! `tenure venue check`: lets each node at the endpoints try its exchanges, or tries them from a node's config file. It places no order.
+//! `tenure venue check`: lets each node at the endpoints try its exchanges, or tries them from a node's
+//! config file. It places no order.
 //!
 //! A critical result ends the command with exit code 1.
 
@@ -36,7 +37,8 @@ pub enum VenueCommand {
         #[arg(long, value_name = "FILE")]
         config: Option<PathBuf>,
     },
-    /// Set position mode, margin types and leverages of a futures account at the exchange to those of the desk.
+    /// Set position mode, margin types and leverages of a futures account at the exchange to those of the
+    /// desk.
     Configure(Configure),
     /// Cancel the cluster's orders at the exchanges with one node's config file, when the cluster is
     /// unavailable. Orders that were placed by hand stay.
@@ -63,7 +65,8 @@ pub async fn run(client: &Client, command: VenueCommand, format: Format) -> Resu
     check_result::report(&results, format)
 }
 
-/// Returns the results of all nodes, and a critical one for each node that made no check. Fails if none made one.
+/// Returns the results of all nodes, and a critical one for each node that made no check. Fails if none made
+/// one.
 async fn ask_nodes(client: &Client, venue: Option<VenueId>) -> Result<Vec<CheckResult>, Failure> {
     let ask = async |(_, channel): &(String, Channel)| ask_node(channel, venue.as_ref()).await;
     let answers = join_all(client.with_keepalive().channels().map(ask)).await;
@@ -98,7 +101,8 @@ fn failure(status: Status) -> Failure {
     with_remedy(Failure::from_status(status))
 }
 
-/// Corrects the remedy for a refusal of `VenueService`, whose names come from a node's config file and not from the desk.
+/// Corrects the remedy for a refusal of `VenueService`, whose names come from a node's config file and not
+/// from the desk.
 pub fn with_remedy(failure: Failure) -> Failure {
     match failure.reason.as_str() {
         "UNKNOWN_NAME" => Failure { next: "correct the name, or the node's config file".into(), ..failure },

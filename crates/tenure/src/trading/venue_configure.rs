@@ -1,6 +1,8 @@
-//! `tenure venue configure`: sets position mode, margin types and leverages of a futures account at the exchange to the desk's.
+//! `tenure venue configure`: sets position mode, margin types and leverages of a futures account at the
+//! exchange to the desk's.
 //!
-//! It changes only the differences that it has shown. A node sends the changes, because the API key stays there.
+//! It changes only the differences that it has shown. A node sends the changes, because the API key stays
+//! there.
 
 use anyhow::Result;
 use api::venue::{SETTING_CHANGES_MAX, describe_difference};

@@ -1,6 +1,7 @@
 //! Capacity of the key store in a simulation. No run could fill the million tombstones of the product.
 //!
-//! A *tombstone* is the idempotency key of an order that has left the memory. It keeps that order from being placed again.
+//! A *tombstone* is the idempotency key of an order that has left the memory. It keeps that order from being
+//! placed again.
 
 #[cfg(feature = "on")]
 static TOMBSTONES_MAX: std::sync::OnceLock<usize> = std::sync::OnceLock::new();

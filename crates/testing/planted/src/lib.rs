@@ -1,9 +1,9 @@
 //! Planted bugs (fault seeding): a simulation that finds none of them has proven nothing.
 //!
-//! Code checks a site with `if planted::is_active(Bug::X)`. Without the feature `on` this is the constant `false` and leaves
-//! nothing in the program; the product asserts that [`ON`] is false. With the feature, at most one bug is active,
-//! chosen by `plant` once at the start of a process. Each is a bug that a careful author could have written, and breaks
-//! a promise that clients or operators can see.
+//! Code checks a site with `if planted::is_active(Bug::X)`. Without the feature `on` this is the constant
+//! `false` and leaves nothing in the program; the product asserts that [`ON`] is false. With the feature, at
+//! most one bug is active, chosen by `plant` once at the start of a process. Each is a bug that a careful
+//! author could have written, and breaks a promise that clients or operators can see.
 
 mod key_store;
 
@@ -15,7 +15,8 @@ pub use key_store::{limit_tombstones, tombstones_max};
 /// Whether this build contains planted bugs.
 pub const ON: bool = cfg!(feature = "on");
 
-/// Declares [`Bug`] from two lists with a `;` between them: the bugs for the simulation, and those for the checker of the risk rules.
+/// Declares [`Bug`] from two lists with a `;` between them: the bugs for the simulation, and those for the
+/// checker of the risk rules.
 macro_rules! bugs {
     ($($(#[$doc:meta])* $bug:ident = $name:literal,)+ ; $($(#[$risk_doc:meta])* $risk:ident = $risk_name:literal,)+) => {
         /// Planted bug, named after the rule that it breaks.
@@ -164,7 +165,8 @@ bugs! {
     // OCO lists and rounded amounts.
     /// Both legs of a list count towards limits.
     ListCountsTwice = "list-counts-twice",
-    /// `keep_stops` keeps only the stop leg of a list, so that the cancel of the target takes the stop with it.
+    /// `keep_stops` keeps only the stop leg of a list, so that the cancel of the target takes the stop with
+    /// it.
     KeptListLosesTarget = "kept-list-loses-target",
     /// Balances count quantity × price, although the exchange has reported its amount.
     QuoteAmountIgnored = "quote-amount-ignored",

@@ -1,6 +1,9 @@
 //! State machine under test, and the translation of the checker's events into its commands.
 //!
-//! There is no Raft here: each event becomes one log entry, which is applied at once. The checker names an order by a *label*, and the state machine by an id. `Account::Main` is the *gateway* account, whose orders the cluster sends; on the others the bots send them. The *gate* is the leader's last check before it sends an authorised order.
+//! There is no Raft here: each event becomes one log entry, which is applied at once. The checker names an
+//! order by a *label*, and the state machine by an id. `Account::Main` is the *gateway* account, whose orders
+//! the cluster sends; on the others the bots send them. The *gate* is the leader's last check before it sends
+//! an authorised order.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -261,7 +264,8 @@ impl Cluster {
         Cancel { order: self.ids[&label], sender: sender(place), by, wall_ms: None }
     }
 
-    /// Translates a report about an order that the log has. The exchange's id of the order is made from its label.
+    /// Translates a report about an order that the log has. The exchange's id of the order is made from its
+    /// label.
     fn report(&self, report: &Report, model: &Model) -> orders::Report {
         let order = &model.orders[report.order];
         let symbol = if report.has_wrong_symbol { order.place.symbol.other() } else { order.place.symbol };
@@ -397,7 +401,8 @@ fn trading_action(event: &Event, model: &Model) -> TradingAction {
     }
 }
 
-/// Returns the exchange's first report about an order that a trader has placed there. It has the terms, because the log does not know the order yet.
+/// Returns the exchange's first report about an order that a trader has placed there. It has the terms,
+/// because the log does not know the order yet.
 fn shown_by_hand(request: &Request) -> orders::Report {
     let id: domain::VenueOrderId = parsed(&format!("v{}", request.label));
     let quantity = Some(decimal(request.quantity));
@@ -447,7 +452,8 @@ pub(crate) fn authority(by: Canceler, place: Place, leases: &Leases, wall_ms: i6
     }
 }
 
-/// Returns the fencing token that a bot sends: that of the present grant, or a stale one if the bot is fenced or the lease is free.
+/// Returns the fencing token that a bot sends: that of the present grant, or a stale one if the bot is fenced
+/// or the lease is free.
 pub(crate) fn token(lease: Lease, is_fenced: bool, leases: &Leases) -> Token {
     let grant = leases.grant(lease).filter(|_| !is_fenced);
     Token::from_u64(grant.map_or(FENCED_TOKEN, |grant| grant.token)).expect("it was a token")

@@ -93,7 +93,8 @@ impl DeskFile {
         covering.map(|(table, limits)| (*table, limits))
     }
 
-    /// Gives the settings and limits of a strategy to a new name. `drop_dangling_names` then removes the old limits.
+    /// Gives the settings and limits of a strategy to a new name. `drop_dangling_names` then removes the old
+    /// limits.
     fn rename(&mut self, from: Strategy, to: Strategy) {
         let Some(settings) = self.strategies.remove(&from) else { return };
         self.strategies.insert(to, settings);

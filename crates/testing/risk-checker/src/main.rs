@@ -1,7 +1,8 @@
-//! Checker of the risk rules in `docs/risk.md`. It drives `domain::State` alone, without Raft, sockets or a real clock.
+//! Checker of the risk rules in `docs/risk.md`. It drives `domain::State` alone, without Raft, sockets or a
+//! real clock.
 //!
-//! Actors make random steps from a seed. Each step goes to the state machine and to a model of the books, and probes then compare
-//! the two by their behaviour. A violation shrinks to a golden script.
+//! Actors make random steps from a seed. Each step goes to the state machine and to a model of the books, and
+//! probes then compare the two by their behaviour. A violation shrinks to a golden script.
 //!
 //! Modules, in reading order:
 //! * The world: [`terms`], [`desk_file`], [`step`], and the [`actors`] that make the steps.

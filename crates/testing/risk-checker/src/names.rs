@@ -1,6 +1,7 @@
 //! Names, numbers and the desk file of the checker in the types of `domain`.
 //!
-//! The checker counts in integers: quantities and prices in millionths, and sums of money in millionths of millionths.
+//! The checker counts in integers: quantities and prices in millionths, and sums of money in millionths of
+//! millionths.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -159,7 +160,8 @@ pub(crate) fn draft(file: &DeskFile) -> Draft {
     }
 }
 
-/// Returns trading rules that accept every order in whole lots. The checker does not test the exchange's rules.
+/// Returns trading rules that accept every order in whole lots. The checker does not test the exchange's
+/// rules.
 fn instrument(symbol: Symbol) -> Instrument {
     Instrument {
         base: parsed(symbol.base()),
@@ -176,7 +178,8 @@ fn instrument(symbol: Symbol) -> Instrument {
     }
 }
 
-/// Returns the configuration of an account. The variant of [`Account`] decides its mode and the trust in its bots.
+/// Returns the configuration of an account. The variant of [`Account`] decides its mode and the trust in its
+/// bots.
 fn account_record(file: &DeskFile, account: Account) -> account::Account {
     let (limits, symbol_limits) = limits_of(file, Owner::Account(account));
     account::Account {

@@ -1,6 +1,7 @@
 //! Writes a run as a golden script for the test `desk_log` of the crate `domain`.
 //!
-//! A golden script has one command a line. The functions here return such lines, or arguments of them with a leading space.
+//! A golden script has one command a line. The functions here return such lines, or arguments of them with a
+//! leading space.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -63,7 +64,8 @@ impl Script {
         self.lines.push(line);
     }
 
-    /// Returns the line of an event. For an edit it first appends the lines that change the draft of the desk file.
+    /// Returns the line of an event. For an edit it first appends the lines that change the draft of the desk
+    /// file.
     fn command(&mut self, event: &Event) -> String {
         let wall_ms = self.calendar.wall_ms();
         match *event {
@@ -175,7 +177,8 @@ impl Script {
         format!("cancel o{label} {authority}{}", word_if(place.account != Account::Main, "mode=direct"))
     }
 
-    /// Returns the line of a report. A bot's order is named by its key, and one placed by hand by the exchange's id.
+    /// Returns the line of a report. A bot's order is named by its key, and one placed by hand by the
+    /// exchange's id.
     fn report(&self, report: &Report) -> String {
         let Request { label, mut place, .. } = self.requests[&report.order];
         if report.has_wrong_symbol {
@@ -212,7 +215,8 @@ impl Script {
         }
     }
 
-    /// Writes the commands that turn the applied desk file into the present one. A changed record is dropped and written anew.
+    /// Writes the commands that turn the applied desk file into the present one. A changed record is dropped
+    /// and written anew.
     fn write_draft(&mut self) {
         let old = &self.applied;
         let new = &self.calendar.desk;

@@ -1,6 +1,7 @@
 //! Search over many seeds, and the report of its findings.
 //!
-//! A *probe* is one comparison of the state machine with the model. It *applies* when a run reaches a state in which its rule can be tested, and is *idle* if no run did.
+//! A *probe* is one comparison of the state machine with the model. It *applies* when a run reaches a state
+//! in which its rule can be tested, and is *idle* if no run did.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -12,7 +13,8 @@ use crate::shrink::{Replayable, shrink};
 use crate::violation::Kind;
 use crate::{futures, run};
 
-/// Number of seeds and steps from which every probe must have applied. The rarest applies some 30 times in them.
+/// Number of seeds and steps from which every probe must have applied. The rarest applies some 30 times in
+/// them.
 const COVERAGE_SEEDS_MIN: u64 = 1000;
 const COVERAGE_STEPS_MIN: usize = 500;
 

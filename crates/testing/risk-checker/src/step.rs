@@ -1,6 +1,7 @@
 //! Steps of a run: the events that reach the log, each with its time.
 //!
-//! A step names orders by label and carries its own time, so any selection of the steps of a run is a run too.
+//! A step names orders by label and carries its own time, so any selection of the steps of a run is a run
+//! too.
 
 use domain::orders::reason::Mode;
 use domain::trading::BlockCause;

@@ -6,8 +6,8 @@ use std::fmt;
 
 /// Quantity in millionths, or a sum of money in millionths of the unit of prices.
 pub(crate) type Amount = i64;
-/// Price in millionths of a USDT: so small that the exchange must round most amounts. Its product with a quantity is an exact
-/// [`Amount`].
+/// Price in millionths of a USDT: so small that the exchange must round most amounts. Its product with a
+/// quantity is an exact [`Amount`].
 pub(crate) type Price = i64;
 /// Number of an order in its run. It stays the same when other steps are removed.
 pub(crate) type Label = usize;
@@ -170,7 +170,8 @@ impl Place {
         Self { strategy: None, ..self }
     }
 
-    /// Returns the tables of limits that cover the position: those of its account and of its strategy, each for all symbols and for this one.
+    /// Returns the tables of limits that cover the position: those of its account and of its strategy, each
+    /// for all symbols and for this one.
     pub(crate) fn tables(self) -> impl Iterator<Item = Table> {
         let account_and_strategy = [Some(Owner::Account(self.account)), self.strategy.map(Owner::Strategy)];
         let of_owner = move |owner| [None, Some(self.symbol)].map(|symbol| Table { owner, symbol });

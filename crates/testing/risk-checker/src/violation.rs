@@ -162,7 +162,8 @@ pub(crate) struct Tally<E = Event> {
 }
 
 impl Kind {
-    /// Returns whether the books differ afterwards. The run then ends, because every later finding could be a consequence.
+    /// Returns whether the books differ afterwards. The run then ends, because every later finding could be a
+    /// consequence.
     fn spoils_books(self) -> bool {
         self >= Self::GatewayReportTaken
     }
@@ -173,7 +174,8 @@ impl<E: Clone> Tally<E> {
         Self { applied: vec![0; Kind::ALL.len()], violations: Vec::new(), step: 0, probe: Vec::new() }
     }
 
-    /// Counts a probe that applies, and records a violation unless its rule holds. Only the first violation of each kind is kept, and none after the books have differed.
+    /// Counts a probe that applies, and records a violation unless its rule holds. Only the first violation
+    /// of each kind is kept, and none after the books have differed.
     pub(crate) fn check(&mut self, kind: Kind, holds: bool, detail: impl FnOnce() -> String) {
         self.applied[kind as usize] += 1;
         if !holds && self.find(kind).is_none() && !self.are_books_spoiled() {
@@ -190,7 +192,8 @@ impl<E: Clone> Tally<E> {
         self.violations.iter().find(|violation| violation.kind == kind)
     }
 
-    /// Returns whether the figures of the state machine and the model have differed. Nothing is recorded after that, so it is the last violation.
+    /// Returns whether the figures of the state machine and the model have differed. Nothing is recorded
+    /// after that, so it is the last violation.
     pub(crate) fn are_books_spoiled(&self) -> bool {
         self.violations.last().is_some_and(|violation| violation.kind.spoils_books())
     }

@@ -1,5 +1,5 @@
-//! Clocks of a simulated node. Both drift from true time, and the wall clock can be stepped. All derive from the time
-//! of the simulation.
+//! Clocks of a simulated node. Both drift from true time, and the wall clock can be stepped. All derive from
+//! the time of the simulation.
 
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
@@ -9,7 +9,8 @@ use consensus::environment::Clock;
 /// Unix time in milliseconds at the start of a run.
 pub(crate) const EPOCH_MS: i64 = 1_700_000_000_000;
 
-/// Leap of the clocks before the last phase of a run that evicts keys. Settled orders leave the memory after a day.
+/// Leap of the clocks before the last phase of a run that evicts keys. Settled orders leave the memory after
+/// a day.
 pub(crate) const LEAP: Duration = Duration::from_secs(25 * 60 * 60);
 
 /// Returns the elapsed time of the simulation in nanoseconds.
@@ -24,8 +25,8 @@ pub(crate) fn true_ms() -> i64 {
 
 pub(crate) struct NodeClock {
     drift_ppm: i64,
-    /// Monotonic clock at the start of the run. It differs for each node, because the monotonic clocks of two machines
-    /// are unrelated.
+    /// Monotonic clock at the start of the run. It differs for each node, because the monotonic clocks of two
+    /// machines are unrelated.
     boot_ns: AtomicU64,
     wall_offset_ms: AtomicI64,
 }

@@ -1,7 +1,7 @@
 //! Coverage of a run: the commands that were committed, and the reasons for which calls were refused.
 //!
-//! Both lists name everything that exists, also with a count of 0, so that `cargo xtask sim` can report what no seed has reached.
-//! They belong to the process, which makes one run. No checker relies on them.
+//! Both lists name everything that exists, also with a count of 0, so that `cargo xtask sim` can report what
+//! no seed has reached. They belong to the process, which makes one run. No checker relies on them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -95,7 +95,8 @@ fn count_entry(index: u64, payload: &[u8]) {
     }
 }
 
-/// Defines the list of an enum's variants and the function that names one. The `match` keeps the list complete.
+/// Defines the list of an enum's variants and the function that names one. The `match` keeps the list
+/// complete.
 macro_rules! names {
     ($list:ident, $function:ident, $type:ident, $prefix:literal, [$($variant:ident),+] $(, $nested:pat => $name:expr)*) => {
         const $list: &[&str] = &[$(concat!($prefix, stringify!($variant))),+];

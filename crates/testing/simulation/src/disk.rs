@@ -53,8 +53,8 @@ impl Directory {
     }
 }
 
-/// State store that outlives its process. After a power cut it may be empty or, which is worse, differ slightly from
-/// what was written.
+/// State store that outlives its process. After a power cut it may be empty or, which is worse, differ
+/// slightly from what was written.
 #[derive(Clone, Default)]
 pub(crate) struct KeptState(Arc<Mutex<Kept>>);
 

@@ -1,5 +1,6 @@
-//! The connections of a node to its peers, behind a firewall that can reject them. To the node, a rejected peer looks like a dead
-//! process: its connections end, and new ones are refused. The firewall can also stall them.
+//! The connections of a node to its peers, behind a firewall that can reject them. To the node, a rejected
+//! peer looks like a dead process: its connections end, and new ones are refused. The firewall can also stall
+//! them.
 
 use std::collections::BTreeMap;
 use std::io;

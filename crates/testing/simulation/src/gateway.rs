@@ -1,7 +1,8 @@
-//! Starts the controller of a simulated node, which sends the orders of the gateway account to the simulated exchange.
+//! Starts the controller of a simulated node, which sends the orders of the gateway account to the simulated
+//! exchange.
 //!
-//! The nemesis can set a [`Trap`]: it stops the node's next send at a chosen [`Boundary`], and the process is then
-//! killed there.
+//! The nemesis can set a [`Trap`]: it stops the node's next send at a chosen [`Boundary`], and the process is
+//! then killed there.
 
 use std::io;
 use std::pin::Pin;
@@ -29,7 +30,8 @@ pub(crate) const IDENTITY: Identity = ACCOUNTS[1];
 /// Name of the exchange in the desk's configuration.
 pub(crate) const VENUE: &str = "sim";
 
-/// First bytes of a request that must be sent at most once: a new order or an amendment. A test order is none.
+/// First bytes of a request that must be sent at most once: a new order or an amendment. A test order is
+/// none.
 const NEW_ORDER: [&[u8]; 6] = [
     b"POST /api/v3/order?",
     b"POST /api/v3/order/cancelReplace?",

@@ -1,8 +1,10 @@
-//! Invariants that hold at every moment, whatever fails. `run` checks them on every running node between two steps.
+//! Invariants that hold at every moment, whatever fails. `run` checks them on every running node between two
+//! steps.
 //!
-//! Indices, log time and serials never go back while a process runs, and terms never do. A term has one leader. A
-//! committed entry that a leader knows to be durable on a node stays there. A node confirms no new entry while its disk
-//! stalls. Two nodes at the same serial have the same digest of their state. A violation is recorded, and the run goes on.
+//! Indices, log time and serials never go back while a process runs, and terms never do. A term has one
+//! leader. A committed entry that a leader knows to be durable on a node stays there. A node confirms no new
+//! entry while its disk stalls. Two nodes at the same serial have the same digest of their state. A violation
+//! is recorded, and the run goes on.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -59,7 +61,8 @@ impl Invariants {
         self.before_stall.retain(|stall, _| lasting.contains(stall));
     }
 
-    /// Notes the stalls that have begun. Call it after all members were checked: none of them has a later entry.
+    /// Notes the stalls that have begun. Call it after all members were checked: none of them has a later
+    /// entry.
     pub(crate) fn begin_stalls(&mut self, lasting: &[(NodeId, Duration)]) {
         for stall in lasting {
             self.before_stall.entry(*stall).or_insert(self.last_log_max);
@@ -150,7 +153,8 @@ impl Invariants {
         }
     }
 
-    /// Checks that a leader counts no entry as durable on a disk that has stalled since before the entry existed.
+    /// Checks that a leader counts no entry as durable on a disk that has stalled since before the entry
+    /// existed.
     fn check_stalled_disk(&mut self, node: NodeId, confirmed: u64) {
         let broken = self.before_stall.iter().find(|((at, _), last)| *at == node && confirmed > **last);
         if let Some((&stall, &last)) = broken {

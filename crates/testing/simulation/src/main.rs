@@ -1,9 +1,10 @@
-//! Runs one seed of the simulation: `simulation --seed S`. With `--planted NAME` the cluster has this planted bug,
-//! which needs a build with the feature `planted`. `simulation --futures-from S COUNT` only lists seeds that have a futures account.
-//! A leading `--protection` runs the plan that is judged by the outcomes for positions, at the newest feature level or at `--level N`.
+//! Runs one seed of the simulation: `simulation --seed S`. With `--planted NAME` the cluster has this planted
+//! bug, which needs a build with the feature `planted`. `simulation --futures-from S COUNT` only lists seeds
+//! that have a futures account. A leading `--protection` runs the plan that is judged by the outcomes for
+//! positions, at the newest feature level or at `--level N`.
 //!
-//! Exit codes: 0 if no promise was broken, 1 if one was or the run failed, 3 if too little happened for a verdict, 2 if
-//! the arguments are wrong or the build has no planted bugs.
+//! Exit codes: 0 if no promise was broken, 1 if one was or the run failed, 3 if too little happened for a
+//! verdict, 2 if the arguments are wrong or the build has no planted bugs.
 
 use std::process::ExitCode;
 
@@ -84,8 +85,8 @@ fn list_futures_seeds(first: &str, count: &str) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Initializes logging if `SIMULATION_LOG` holds a filter. It does so in a thread of its own: the order of hash maps is
-/// drawn for each thread, and a run with logging must equal the same run without.
+/// Initializes logging if `SIMULATION_LOG` holds a filter. It does so in a thread of its own: the order of
+/// hash maps is drawn for each thread, and a run with logging must equal the same run without.
 fn init_logging() {
     let Ok(filter) = std::env::var("SIMULATION_LOG") else { return };
     let init = move || {

@@ -1,8 +1,9 @@
 //! Fault injection: starts and ends faults at times that are drawn from the seed.
 //!
-//! The nemesis works from outside. `run` calls [`Nemesis::turn`] between two steps; it cuts links, ends processes and
-//! corrupts disks. Every fault has an end that is fixed when it begins, and [`Nemesis::heal`] ends all at once. A node
-//! that ends itself or refuses to start without a fault that explains it is a violation.
+//! The nemesis works from outside. `run` calls [`Nemesis::turn`] between two steps; it cuts links, ends
+//! processes and corrupts disks. Every fault has an end that is fixed when it begins, and [`Nemesis::heal`]
+//! ends all at once. A node that ends itself or refuses to start without a fault that explains it is a
+//! violation.
 
 mod outage;
 mod sending;
@@ -35,7 +36,8 @@ const FAULT_MS: std::ops::Range<u64> = 200..6000;
 /// Duration of a false suspicion: from less than a probe to more than an election.
 const SUSPICION_MS: std::ops::Range<u64> = 1..200;
 
-/// Duration of a disk stall: longer than every timeout of an election, shorter than the 10 s after which a node ends itself.
+/// Duration of a disk stall: longer than every timeout of an election, shorter than the 10 s after which a
+/// node ends itself.
 const STALL_MS: std::ops::Range<u64> = 2000..8000;
 
 /// Error of a time server that all nodes follow. It is enough to begin the next trading day.
@@ -127,7 +129,8 @@ impl Nemesis {
         self.before_election.is_some()
     }
 
-    /// Cuts the power of the nodes that have just entered a new term. They are back before the election is over.
+    /// Cuts the power of the nodes that have just entered a new term. They are back before the election is
+    /// over.
     fn cut_power_of_voters(&mut self, sim: &mut Sim<'_>, now: Duration) {
         let Some(before) = &self.before_election else { return };
         let terms = self.terms();
@@ -173,7 +176,8 @@ impl Nemesis {
         &self.done
     }
 
-    /// Ends, continues and starts faults; called between two steps with the highest serial that a client has been shown.
+    /// Ends, continues and starts faults; called between two steps with the highest serial that a client has
+    /// been shown.
     pub(crate) fn turn(&mut self, sim: &mut Sim<'_>, shown_serial: u64) {
         let now = sim.elapsed();
         self.cut_power_of_voters(sim, now);
@@ -239,11 +243,13 @@ impl Nemesis {
         }
     }
 
-    /// Lets time pass without steps. The wall clocks of all nodes leap, and so does the log time, which the leader measures.
+    /// Lets time pass without steps. The wall clocks of all nodes leap, and so does the log time, which the
+    /// leader measures.
     pub(crate) fn leap(&self, time: Duration) {
         self.step_all_clocks(time.as_millis() as i64);
 
-        // A follower whose monotonic clock leaps would suspect the leader, and elect another before the leap is logged.
+        // A follower whose monotonic clock leaps would suspect the leader, and elect another before the leap
+        // is logged.
         if let Some(leader) = self.leader() {
             self.nodes[&leader].clock.leap_monotonic(time);
         }

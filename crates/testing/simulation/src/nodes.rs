@@ -1,8 +1,8 @@
-//! Nodes of a simulated cluster: real ones, each on its own turmoil host, with a simulated disk, clock and random
-//! number generator.
+//! Nodes of a simulated cluster: real ones, each on its own turmoil host, with a simulated disk, clock and
+//! random number generator.
 //!
-//! `nemesis` kills, stops and restarts them; `run` reads their replicas. A node that ends by itself leaves the cause as
-//! [`ExitReason`], and its host stays empty until the nemesis has recorded it.
+//! `nemesis` kills, stops and restarts them; `run` reads their replicas. A node that ends by itself leaves
+//! the cause as [`ExitReason`], and its host stays empty until the nemesis has recorded it.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -284,8 +284,8 @@ impl Node {
             move |reason: &str| {
                 tracing::info!(node = %id, reason, "a node ends itself");
                 node.process.lock().end.get_or_insert(ExitReason::Crashed(reason.to_owned()));
-                // The process is gone and must not write any more. If the cause was a power cut, the disk comes back
-                // later.
+                // The process is gone and must not write any more. If the cause was a power cut, the disk
+                // comes back later.
                 if !node.directory.disk.has_lost_power() {
                     node.directory.disk.kill();
                 }

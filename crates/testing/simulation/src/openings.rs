@@ -1,7 +1,8 @@
-//! Watches which symbols of the gateway account take orders. `run` shows it every running node between two steps.
+//! Watches which symbols of the gateway account take orders. `run` shows it every running node between two
+//! steps.
 //!
-//! It records the first opening of each symbol in each term for the judge, and reports whether anything is still closed that must
-//! be open.
+//! It records the first opening of each symbol in each term for the judge, and reports whether anything is
+//! still closed that must be open.
 
 use std::collections::BTreeMap;
 
@@ -64,7 +65,8 @@ impl Openings {
                         order.authorization.is_some_and(|authorization| authorization.term < term);
                     is_earlier && *order.account() == account.id && order.symbol() == symbol
                 });
-                // An order that the log has not closed counts at its worst, so only `close_on_unknown` waits for it.
+                // An order that the log has not closed counts at its worst, so only `close_on_unknown` waits
+                // for it.
                 let awaited = earlier.filter(|order| self.closes_on_unknown || is_complete(order, present));
                 let traded = awaited.map(|order| (order.id.0.0, traded(order, present))).collect();
                 Opening { term, symbol: symbol.to_string(), before_term_ms, traded }
@@ -95,7 +97,8 @@ impl Openings {
     }
 }
 
-/// Returns the sum of an order's logged fills; `None` if the log does not show whether the exchange has the order.
+/// Returns the sum of an order's logged fills; `None` if the log does not show whether the exchange has the
+/// order.
 fn traded(order: &Order, present: TermAndTime) -> Option<Decimal> {
     let is_known = order.venue.is_alive() || order.status(present).is_terminal();
     is_known.then(|| order.venue.fills.traded().to_string().parse().expect("a quantity is a decimal"))

@@ -1,7 +1,7 @@
 //! Pace of the load: full around each event, and low while nothing changes.
 //!
-//! Nearly all CPU time of a run goes into requests, and bugs show in those that are in flight when a fault begins or ends, or
-//! when the leader changes. `run` updates the pace between two steps.
+//! Nearly all CPU time of a run goes into requests, and bugs show in those that are in flight when a fault
+//! begins or ends, or when the leader changes. `run` updates the pace between two steps.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use tokio::time::{sleep, timeout};
 /// Time of full load before a fault, so that it hits requests in flight.
 const BEFORE_FAULT: Duration = Duration::from_millis(60);
 
-/// Time of full load after an event: some round trips and syncs. An election that follows is an event of its own.
+/// Time of full load after an event: some round trips and syncs. An election that follows is an event of its
+/// own.
 const AFTER_EVENT: Duration = Duration::from_millis(120);
 
 /// Factor by which the pauses of clients are longer at other times.

@@ -1,6 +1,7 @@
 //! Plan of a run: the cluster, its load and the faults that it must survive, all drawn from the seed.
 //!
-//! [`Plan::from_seed`] is deterministic. A new field must be drawn after all others, so that old seeds keep their plan.
+//! [`Plan::from_seed`] is deterministic. A new field must be drawn after all others, so that old seeds keep
+//! their plan.
 
 pub mod protection;
 
@@ -18,8 +19,8 @@ use self::protection::{Market, Protection};
 pub enum Fault {
     /// Kills a process. Its disk keeps everything that it wrote.
     Kill,
-    /// Cuts the power of some nodes, sometimes of all. Unsynced writes are lost or torn. Sometimes it kills the leader
-    /// first, and cuts the power of the nodes that have just given a vote.
+    /// Cuts the power of some nodes, sometimes of all. Unsynced writes are lost or torn. Sometimes it kills
+    /// the leader first, and cuts the power of the nodes that have just given a vote.
     PowerCut,
     /// Cuts the power in the middle of a write.
     TornWrite,
@@ -59,7 +60,8 @@ pub enum Fault {
     Reject,
     /// Rejects the connections between the leader and its followers for a moment. It seems dead, but runs.
     FalseSuspicion,
-    /// Pauses the leader before its followers learn of a commit, and keeps one of them behind the next leader.
+    /// Pauses the leader before its followers learn of a commit, and keeps one of them behind the next
+    /// leader.
     StaleFollower,
 }
 
@@ -117,7 +119,8 @@ pub struct Plan {
     pub retain_bytes: u64,
     /// Maximum latency of a message unless a fault makes its link slower.
     pub latency_max: Duration,
-    /// Duration of a sync on a healthy disk. A power cut can fall between a promise and its sync only if this is long.
+    /// Duration of a sync on a healthy disk. A power cut can fall between a promise and its sync only if this
+    /// is long.
     pub sync_time: Duration,
     /// Maximum drift of a node's clock from true time, in parts per million.
     pub drift_ppm_max: i64,
@@ -152,7 +155,8 @@ pub struct Trading {
     pub traders: u32,
     /// Mean pause of a trader between two actions.
     pub pause: Duration,
-    /// Whether reports of traders close orders. Without it there are no limits, because no order would ever close.
+    /// Whether reports of traders close orders. Without it there are no limits, because no order would ever
+    /// close.
     pub trusts_traders: bool,
     pub open_orders_max: u32,
     /// Position limit for each symbol.
@@ -160,9 +164,11 @@ pub struct Trading {
     /// Whether the elected node sends the orders of a second account. Without it, nothing sends them.
     pub has_gateway: bool,
     pub exchange: Exchange,
-    /// Whether the cluster cancels the orders of the first strategy when it has lost its lease. Needs a gateway.
+    /// Whether the cluster cancels the orders of the first strategy when it has lost its lease. Needs a
+    /// gateway.
     pub cancels_after_lease_loss: bool,
-    /// Whether the run ends with a leap of a day, after which a small key store evicts the keys of its orders.
+    /// Whether the run ends with a leap of a day, after which a small key store evicts the keys of its
+    /// orders.
     pub evicts_keys: bool,
     /// Whether an order that is unknown after a failover closes its symbol until it is resolved.
     pub closes_on_unknown: bool,
@@ -171,7 +177,8 @@ pub struct Trading {
 /// Size, distance and failures of the exchange.
 #[derive(Clone, Copy, Debug)]
 pub struct Exchange {
-    /// Number of symbols of the desk, besides the one whose amounts are rounded. Traders use that and the first four.
+    /// Number of symbols of the desk, besides the one whose amounts are rounded. Traders use that and the
+    /// first four.
     pub symbols: usize,
     pub round_trip_ms: u32,
     /// Whether the nodes have a fallback URL.
@@ -232,8 +239,8 @@ impl LastingFault {
 pub const SPARES: u64 = 2;
 
 impl Plan {
-    /// Returns the length of a step, which is also the minimum latency of a message. Each step costs CPU time on every host, and
-    /// a slow network needs no fine ones.
+    /// Returns the length of a step, which is also the minimum latency of a message. Each step costs CPU time
+    /// on every host, and a slow network needs no fine ones.
     pub fn tick(&self) -> Duration {
         if self.protection.is_some() {
             return protection::TICK;
@@ -316,10 +323,12 @@ impl Plan {
 }
 
 impl Futures {
-    /// Mask that derives its random numbers from the seed, so that the rest of a plan is the same with and without it.
+    /// Mask that derives its random numbers from the seed, so that the rest of a plan is the same with and
+    /// without it.
     const SEED: u64 = 0xf07_05eed;
 
-    /// Returns whether a seed has a futures account. No seed that was recorded for a bug on Spot has one of these remainders.
+    /// Returns whether a seed has a futures account. No seed that was recorded for a bug on Spot has one of
+    /// these remainders.
     pub fn is_in(seed: u64) -> bool {
         [6, 8, 10].contains(&(seed % 12))
     }

@@ -1,7 +1,7 @@
 //! Replaces a member that is lost for good by a spare node: remove, add as learner, promote.
 //!
-//! `nemesis` calls [`Replacement::turn`] between steps. Each change is requested every 400 ms until the membership
-//! shows it, as a patient operator does.
+//! `nemesis` calls [`Replacement::turn`] between steps. Each change is requested every 400 ms until the
+//! membership shows it, as a patient operator does.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +28,8 @@ impl Replacement {
         Self { victim, spare, next: Duration::ZERO }
     }
 
-    /// Requests the next change if it is due. Returns true once the spare is a voter and the victim is removed.
+    /// Requests the next change if it is due. Returns true once the spare is a voter and the victim is
+    /// removed.
     pub(crate) fn turn(
         &mut self,
         sim: &mut Sim<'_>,

@@ -1,8 +1,8 @@
 //! Executes one plan: initialises the cluster, runs the four phases and judges the result.
 //!
-//! The phases are faults under load, healing, a power cut of all nodes, and a final read by all clients. [`run`] is
-//! called once a process, by `main`. Broken promises are listed in the [`Report`]; an error means that the cluster
-//! could not be initialised or the simulation itself failed.
+//! The phases are faults under load, healing, a power cut of all nodes, and a final read by all clients.
+//! [`run`] is called once a process, by `main`. Broken promises are listed in the [`Report`]; an error means
+//! that the cluster could not be initialised or the simulation itself failed.
 
 mod protection;
 
@@ -30,10 +30,12 @@ use crate::openings::Openings;
 use crate::plan::Plan;
 use crate::{coverage, exchange};
 
-/// Time that the watch of all orders adds to the final reads: up to 8 s for its stream before them, and 4 s to show what they have.
+/// Time that the watch of all orders adds to the final reads: up to 8 s for its stream before them, and 4 s
+/// to show what they have.
 const WATCH_TIME_MAX: Duration = Duration::from_secs(12);
 
-/// turmoil never frees the port of a refused connection, and a node that is cut off for ten minutes needs more than its default.
+/// turmoil never frees the port of a refused connection, and a node that is cut off for ten minutes needs
+/// more than its default.
 const EPHEMERAL_PORTS: RangeInclusive<u16> = 10_000..=u16::MAX;
 
 /// Interval between two checks of the invariants: a multiple of every [`Plan::tick`].
@@ -45,8 +47,8 @@ const ACKNOWLEDGED_MIN: u64 = 300;
 /// Timeout for starting the nodes, and again for initialising the cluster. There are no faults yet.
 const FOUNDED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Time after the last fault within which every symbol must open: the longest pause between two questions about an
-/// order, and the proof that it was never placed.
+/// Time after the last fault within which every symbol must open: the longest pause between two questions
+/// about an order, and the proof that it was never placed.
 const OPEN_WITHIN: Duration = Duration::from_secs(90);
 
 /// Capacity of the key store in a run that evicts keys: less than nearly every run has orders.
@@ -83,8 +85,8 @@ struct OrderFacts {
     first_cancels: BTreeMap<u64, u64>,
 }
 
-/// Runs a plan from beginning to end. Call it once a process: it replaces the clocks and random numbers of the whole
-/// process.
+/// Runs a plan from beginning to end. Call it once a process: it replaces the clocks and random numbers of
+/// the whole process.
 pub fn run(plan: Plan) -> Result<Report> {
     let plan = Arc::new(plan);
 
@@ -194,7 +196,8 @@ impl Run {
         Ok(self.report(violations, facts))
     }
 
-    /// Leaps a day, cuts the power while the nodes archive orders and evict keys, and lets a trader repeat its old keys.
+    /// Leaps a day, cuts the power while the nodes archive orders and evict keys, and lets a trader repeat
+    /// its old keys.
     fn next_day(&mut self) -> Result<Option<String>> {
         let liveness = self.plan.liveness;
         let is_logged = |run: &Self| {
@@ -204,7 +207,8 @@ impl Run {
         // The exchange stays in the previous day, so symbols are no longer watched.
         self.watches_openings = false;
         self.nemesis.leap(LEAP);
-        // If the leader changes first, the leap is lost. The keys are then still in memory, which is correct too.
+        // If the leader changes first, the leap is lost. The keys are then still in memory, which is correct
+        // too.
         self.steps_until(liveness, is_logged)?;
 
         self.nemesis.cut_all_power(&mut self.sim);
@@ -231,7 +235,8 @@ impl Run {
         Ok(())
     }
 
-    /// Waits until every symbol is open, or is listed with the cause of its lasting fault. Returns the violation otherwise.
+    /// Waits until every symbol is open, or is listed with the cause of its lasting fault. Returns the
+    /// violation otherwise.
     fn wait_for_symbols(&mut self, after: &str) -> Result<Option<String>> {
         let block = |run: &Self| run.openings.as_ref()?.unexplained_block();
         self.steps_until(OPEN_WITHIN, |run| block(run).is_none())?;
@@ -318,8 +323,8 @@ impl Run {
         self.nemesis.members().into_iter().map(|place| &self.nodes[&place])
     }
 
-    /// Whether the cluster has converged: all members have applied the same index, the leader has tenure in the newest
-    /// term, and no member is being replaced.
+    /// Whether the cluster has converged: all members have applied the same index, the leader has tenure in
+    /// the newest term, and no member is being replaced.
     fn is_whole(&self) -> bool {
         let mut seen = Vec::new();
         for node in self.members() {

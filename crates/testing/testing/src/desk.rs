@@ -1,4 +1,5 @@
-//! A small desk: venue `sim` with BTCUSDT, the direct account `bots`, the gateway account `desk`, and strategy `mm` on both.
+//! A small desk: venue `sim` with BTCUSDT, the direct account `bots`, the gateway account `desk`, and
+//! strategy `mm` on both.
 //!
 //! The tests of `api` and `http` configure it and change what they need.
 

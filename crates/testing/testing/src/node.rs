@@ -1,6 +1,7 @@
 //! A replica in memory. Its consensus is real; its disk, clock, random numbers and connections are simulated.
 //!
-//! The worlds of the `api` and `http` tests start their nodes here. The random numbers depend only on the node's id.
+//! The worlds of the `api` and `http` tests start their nodes here. The random numbers depend only on the
+//! node's id.
 
 use std::io;
 use std::sync::Arc;

@@ -1,8 +1,9 @@
 //! Prices, quantities and balances: exact decimals, and their text format on the wire.
 //!
-//! The engine and the market maker calculate with these functions, and the endpoints parse and format amounts with them. Sums and
-//! products here cannot overflow a [`Decimal`], because the filters of a symbol limit price and quantity, and [`crate::limits`]
-//! limits deposits. An overflow is therefore a bug in this crate. It panics, which ends `tenure venue-sim`.
+//! The engine and the market maker calculate with these functions, and the endpoints parse and format amounts
+//! with them. Sums and products here cannot overflow a [`Decimal`], because the filters of a symbol limit
+//! price and quantity, and [`crate::limits`] limits deposits. An overflow is therefore a bug in this crate.
+//! It panics, which ends `tenure venue-sim`.
 
 use rust_decimal::{Decimal, RoundingStrategy};
 
@@ -74,7 +75,8 @@ pub(crate) fn share(amount: Decimal, rate: Decimal) -> Decimal {
     Rounding::Down.apply(mul(amount, rate))
 }
 
-/// Returns the quantity that `amount` buys at `price`, rounded down to a multiple of `step`. With a price of one, it rounds `amount` itself down to the step.
+/// Returns the quantity that `amount` buys at `price`, rounded down to a multiple of `step`. With a price of
+/// one, it rounds `amount` itself down to the step.
 pub(crate) fn lots(amount: Decimal, price: Decimal, step: Decimal) -> Decimal {
     mul(div(amount, mul(price, step)).floor(), step)
 }

@@ -1,8 +1,8 @@
 //! Candles (OHLCV): trades aggregated by minute, and combined into longer intervals on request.
 //!
-//! Each public trade is recorded here, for the `klines` endpoints. Example: trades at 10 and 14 in one minute, at 8 in the next
-//! and at 9 two minutes later give a five-minute candle with open 10, high 14, low 8 and close 9. Beyond a week of minutes with
-//! trades the oldest are dropped.
+//! Each public trade is recorded here, for the `klines` endpoints. Example: trades at 10 and 14 in one
+//! minute, at 8 in the next and at 9 two minutes later give a five-minute candle with open 10, high 14, low 8
+//! and close 9. Beyond a week of minutes with trades the oldest are dropped.
 
 use std::collections::BTreeMap;
 
@@ -85,7 +85,8 @@ impl Candles {
         self.merge(symbol, at_ms, Candle::flat(price));
     }
 
-    /// Merges `next` into the symbol's candle for the minute of `at_ms`. Drops the oldest minute beyond the limit.
+    /// Merges `next` into the symbol's candle for the minute of `at_ms`. Drops the oldest minute beyond the
+    /// limit.
     fn merge(&mut self, symbol: &str, at_ms: i64, next: Candle) {
         let minutes = self.0.entry(symbol.into()).or_default();
         let minute = at_ms - at_ms.rem_euclid(MINUTE_MS);
@@ -95,7 +96,8 @@ impl Candles {
         }
     }
 
-    /// Returns the candle that starts at `begin_ms`. A candle without trades is flat at the last price before it, or at `opening` if there is none.
+    /// Returns the candle that starts at `begin_ms`. A candle without trades is flat at the last price before
+    /// it, or at `opening` if there is none.
     pub(crate) fn at(&self, symbol: &str, begin_ms: i64, interval: Interval, opening: Decimal) -> Candle {
         let Some(minutes) = self.0.get(symbol) else { return Candle::flat(opening) };
         let mut within = minutes.range(begin_ms..begin_ms + interval.length_ms).map(|(_, candle)| candle);

@@ -1,6 +1,7 @@
 //! Planted deviations: ways in which the exchange can be made to differ from Binance.
 //!
-//! They exist so that a check of an exchange can show that it fails. None is active unless the setting `deviations` names it.
+//! They exist so that a check of an exchange can show that it fails. None is active unless the setting
+//! `deviations` names it.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! The accounts of the simulated exchange, with fixed API keys that are valid nowhere else.
 //!
-//! Each signed request is compared with them, and any other key is refused. The keys are public and the same at each start, so
-//! that clients, tests and examples need no setup.
+//! Each signed request is compared with them, and any other key is refused. The keys are public and the same
+//! at each start, so that clients, tests and examples need no setup.
 
 use std::sync::LazyLock;
 
@@ -23,10 +23,11 @@ pub struct Identity {
     pub ed25519_public_key: [u8; 32],
 }
 
-/// Returns the first `count` accounts, at most [`ACCOUNTS_MAX`]: those of [`ACCOUNTS`], then `account3`, `account4` and so on.
+/// Returns the first `count` accounts, at most [`ACCOUNTS_MAX`]: those of [`ACCOUNTS`], then `account3`,
+/// `account4` and so on.
 ///
-/// `account3` has the API key `account3HmacKey` with the secret `account3HmacSecret`, and `account3Ed25519Key` with
-/// [`ED25519_PRIVATE_KEY`].
+/// `account3` has the API key `account3HmacKey` with the secret `account3HmacSecret`, and
+/// `account3Ed25519Key` with [`ED25519_PRIVATE_KEY`].
 pub fn accounts(count: usize) -> Vec<Identity> {
     // An identity borrows its names for the life of the program, so they are built once.
     static NAMES: LazyLock<Vec<[String; 4]>> = LazyLock::new(|| {
@@ -75,7 +76,8 @@ pub const ACCOUNTS: [Identity; 2] = [
     },
 ];
 
-/// An account for futures in hedge mode, which [`Options::with_hedge_account`](crate::Options::with_hedge_account) adds.
+/// An account for futures in hedge mode, which
+/// [`Options::with_hedge_account`](crate::Options::with_hedge_account) adds.
 pub const HEDGE: Identity = Identity {
     account: "hedge",
     uid: 354_937_867,

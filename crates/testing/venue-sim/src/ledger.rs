@@ -1,7 +1,8 @@
 //! The ledger of order requests: what the exchange really did with each, whatever answer the caller got.
 //!
-//! Each request is recorded when it arrives, and its result when it is executed. Tests read the ledger over the control API and
-//! compare it with the client's view. Beyond [`HISTORY_ROWS_MAX`] the oldest requests are dropped and counted.
+//! Each request is recorded when it arrives, and its result when it is executed. Tests read the ledger over
+//! the control API and compare it with the client's view. Beyond [`HISTORY_ROWS_MAX`] the oldest requests are
+//! dropped and counted.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -22,9 +23,11 @@ pub(crate) struct RequestRow {
     /// The endpoint: `POST /api/v3/order`, or a method of the WebSocket API.
     pub(crate) door: String,
     pub(crate) symbol: Option<String>,
-    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel, `listClientOrderId` of a list, or `clientAlgoId`.
+    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel, `listClientOrderId` of a list, or
+    /// `clientAlgoId`.
     pub(crate) client_order_id: Option<String>,
-    /// The client order ids that a new list has for its legs: above and below, or stop and limit. Also those of a batch.
+    /// The client order ids that a new list has for its legs: above and below, or stop and limit. Also those
+    /// of a batch.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) leg_client_order_ids: Vec<String>,
     pub(crate) order_id: Option<String>,

@@ -1,22 +1,24 @@
 //! All limits of the simulated exchange, with the reason for each value.
 //!
-//! Where Binance documents a limit, the value is the same. Tests change some of them with `POST /settings`. The module that
-//! enforces a limit imports it. An excess request gets an error answer, an excess connection is closed, and of excess rows the
-//! oldest are dropped.
+//! Where Binance documents a limit, the value is the same. Tests change some of them with `POST /settings`.
+//! The module that enforces a limit imports it. An excess request gets an error answer, an excess connection
+//! is closed, and of excess rows the oldest are dropped.
 
 use std::time::Duration;
 
 /// Maximum number of accounts: the most that a desk can have.
 pub const ACCOUNTS_MAX: usize = 256;
 
-/// Symbols whose quotes the market maker replaces in one interval. With more symbols they take turns, so that an idle exchange
-/// costs the same at any size.
+/// Symbols whose quotes the market maker replaces in one interval. With more symbols they take turns, so that
+/// an idle exchange costs the same at any size.
 pub const REQUOTED_SYMBOLS_MAX: usize = 8;
 
-/// Maximum amount of a deposit or withdrawal: far more than a test needs, and small enough that sums of many stay exact.
+/// Maximum amount of a deposit or withdrawal: far more than a test needs, and small enough that sums of many
+/// stay exact.
 pub const DEPOSIT_MAX: u64 = 1_000_000_000_000;
 
-/// Trades stored for each symbol, for `GET /api/v3/trades` and the average price: the largest `limit` of that endpoint.
+/// Trades stored for each symbol, for `GET /api/v3/trades` and the average price: the largest `limit` of that
+/// endpoint.
 pub const TRADES_KEPT: usize = 1000;
 
 /// Minutes with trades stored for each symbol, for candles: one week.
@@ -28,13 +30,15 @@ pub(crate) const CANDLES_BEFORE_START_MS: i64 = 30 * 24 * 3_600_000;
 /// Period of the average price, as in Binance's filters.
 pub const AVERAGE_MINUTES: i64 = 5;
 
-/// Maximum price or quantity in a request. It is above the filters of every symbol, which apply before anything is multiplied.
+/// Maximum price or quantity in a request. It is above the filters of every symbol, which apply before
+/// anything is multiplied.
 pub const AMOUNT_MAX: u64 = 1_000_000_000_000;
 
 /// Request weight per address and minute, as at Binance.
 pub const WEIGHT_PER_MINUTE: u32 = 6000;
 
-/// Requests per address in five minutes, as at Binance. Successful orders have no weight, but they count here.
+/// Requests per address in five minutes, as at Binance. Successful orders have no weight, but they count
+/// here.
 pub const RAW_REQUESTS_PER_5_MINUTES: u32 = 300_000;
 
 /// Unfilled orders per account in ten seconds, as at Binance.
@@ -70,10 +74,12 @@ pub const OPEN_ALGO_ORDERS_MAX: usize = 200;
 /// One day.
 const DAY_MS: i64 = 24 * 3600 * 1000;
 
-/// Age at which futures queries no longer find a closed order without fills, as at Binance. It counts from the creation.
+/// Age at which futures queries no longer find a closed order without fills, as at Binance. It counts from
+/// the creation.
 pub const UNFILLED_ORDER_AGE_MS_MAX: i64 = 3 * DAY_MS;
 
-/// Age at which futures queries no longer find a closed order, a trade or income: three months, as at Binance.
+/// Age at which futures queries no longer find a closed order, a trade or income: three months, as at
+/// Binance.
 pub const FUTURES_HISTORY_MS_MAX: i64 = 90 * DAY_MS;
 
 /// Maximum and default time range of a futures listing, as at Binance.
@@ -91,7 +97,8 @@ pub const FUNDING_INTERVAL_MS: i64 = 8 * 3600 * 1000;
 /// Maximum time by which one request ages the futures records: ten years, so that all times stay after 1970.
 pub const AGEING_MS_MAX: i64 = 3650 * DAY_MS;
 
-/// Interval of the futures streams that repeat a state, such as the mark price: the shortest that Binance has for it.
+/// Interval of the futures streams that repeat a state, such as the mark price: the shortest that Binance has
+/// for it.
 pub const SNAPSHOT_INTERVAL_MS: i64 = 1000;
 
 /// Maximum length of a client order id, as at Binance.
@@ -103,7 +110,8 @@ pub const LISTEN_KEY_MS_MAX: i64 = 60 * 60 * 1000;
 /// Maximum countdown: one day. Binance documents no maximum.
 pub const COUNTDOWN_MS_MAX: i64 = 24 * 3600 * 1000;
 
-/// Requests beyond the weight limit within a minute before the address is banned. Binance does not publish its number.
+/// Requests beyond the weight limit within a minute before the address is banned. Binance does not publish
+/// its number.
 pub const VIOLATIONS_BEFORE_BAN: u32 = 10;
 
 /// Length of the first ban of an address. Each further ban takes twice as long.
@@ -140,14 +148,16 @@ pub const WALLET_HISTORY_MS_MAX: i64 = 90 * 24 * 3600 * 1000;
 /// Maximum number of conversions in the dust log, as at Binance.
 pub const DUST_ROWS_MAX: usize = 100;
 
-/// Maximum number of stored order requests, closed orders, lists, fills and wallet movements, each: seven hours at ten a
-/// second, in some hundred megabytes. Beyond it the oldest are dropped, and the ledger reports how many.
+/// Maximum number of stored order requests, closed orders, lists, fills and wallet movements, each: seven
+/// hours at ten a second, in some hundred megabytes. Beyond it the oldest are dropped, and the ledger reports
+/// how many.
 pub const HISTORY_ROWS_MAX: usize = 250_000;
 
 /// Maximum number of pending faults.
 pub const FAULTS_MAX: usize = 1000;
 
-/// Maximum number of requests that the fault `engine_delay` holds back: a minute at a hundred a second. Further ones are refused.
+/// Maximum number of requests that the fault `engine_delay` holds back: a minute at a hundred a second.
+/// Further ones are refused.
 pub const LATE_REQUESTS_MAX: usize = 6000;
 
 /// Maximum size of a request, over REST and WebSocket. The longest order takes some hundred bytes.
@@ -171,7 +181,8 @@ pub const FRAMES_WAITING_MAX: usize = 4096;
 /// Timeout for the head of the next request on an open connection. The connection is then closed.
 pub const HEAD_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Interval at which the exchange advances its clock without a request: the maximum extra delay of a delayed event.
+/// Interval at which the exchange advances its clock without a request: the maximum extra delay of a delayed
+/// event.
 pub const TICK: Duration = Duration::from_millis(50);
 
 /// Maximum age of a WebSocket connection, as at Binance.
@@ -195,13 +206,13 @@ pub const FUTURES_PONG_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 /// Minimum for the setting `pong_timeout_ms`. With less, a busy machine would close clients that do answer.
 pub const PONG_TIMEOUT_MS_MIN: u32 = 100;
 
-/// Ids that a journal reserves for the market maker. It uses some hundred a second, and the journal writes a line only when they
-/// are used up. After a restart, new ids follow the reserved ones.
+/// Ids that a journal reserves for the market maker. It uses some hundred a second, and the journal writes a
+/// line only when they are used up. After a restart, new ids follow the reserved ones.
 pub const IDS_RESERVED: u64 = 100_000;
 
 /// Orders or trades in one line of a rewritten journal: half a megabyte.
 pub const JOURNAL_ROWS_PER_LINE: usize = 1000;
 
-/// Minimum size at which a journal is rewritten; it must also have doubled since the last rewrite. Rewrites are then rare enough
-/// to be cheap, and frequent enough that a start is quick.
+/// Minimum size at which a journal is rewritten; it must also have doubled since the last rewrite. Rewrites
+/// are then rare enough to be cheap, and frequent enough that a start is quick.
 pub const JOURNAL_BYTES_MIN: usize = 64 * 1024 * 1024;

@@ -1,7 +1,9 @@
-//! The house: a market maker that quotes both sides around a random price, so that clients can trade at any time.
+//! The house: a market maker that quotes both sides around a random price, so that clients can trade at any
+//! time.
 //!
-//! It runs once per interval, and returns commands for the engine. A halted market rejects them, and the next interval tries
-//! again. The price is a random walk under the seed and stays between half and twice the opening price.
+//! It runs once per interval, and returns commands for the engine. A halted market rejects them, and the next
+//! interval tries again. The price is a random walk under the seed and stays between half and twice the
+//! opening price.
 
 use std::collections::BTreeMap;
 
@@ -83,7 +85,8 @@ impl MarketMaker {
         commands
     }
 
-    /// Returns the commands that move all quotes on a symbol to a price. The random walk continues from there.
+    /// Returns the commands that move all quotes on a symbol to a price. The random walk continues from
+    /// there.
     pub(crate) fn quotes_around(&mut self, symbol: &Symbol, price: Decimal) -> Vec<Command> {
         self.prices.insert(symbol.name.clone(), price);
         let mut commands = vec![cancel_quotes(symbol)];
@@ -97,7 +100,8 @@ impl MarketMaker {
         commands
     }
 
-    /// Returns a small market order that takes a part of the market maker's own quotes, so that the last price follows them.
+    /// Returns a small market order that takes a part of the market maker's own quotes, so that the last
+    /// price follows them.
     fn trade(&mut self, symbol: &Symbol, price: Decimal) -> Option<NewOrder> {
         let side = if self.rng.below(2) == 0 { Side::Buy } else { Side::Sell };
         let twice_notional_min = add(symbol.notional_min, symbol.notional_min);
@@ -118,13 +122,15 @@ impl MarketMaker {
         let moved = add(price, basis_points_of(price, basis_points));
         let (lowest, highest) = price_range(symbol);
 
-        // Rounding down to a tick of a basis point or more would undo the steps up, and the price would only fall.
+        // Rounding down to a tick of a basis point or more would undo the steps up, and the price would only
+        // fall.
         let is_coarse = symbol.price.step >= basis_points_of(opening, 1);
         let grid = if is_coarse { Decimal::new(1, PLACES) } else { symbol.price.step };
         lots(moved.clamp(lowest, highest), Decimal::ONE, grid)
     }
 
-    /// Returns a quote with a random size, from 20 % to 100 % of the maximum notional; `None` if that is too small for the filters.
+    /// Returns a quote with a random size, from 20 % to 100 % of the maximum notional; `None` if that is too
+    /// small for the filters.
     fn order(&mut self, symbol: &Symbol, side: Side, price: Decimal) -> Option<NewOrder> {
         let quantity_max = lots(Decimal::from(self.quoting.value_max), price, symbol.lot.step);
         let percent = Decimal::from(20 + self.rng.below(81));
@@ -159,7 +165,8 @@ pub(crate) fn cancel_quotes(symbol: &Symbol) -> Command {
     Command::CancelAll { account: HOUSE.into(), symbol: symbol.name.clone(), cancel_id: "requote".into() }
 }
 
-/// Returns the price `basis_points` below `price` for a bid, or above it for an ask, rounded away from it to the tick size.
+/// Returns the price `basis_points` below `price` for a bid, or above it for an ask, rounded away from it to
+/// the tick size.
 fn quote_price(price: Decimal, side: Side, basis_points: u32, tick: Decimal) -> Decimal {
     let distance = basis_points_of(price, i64::from(basis_points));
     match side {
@@ -185,7 +192,8 @@ mod tests {
             let mut house = MarketMaker::new(Quoting::default(), Random::new(1, 1));
             let last = (0..STEPS_AN_HOUR).fold(Decimal::ZERO, |_, _| house.next_price(&symbol));
 
-            // Rounding down at each step loses up to 18 % an hour. The random steps move the price by about 1 %.
+            // Rounding down at each step loses up to 18 % an hour. The random steps move the price by about 1
+            // %.
             let change = sub(last, symbol.opening_price).abs();
             assert!(change < basis_points_of(symbol.opening_price, 500), "{}: {last}", symbol.name);
         }

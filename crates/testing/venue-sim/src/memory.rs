@@ -1,8 +1,8 @@
 //! Runs the simulated exchange within one process, on in-memory connections.
 //!
-//! The tests of the adapter and of the controller use it. Clients call [`Memory::connect`], and a test changes the exchange with
-//! [`Memory::operate`]. If the exchange has stopped, a new connection is closed at once, and [`Memory::operate`] returns an
-//! error.
+//! The tests of the adapter and of the controller use it. Clients call [`Memory::connect`], and a test
+//! changes the exchange with [`Memory::operate`]. If the exchange has stopped, a new connection is closed at
+//! once, and [`Memory::operate`] returns an error.
 
 use std::io;
 
@@ -43,7 +43,8 @@ impl Memory {
         (Self { exchange, control, network }, run)
     }
 
-    /// Opens a connection to the exchange from this address. It is closed at once if the exchange has stopped.
+    /// Opens a connection to the exchange from this address. It is closed at once if the exchange has
+    /// stopped.
     pub fn connect(&self, address: &str) -> DuplexStream {
         connect(&self.exchange, address)
     }

@@ -1,8 +1,9 @@
-//! The network between the clients and the exchange: its delay, and what its firewalls and load balancers block.
+//! The network between the clients and the exchange: its delay, and what its firewalls and load balancers
+//! block.
 //!
-//! The control API changes it, and `server` applies it. A blocked request never reaches the exchange: it has no weight, meets no
-//! fault and is not in the ledger. Only the owner of a listener can refuse a connection, so it reads the network too; the server
-//! closes a blocked connection that it is given all the same.
+//! The control API changes it, and `server` applies it. A blocked request never reaches the exchange: it has
+//! no weight, meets no fault and is not in the ledger. Only the owner of a listener can refuse a connection,
+//! so it reads the network too; the server closes a blocked connection that it is given all the same.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Request parameters, parsed from a query string and a form, or from JSON.
 //!
-//! They are parsed when a request arrives. Parsing is as strict as at Binance: a malformed, empty or duplicate parameter is a
-//! [`Refusal`] with Binance's code, which the client gets as its answer.
+//! They are parsed when a request arrives. Parsing is as strict as at Binance: a malformed, empty or
+//! duplicate parameter is a [`Refusal`] with Binance's code, which the client gets as its answer.
 
 use std::collections::BTreeMap;
 
@@ -107,7 +107,8 @@ impl Params {
         Ok(self.number(name)?.map(in_ms))
     }
 
-    /// Returns an optional client order id of spot. Refuses one that is too long, or has other characters than letters, digits, `-` and `_`.
+    /// Returns an optional client order id of spot. Refuses one that is too long, or has other characters
+    /// than letters, digits, `-` and `_`.
     pub(crate) fn client_order_id(&self, name: &str) -> Result<Option<String>, Refusal> {
         let Some(text) = self.text(name)? else { return Ok(None) };
         let legal = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';

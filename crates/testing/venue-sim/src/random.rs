@@ -1,14 +1,15 @@
 //! The seeded random number generator of the simulated exchange.
 //!
-//! Prices, generated ids and faults with a probability draw from it. Each of them has a generator of its own. It is not
-//! cryptographically secure, and is the only source of randomness in this crate.
+//! Prices, generated ids and faults with a probability draw from it. Each of them has a generator of its own.
+//! It is not cryptographically secure, and is the only source of randomness in this crate.
 
 /// A SplitMix64 generator (Steele, Lea and Flood, 2014): small, and good enough for price moves and faults.
 #[derive(Clone, Debug)]
 pub(crate) struct Random(u64);
 
 impl Random {
-    /// Creates a generator. Each consumer has its own `stream`, so that its draws do not change the numbers of the others.
+    /// Creates a generator. Each consumer has its own `stream`, so that its draws do not change the numbers
+    /// of the others.
     pub(crate) fn new(seed: u64, stream: u64) -> Random {
         Random(seed ^ stream.wrapping_mul(0xd605_bbb5_8c8a_bbfd))
     }
@@ -35,7 +36,8 @@ impl Random {
         self.next() % bound
     }
 
-    /// Returns a random client order id, as the exchange generates it for an order without one: 22 letters and digits.
+    /// Returns a random client order id, as the exchange generates it for an order without one: 22 letters
+    /// and digits.
     pub(crate) fn client_order_id(&mut self) -> String {
         self.letters(22)
     }

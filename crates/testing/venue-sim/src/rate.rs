@@ -1,8 +1,9 @@
 //! Rate limits: request weight and request count per address, order count per account.
 //!
-//! Every request is charged before it is executed, and each new order is counted. Intervals are fixed windows, as at Binance: a
-//! minute starts at its first second, a day at midnight UTC. Example: with 6,000 weight a minute, an address that has used it up
-//! at 12:00:10 gets 429 until 12:01:00, and a ban (418) for two minutes at its eleventh request too many.
+//! Every request is charged before it is executed, and each new order is counted. Intervals are fixed
+//! windows, as at Binance: a minute starts at its first second, a day at midnight UTC. Example: with 6,000
+//! weight a minute, an address that has used it up at 12:00:10 gets 429 until 12:01:00, and a ban (418) for
+//! two minutes at its eleventh request too many.
 
 use std::collections::BTreeMap;
 
@@ -161,7 +162,8 @@ impl Usage {
             });
         }
 
-        // Each ban is twice as long as the one before. The cap on the exponent keeps the shift from overflowing.
+        // Each ban is twice as long as the one before. The cap on the exponent keeps the shift from
+        // overflowing.
         let ban_ms = BAN_MS_MIN.saturating_mul(1 << address.bans.min(16)).min(BAN_MS_MAX);
         address.ban(at_ms + ban_ms);
         Err(Refusal::banned(address.banned_until_ms))
@@ -232,7 +234,8 @@ impl Usage {
         }
     }
 
-    /// Returns an account's order counts: in the current ten seconds, and in the current day (spot) or minute (futures).
+    /// Returns an account's order counts: in the current ten seconds, and in the current day (spot) or minute
+    /// (futures).
     pub(crate) fn orders(&mut self, account: &str, at_ms: i64) -> [u32; 2] {
         let limits = self.allowance.orders();
         let counts = self.accounts.entry(account.into()).or_default();
@@ -249,7 +252,8 @@ pub(crate) fn next(at_ms: i64, length_ms: i64) -> i64 {
 mod tests {
     use super::*;
 
-    /// The address `a` uses up its weight in the second minute. It gets 429 with the end of that minute, then a ban (418) when it keeps sending. The address `b` is not affected.
+    /// The address `a` uses up its weight in the second minute. It gets 429 with the end of that minute, then
+    /// a ban (418) when it keeps sending. The address `b` is not affected.
     #[test]
     fn excess_weight_is_refused_then_banned() {
         let mut usage = Usage::default();

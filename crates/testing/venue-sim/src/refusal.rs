@@ -1,6 +1,7 @@
 //! Error answers with the status, code and message that Binance documents (errors.md, errors of REST).
 //!
-//! The client gets a [`Refusal`] as its answer. Clients compare these messages, so they must stay exactly as Binance writes them.
+//! The client gets a [`Refusal`] as its answer. Clients compare these messages, so they must stay exactly as
+//! Binance writes them.
 
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Verifies request signatures, HMAC-SHA-256 and Ed25519.
 //!
-//! Example: a REST request with the query `a=1` and the form `b=2` signs `a=1b=2`. A malformed signature is invalid, not an
-//! error: the request is refused with -1022.
+//! Example: a REST request with the query `a=1` and the form `b=2` signs `a=1b=2`. A malformed signature is
+//! invalid, not an error: the request is refused with -1022.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -41,7 +41,8 @@ impl Scheme {
     }
 }
 
-/// Returns the text that a REST request signs: the query directly followed by the form, without the signature in either.
+/// Returns the text that a REST request signs: the query directly followed by the form, without the signature
+/// in either.
 pub(crate) fn payload(query: &str, body: &str) -> String {
     let unsigned = |text: &str| {
         let pairs = text.split('&').filter(|pair| !pair.starts_with("signature="));

@@ -1,8 +1,8 @@
 //! The orders, fills and balances of all accounts, built from the engine's events, for queries.
 //!
-//! Views are built from events, and the endpoints read them. A [`View`] is current; a [`LaggingView`] shows events only after
-//! a delay, as the memory or the database of a real exchange does. A view never changes the engine. The oldest closed orders and
-//! fills are dropped beyond [`HISTORY_ROWS_MAX`] and counted.
+//! Views are built from events, and the endpoints read them. A [`View`] is current; a [`LaggingView`] shows
+//! events only after a delay, as the memory or the database of a real exchange does. A view never changes the
+//! engine. The oldest closed orders and fills are dropped beyond [`HISTORY_ROWS_MAX`] and counted.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -76,7 +76,8 @@ impl View {
         }
     }
 
-    /// Stores the new state of an order. If it has closed and the limit is exceeded, drops the order that closed first.
+    /// Stores the new state of an order. If it has closed and the limit is exceeded, drops the order that
+    /// closed first.
     pub(crate) fn record_order(&mut self, order: &Order) {
         // A client order id is free again once its order has closed, and then names the newest order.
         let newest = self.by_client_id.entry(client_id_key(order)).or_default();
@@ -339,7 +340,8 @@ mod tests {
         }
     }
 
-    /// The account's orders 1, 3 and 5 fill under one client order id, in a view with room for two. The first order and its fill must be dropped.
+    /// The account's orders 1, 3 and 5 fill under one client order id, in a view with room for two. The first
+    /// order and its fill must be dropped.
     #[test]
     fn oldest_closed_rows_are_dropped_and_counted() {
         let mut engine = Engine::new(Product::Spot, vec![Symbol::btcusdt()], &["a"], Commission::default());

@@ -1,6 +1,7 @@
 //! The wallet's histories: deposits, withdrawals and dust conversions of spot accounts.
 //!
-//! A history only describes a movement; the engine has the balances. Beyond [`HISTORY_ROWS_MAX`] the oldest rows are dropped.
+//! A history only describes a movement; the engine has the balances. Beyond [`HISTORY_ROWS_MAX`] the oldest
+//! rows are dropped.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,8 @@ pub(crate) enum MovementKind {
     Dust,
 }
 
-/// The progress of a movement. A pending deposit is not credited yet; a pending withdrawal is already debited.
+/// The progress of a movement. A pending deposit is not credited yet; a pending withdrawal is already
+/// debited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum MovementStatus {
@@ -28,7 +30,8 @@ pub(crate) enum MovementStatus {
     Failed,
 }
 
-/// One row of a history. Stored in journals: a new field needs `#[serde(default)]`, and no field may be renamed.
+/// One row of a history. Stored in journals: a new field needs `#[serde(default)]`, and no field may be
+/// renamed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Movement {
     pub(crate) id: u64,

@@ -1,7 +1,7 @@
 //! A macro for enums whose variants are fixed words of the wire format.
 //!
-//! The modules of `engine` declare their enums with it. An unknown word in a request is refused, and one in a journal prevents
-//! the start.
+//! The modules of `engine` declare their enums with it. An unknown word in a request is refused, and one in a
+//! journal prevents the start.
 
 /// Declares an enum with one wire word for each variant, and the conversions both ways.
 macro_rules! words {

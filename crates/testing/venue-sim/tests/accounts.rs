@@ -57,7 +57,8 @@ fn account_number_belongs_to_the_key() {
     assert_eq!(client.signed_by(&mixed, "GET", "/api/v3/account", "").1["code"], -1022);
 }
 
-/// Two accounts trade with each other under the same client order id. Each sees only its own events, trades and orders.
+/// Two accounts trade with each other under the same client order id. Each sees only its own events, trades
+/// and orders.
 #[test]
 fn accounts_trade_and_keep_orders_apart() {
     let mut client = Client::new(without_market_maker());

@@ -8,7 +8,8 @@ use crate::sockets::Socket;
 
 const PING: &str = "/api/v3/ping";
 
-/// The seconds until the weight limit resets. The tests start 20 s into a minute, and at the start of an interval of ten seconds.
+/// The seconds until the weight limit resets. The tests start 20 s into a minute, and at the start of an
+/// interval of ten seconds.
 const REST_OF_MINUTE: &str = "40";
 
 /// Returns a client whose first ping gets this scripted answer.

@@ -42,12 +42,14 @@ impl Client {
         Client { venue, now_ms, frames: VecDeque::new() }
     }
 
-    /// Sends a request with the first account's API key and no signature. Returns the HTTP status and the body.
+    /// Sends a request with the first account's API key and no signature. Returns the HTTP status and the
+    /// body.
     pub(crate) fn unsigned(&mut self, method: &str, path: &str, query: &str) -> (u16, Value) {
         self.send(&Call::rest("local", method, path, query, "", Some(API_KEY)))
     }
 
-    /// Sends a request that the first account has signed, with the current timestamp. Returns the HTTP status and the body.
+    /// Sends a request that the first account has signed, with the current timestamp. Returns the HTTP status
+    /// and the body.
     pub(crate) fn signed(&mut self, method: &str, path: &str, query: &str) -> (u16, Value) {
         let call = signed_call(method, path, query, self.now_ms);
         self.send(&call)
@@ -122,7 +124,8 @@ impl Client {
         self.venue.advance(self.now_ms);
     }
 
-    /// Returns the next unread message of any WebSocket connection; the string `closed` if a connection has closed.
+    /// Returns the next unread message of any WebSocket connection; the string `closed` if a connection has
+    /// closed.
     pub(crate) fn next_message(&mut self) -> Option<Value> {
         self.frames.extend(self.venue.take_frames());
         let (_, frame) = self.frames.pop_front()?;
@@ -138,7 +141,8 @@ impl Client {
     }
 }
 
-/// Returns the fields `e`, `x` and `c` of an event, such as `executionReport NEW a`; the whole message if it has none of them.
+/// Returns the fields `e`, `x` and `c` of an event, such as `executionReport NEW a`; the whole message if it
+/// has none of them.
 fn in_short(frame: &Value) -> String {
     let event = if frame["event"].is_object() { &frame["event"] } else { frame };
     let parts = [event["e"].as_str(), event["x"].as_str(), event["c"].as_str()];

@@ -1,4 +1,5 @@
-//! Tests the ways in which the exchange differs from Binance on request: planted deviations, and rewritten answers.
+//! Tests the ways in which the exchange differs from Binance on request: planted deviations, and rewritten
+//! answers.
 
 use serde_json::{Value, json};
 
@@ -70,7 +71,8 @@ fn fill_deviations_change_balances() {
     assert_eq!(without_and_with("coarse_quote_amount", filled)[1][0], "72.57000000");
 }
 
-/// One fault rewrites the next event, and one the order 2 in the next GET with a `symbol`. The listing without a symbol shows the true rows. A rewrite adds no field, so `new` must not appear.
+/// One fault rewrites the next event, and one the order 2 in the next GET with a `symbol`. The listing
+/// without a symbol shows the true rows. A rewrite adds no field, so `new` must not appear.
 #[test]
 fn rewrite_changes_only_matching_rows() {
     let mut client = Client::subscribed(without_market_maker());

@@ -1,9 +1,9 @@
-//! Compares the answers of the exchange with examples that have the fields which Binance's own SDK decodes: the same fields, each
-//! of the same JSON type. The values of the examples are placeholders.
+//! Compares the answers of the exchange with examples that have the fields which Binance's own SDK decodes:
+//! the same fields, each of the same JSON type. The values of the examples are placeholders.
 //!
-//! The test compares real answers. Each example is compared with several answers that together contain every optional field. Each
-//! field of an answer must be in the example, and each field of the example in at least one answer. A case lists the exceptions
-//! as `absent`, with the reason.
+//! The test compares real answers. Each example is compared with several answers that together contain every
+//! optional field. Each field of an answer must be in the example, and each field of the example in at least
+//! one answer. A case lists the exceptions as `absent`, with the reason.
 
 mod futures;
 mod spot;
@@ -28,15 +28,16 @@ impl Examples {
         example
     }
 
-    /// Compares answers with an example. `absent` lists fields that the exchange never returns, by their last name, and paths of
-    /// lists that stay empty.
+    /// Compares answers with an example. `absent` lists fields that the exchange never returns, by their last
+    /// name, and paths of lists that stay empty.
     fn compare(&self, name: &str, answers: &[&Value], absent: &[&str]) {
         let mut differences = Differences::default();
         differences.compare(name, self.answer(name), answers, absent);
         assert_eq!(differences, Differences::default(), "beside {name}");
     }
 
-    /// Compares events with the fields of their type in the SDK. `absent` lists the fields that none of the events may have.
+    /// Compares events with the fields of their type in the SDK. `absent` lists the fields that none of the
+    /// events may have.
     fn compare_event(&self, name: &str, events: &[&Value], absent: &[&str]) {
         let fields = self.0["events"][name].as_object().expect("there is a type of this name");
         let mut wrong = Vec::new();
@@ -66,7 +67,8 @@ impl Examples {
 }
 
 impl Differences {
-    /// Records how the answers differ from the example at `path`, in kind of value and in fields, at any depth.
+    /// Records how the answers differ from the example at `path`, in kind of value and in fields, at any
+    /// depth.
     fn compare(&mut self, path: &str, example: &Value, answers: &[&Value], absent: &[&str]) {
         for answer in answers {
             if kind(answer) != kind(example) {
@@ -115,7 +117,8 @@ impl Differences {
     }
 }
 
-/// The type of a JSON value. Unlike JSON, it distinguishes amounts from other strings, and integers from fractions.
+/// The type of a JSON value. Unlike JSON, it distinguishes amounts from other strings, and integers from
+/// fractions.
 #[derive(Debug, PartialEq)]
 enum Kind {
     Amount,

@@ -37,7 +37,8 @@ fn reports(client: &mut Client) -> Vec<String> {
         .collect()
 }
 
-/// The order fills in two parts, and the fault drops the report of the first. The second report still arrives, and the ledger has both trades.
+/// The order fills in two parts, and the fault drops the report of the first. The second report still
+/// arrives, and the ledger has both trades.
 #[test]
 fn lost_fill_leaves_stream_open() {
     let script =

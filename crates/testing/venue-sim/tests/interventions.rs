@@ -1,4 +1,5 @@
-//! Tests what happens without a request of the client: to its orders, its symbols, its keys and its order count.
+//! Tests what happens without a request of the client: to its orders, its symbols, its keys and its order
+//! count.
 
 use serde_json::{Value, json};
 use venue_sim::identity::{ACCOUNTS, API_KEY, ED25519_API_KEY};
@@ -35,7 +36,8 @@ fn next_event(client: &mut Client, fields: &[&str]) -> Value {
     fields.iter().map(|field| frame["event"][field].clone()).collect()
 }
 
-/// The order for 2 ETH at 2,000 is reduced to 0.5 and renamed. After that its old client id is unknown, but its order id still works.
+/// The order for 2 ETH at 2,000 is reduced to 0.5 and renamed. After that its old client id is unknown, but
+/// its order id still works.
 #[test]
 fn amended_order_loses_its_client_id() {
     let mut client = client_with_resting_order();
@@ -58,7 +60,8 @@ fn amended_order_loses_its_client_id() {
     assert_eq!(client.signed("DELETE", "/api/v3/order", "symbol=ETHUSDT&orderId=1").0, 200);
 }
 
-/// A fill by smart order routing has an allocation id `a` instead of a trade id `t`. It is listed in `myAllocations`, and the ordinary fill of the rest in `myTrades`.
+/// A fill by smart order routing has an allocation id `a` instead of a trade id `t`. It is listed in
+/// `myAllocations`, and the ordinary fill of the rest in `myTrades`.
 #[test]
 fn routed_fill_is_only_an_allocation() {
     let mut client = client_with_resting_order();
@@ -81,7 +84,8 @@ fn expiry_closes_one_order() {
     assert_eq!(next_event(&mut client, &["X", "c"]), json!(["EXPIRED", "mine"]));
 }
 
-/// The market maker's side of the fill takes the order id 2. So the next order gets 3, unless the ids restart.
+/// The market maker's side of the fill takes the order id 2. So the next order gets 3, unless the ids
+/// restart.
 #[test]
 fn wipe_forgets_orders_without_an_event() {
     for (restart_ids, next_id) in [(false, 3), (true, 1)] {
@@ -111,7 +115,8 @@ fn delisted_symbol_is_unknown_until_relisted() {
     assert_eq!(get(&mut client, "order", "&orderId=1")["status"], "EXPIRED");
 }
 
-/// The client signs with the HMAC key of `sim`. Each row has a change of keys, and the HTTP status that its queries and its order requests then get.
+/// The client signs with the HMAC key of `sim`. Each row has a change of keys, and the HTTP status that its
+/// queries and its order requests then get.
 #[test]
 fn permission_limits_only_its_key() {
     for (change, reads, trades) in [

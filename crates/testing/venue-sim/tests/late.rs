@@ -6,7 +6,8 @@ use venue_sim::identity::API_KEY;
 use crate::client::{Client, START_MS, signature, without_market_maker};
 
 const ORDER: &str = "/api/v3/order";
-/// A fault that answers the next request to `/api/v3/order` with a timeout (-1007), and executes it 9 s later.
+/// A fault that answers the next request to `/api/v3/order` with a timeout (-1007), and executes it 9 s
+/// later.
 const LATE: &str = r#"{"faults": [{"name": "late", "on": "request", "match": {"path": "/api/v3/order"},
     "do": {"engine_delay": {"ms": 9000, "answer": {"signal": "backend_timeout"}}}}]}"#;
 
@@ -58,7 +59,8 @@ fn order_appears_after_its_window() {
     assert_eq!((&request["executed_ms"], &request["status"]), (&json!(START_MS + 9_000), &json!(200)));
 }
 
-/// Two cancels are delayed by 9 s, and the order `b` fills in that time. So the first cancel succeeds late, and the second fails.
+/// Two cancels are delayed by 9 s, and the order `b` fills in that time. So the first cancel succeeds late,
+/// and the second fails.
 #[test]
 fn cancel_reaches_the_engine_late() {
     let mut client = Client::new(without_market_maker());
@@ -81,7 +83,8 @@ fn cancel_reaches_the_engine_late() {
     assert_eq!(codes, [&Value::Null, &json!(-2011)], "the engine knows no open order b");
 }
 
-/// The fault matches every request. A broken filter (-1013), an old timestamp (-1021) and a query (-2013) never reach the engine, so they get their real answer at once.
+/// The fault matches every request. A broken filter (-1013), an old timestamp (-1021) and a query (-2013)
+/// never reach the engine, so they get their real answer at once.
 #[test]
 fn refusal_before_engine_is_immediate() {
     let mut client = Client::new(without_market_maker());

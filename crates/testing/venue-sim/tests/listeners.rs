@@ -82,7 +82,8 @@ fn response_type_sets_level_of_detail() {
     assert_eq!(ids, [(&json!(1), &json!(false)), (&json!(1), &json!(true))]);
 }
 
-/// With the default mode, an order that meets one of its own account does not trade: the resting order expires.
+/// With the default mode, an order that meets one of its own account does not trade: the resting order
+/// expires.
 #[test]
 fn self_trade_expires_the_resting_order() {
     let mut client = Client::new(without_market_maker());
@@ -211,7 +212,8 @@ fn unauthenticated_request_is_refused() {
     assert_eq!(error(client.send(&account(&forged, Some(API_KEY)))).1, -1022);
 }
 
-/// A timestamp must be less than 1,000 ms ahead of the exchange, and at most the default window of 5,000 ms behind it.
+/// A timestamp must be less than 1,000 ms ahead of the exchange, and at most the default window of 5,000 ms
+/// behind it.
 #[test]
 fn timestamp_outside_window_is_refused() {
     let mut client = Client::new(without_market_maker());
@@ -256,7 +258,8 @@ fn timestamp_is_checked_again_before_execution() {
     );
 }
 
-/// A query of the order and `openOrders` read the memory view, which lags by 1 s. `allOrders` reads the database view, which lags by 3 s. Until then the order does not exist (-2013).
+/// A query of the order and `openOrders` read the memory view, which lags by 1 s. `allOrders` reads the
+/// database view, which lags by 3 s. Until then the order does not exist (-2013).
 #[test]
 fn queries_lag_behind_the_engine() {
     let mut client = Client::new(without_market_maker());
@@ -359,7 +362,8 @@ fn cancel_replace_swaps_orders_in_one_request() {
     let (status, both) = send(&replace("STOP_ON_FAILURE", "a", "b"));
     assert_eq!((status, &both["newOrderResponse"]["clientOrderId"]), (200, &json!("b")));
 
-    // The order `a` is gone now, so each further cancel fails. The mode decides whether the new order is still placed.
+    // The order `a` is gone now, so each further cancel fails. The mode decides whether the new order is
+    // still placed.
     let (status, none) = send(&replace("STOP_ON_FAILURE", "a", "c"));
     assert_eq!((status, &none["code"]), (400, &json!(-2022)));
     assert_eq!(none["data"]["newOrderResult"], json!("NOT_ATTEMPTED"));
@@ -399,7 +403,9 @@ fn last_price_and_candles_follow_quotes() {
     }
 
     let (_, candles) = client.unsigned("GET", "/api/v3/klines", "symbol=BTCUSDT&interval=1m");
-    // The exchange started 20 s into a minute, and three more minutes have started since. So the last four of the 500 candles have trades. A row has the open time at 0, the open at 1, the close at 4 and the number of trades at 8.
+    // The exchange started 20 s into a minute, and three more minutes have started since. So the last four of
+    // the 500 candles have trades. A row has the open time at 0, the open at 1, the close at 4 and the number
+    // of trades at 8.
     let (before, rows) = candles.as_array().unwrap().split_at(496);
     assert!(before.iter().all(|row| row[4] == before[0][1] && row[8] == 0), "flat before the start");
     assert_eq!(rows[0][0], json!(START_MS - 20_000));
@@ -421,7 +427,8 @@ fn last_price_and_candles_follow_quotes() {
     assert_eq!((&old[0]["id"], &old[1]["id"]), (&json!(5), &json!(6)));
 }
 
-/// The client signs with its own clock. Its timestamp is refused (-1021) if the exchange is more than 5,000 ms ahead, or at least 1,000 ms behind.
+/// The client signs with its own clock. Its timestamp is refused (-1021) if the exchange is more than 5,000
+/// ms ahead, or at least 1,000 ms behind.
 #[test]
 fn clock_skew_shifts_the_exchange_time() {
     let mut client = Client::new(without_market_maker());

@@ -1,4 +1,5 @@
-//! Tests order lists (OCO): placement, locked balances, the end of the other leg, cancels, queries and faults.
+//! Tests order lists (OCO): placement, locked balances, the end of the other leg, cancels, queries and
+//! faults.
 //!
 //! OCO means "one cancels the other". In each test BTCUSDT starts at 60,000, and the account has 100 BTC.
 
@@ -65,7 +66,8 @@ fn placement_answers_list_and_both_legs() {
     assert_eq!(client.balance("BTC"), ["99.00000000", "1.00000000"]);
 }
 
-/// The list locks what its stop leg needs at 61,500. After a partial fill of the limit leg, only that leg's rest is locked: 0.5 at 59,000.
+/// The list locks what its stop leg needs at 61,500. After a partial fill of the limit leg, only that leg's
+/// rest is locked: 0.5 at 59,000.
 #[test]
 fn buy_locks_greater_leg_until_one_trades() {
     let mut client = Client::new(without_market_maker());
@@ -76,7 +78,8 @@ fn buy_locks_greater_leg_until_one_trades() {
     assert_eq!(client.balance("USDT")[1], "29500.00000000");
 }
 
-/// A partial fill of the limit leg already expires the stop. The list is done only when the limit leg has filled too.
+/// A partial fill of the limit leg already expires the stop. The list is done only when the limit leg has
+/// filled too.
 #[test]
 fn first_fill_expires_stop_leg() {
     let mut client = client_with_list(without_market_maker());
@@ -153,7 +156,8 @@ fn expiry_of_one_leg_ends_list() {
     assert_eq!(client.balance("BTC"), ["100.00000000", "0.00000000"]);
 }
 
-/// Each row replaces a part of the valid list `SELL`, and has the expected error code and a part of its message.
+/// Each row replaces a part of the valid list `SELL`, and has the expected error code and a part of its
+/// message.
 #[test]
 fn invalid_list_places_neither_leg() {
     let mut client = Client::new(without_market_maker());
@@ -194,7 +198,8 @@ fn list_id_is_unique_while_open() {
     assert_eq!(client.ok("GET", LIST, "origClientOrderId=list")["orderListId"], 2);
 }
 
-/// Each row has the symbol's limits on open orders and on stops, the number of lists that fit, and the filter that refuses the next one.
+/// Each row has the symbol's limits on open orders and on stops, the number of lists that fit, and the filter
+/// that refuses the next one.
 #[test]
 fn filters_count_legs_and_lists() {
     let anonymous = "symbol=BTCUSDT&side=SELL&quantity=1&price=61000&stopPrice=59000";
@@ -215,7 +220,8 @@ fn filters_count_legs_and_lists() {
     }
 }
 
-/// The rows run in order on one session. Each has the JSON pointer of a list in its result, and that list's status.
+/// The rows run in order on one session. Each has the JSON pointer of a list in its result, and that list's
+/// status.
 #[test]
 fn websocket_api_serves_lists() {
     let mut client = Client::new(without_market_maker());

@@ -1,5 +1,5 @@
-//! Tests the simulated exchange: golden scripts of the matching engine, random orders, the endpoints, and in-memory
-//! connections.
+//! Tests the simulated exchange: golden scripts of the matching engine, random orders, the endpoints, and
+//! in-memory connections.
 
 mod accounts;
 mod bans;

@@ -13,7 +13,8 @@ use crate::client::{START_MS, without_market_maker};
 use crate::serving::run;
 use crate::sockets::Socket;
 
-/// With a round trip of 80 ms, a request executes after 40 ms and is answered after 80. An event needs only the way back.
+/// With a round trip of 80 ms, a request executes after 40 ms and is answered after 80. An event needs only
+/// the way back.
 #[tokio::test(start_paused = true)]
 async fn round_trip_delays_each_direction() {
     let running = run();
@@ -37,7 +38,8 @@ async fn round_trip_delays_each_direction() {
     assert_eq!(begun.elapsed().as_millis(), 80);
 }
 
-/// Each block closes an open WebSocket at once. A row has the HTTP status that an order and a new WebSocket then get.
+/// Each block closes an open WebSocket at once. A row has the HTTP status that an order and a new WebSocket
+/// then get.
 #[tokio::test(start_paused = true)]
 async fn firewall_answers_instead_of_the_exchange() {
     for (block, of_order, of_upgrade) in [("websockets", "200", "403"), ("location", "451", "451")] {

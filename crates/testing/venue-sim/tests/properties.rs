@@ -1,5 +1,5 @@
-//! Property tests of the engine for random commands: no money appears or disappears, the book is never crossed, and no order
-//! trades more than its quantity.
+//! Property tests of the engine for random commands: no money appears or disappears, the book is never
+//! crossed, and no order trades more than its quantity.
 
 use proptest::prelude::*;
 use rust_decimal::Decimal;
@@ -59,7 +59,8 @@ fn orders() -> impl Strategy<Value = Command> {
     )
 }
 
-/// Generates the commands that both products have: mostly new orders, and some cancels, expiries and changes of the symbol's status.
+/// Generates the commands that both products have: mostly new orders, and some cancels, expiries and changes
+/// of the symbol's status.
 fn commands() -> impl Strategy<Value = Command> {
     let account = || (0..ACCOUNTS.len()).prop_map(|account| ACCOUNTS[account].to_owned());
     prop_oneof![
@@ -94,7 +95,8 @@ fn spot_commands() -> impl Strategy<Value = Command> {
     ]
 }
 
-/// Returns a list with the account, side and quantity of an order, around the opening price. `shape`, from 0 to 4, selects the types of the legs and their distance from that price.
+/// Returns a list with the account, side and quantity of an order, around the opening price. `shape`, from 0
+/// to 4, selects the types of the legs and their distance from that price.
 fn list_around(order: Command, shape: i64) -> Command {
     let Command::Place(new) = order else { return order };
     let losing = if new.side == Side::Buy { 1 + shape } else { -1 - shape };
@@ -128,7 +130,8 @@ fn with_odd_quantity(mut command: Command) -> Command {
     command
 }
 
-/// Creates an engine whose accounts can pay for some dozen orders, so that some orders are refused for lack of balance.
+/// Creates an engine whose accounts can pay for some dozen orders, so that some orders are refused for lack
+/// of balance.
 fn engine() -> Engine {
     let mut symbol = Symbol::btcusdt();
     symbol.lot.step = Decimal::new(1, 9);
@@ -190,7 +193,8 @@ fn futures() -> Engine {
     engine
 }
 
-/// Adapts a generated command to futures; `None` for an order that only spot has. `only_reduces` makes an order reduce-only.
+/// Adapts a generated command to futures; `None` for an order that only spot has. `only_reduces` makes an
+/// order reduce-only.
 fn on_futures(command: Command, only_reduces: bool) -> Option<Command> {
     let Command::Place(new) = command else { return Some(command) };
     let has_price = new.order_type.has_price();

@@ -1,4 +1,5 @@
-//! Tests the journal: after a restart everything that a client has seen is still there, and no id is used again.
+//! Tests the journal: after a restart everything that a client has seen is still there, and no id is used
+//! again.
 
 use std::io;
 use std::sync::Arc;
@@ -60,7 +61,8 @@ impl Journaled {
         Journaled { client: Client::from_venue(venue, now_ms), journal, memory: memory.clone() }
     }
 
-    /// Restarts the exchange as after `kill -9`: without a last message or write. The restart takes one second.
+    /// Restarts the exchange as after `kill -9`: without a last message or write. The restart takes one
+    /// second.
     fn restart(self, options: Options) -> Journaled {
         Journaled::open(&self.memory, options, self.client.now_ms + 1000)
     }
@@ -109,7 +111,8 @@ fn interventions_survive_a_kill() {
     assert_eq!(journaled_state(&exchange.restart(without_market_maker()).client), before);
 }
 
-/// Before the kill there are a partly filled order, a trade, a pending stop and a futures position. Afterwards the ledger and the queries must show the same, and the open orders must still fill and cancel.
+/// Before the kill there are a partly filled order, a trade, a pending stop and a futures position.
+/// Afterwards the ledger and the queries must show the same, and the open orders must still fill and cancel.
 #[test]
 fn acknowledged_orders_survive_a_kill() {
     let mut exchange = Journaled::open(&Memory::default(), without_market_maker(), START_MS);
@@ -149,7 +152,8 @@ fn acknowledged_orders_survive_a_kill() {
     assert_eq!(canceled.1["status"], "CANCELED");
 }
 
-/// An isolated short position in hedge mode has a triggered stop that is half filled, a pending stop, funding and a pinned mark price. After two restarts the ledger must be the same, and both stops must continue.
+/// An isolated short position in hedge mode has a triggered stop that is half filled, a pending stop, funding
+/// and a pinned mark price. After two restarts the ledger must be the same, and both stops must continue.
 #[test]
 fn futures_state_survives_a_kill() {
     let options = || without_market_maker().with_hedge_account();
@@ -197,7 +201,8 @@ fn futures_state_survives_a_kill() {
     assert!(next["algoId"].as_u64() > stops[1]["algoId"].as_u64());
 }
 
-/// The restart sets a leverage for `sim` and adds the account `hedge`. The journal already has `sim`, which keeps the default of 20.
+/// The restart sets a leverage for `sim` and adds the account `hedge`. The journal already has `sim`, which
+/// keeps the default of 20.
 #[test]
 fn settings_of_options_apply_only_to_new_accounts() {
     let mut options = without_market_maker().with_hedge_account();
@@ -238,7 +243,8 @@ fn first_version_journal_is_readable() {
     assert_eq!(exchange.order(&SIM, &limit("BUY", "59000", "next"))["orderId"], 100_002);
 }
 
-/// Order ids and trade ids must increase across three runs. That includes the ids of the market maker's trades, which the journal does not record.
+/// Order ids and trade ids must increase across three runs. That includes the ids of the market maker's
+/// trades, which the journal does not record.
 #[test]
 fn ids_are_never_reused() {
     let with_market_maker = || Options { quoting: Some(Quoting::default()), ..Options::default() };
@@ -328,7 +334,8 @@ fn countdown_survives_restart() {
     assert_eq!(exchange.client.signed("GET", "/fapi/v1/openOrders", "").1, json!([]));
 }
 
-/// The line of the second order loses its line feed, as if the write had been cut off. Only the first order must be restored.
+/// The line of the second order loses its line feed, as if the write had been cut off. Only the first order
+/// must be restored.
 #[test]
 fn incomplete_last_line_is_skipped() {
     let mut exchange = Journaled::open(&Memory::default(), without_market_maker(), START_MS);
@@ -364,7 +371,8 @@ fn damaged_or_foreign_journal_is_refused() {
     assert!(open(text.replace("BTCUSDT", "BTCEUR").as_bytes()).to_string().contains("BTCEUR"));
 }
 
-/// The storage fills up after the order `a`. The order `b` must get no answer, the exchange must stop, and a restart must have only `a`.
+/// The storage fills up after the order `a`. The order `b` must get no answer, the exchange must stop, and a
+/// restart must have only `a`.
 #[tokio::test(start_paused = true)]
 async fn failed_journal_prevents_acknowledgement() {
     let memory = Memory::default();

@@ -1,9 +1,9 @@
 //! Golden scripts of the matching engine.
 //!
-//! A script whose name starts with `futures` uses futures, any other spot. It contains commands, `---`, and the resulting events.
-//! `UPDATE_GOLDENFILES=1 cargo test -p venue-sim` writes the results again. The accounts are `sim`, `other`, and the market maker
-//! `house`, whose balance may be negative. The symbol is BTCUSDT unless `symbol=` sets another. Each command runs one second
-//! after the previous one.
+//! A script whose name starts with `futures` uses futures, any other spot. It contains commands, `---`, and
+//! the resulting events. `UPDATE_GOLDENFILES=1 cargo test -p venue-sim` writes the results again. The
+//! accounts are `sim`, `other`, and the market maker `house`, whose balance may be negative. The symbol is
+//! BTCUSDT unless `symbol=` sets another. Each command runs one second after the previous one.
 //!
 //! | command | effect |
 //! |---|---|
@@ -86,7 +86,8 @@ impl Script {
         Script { engine, at_ms: 0, orders: 0 }
     }
 
-    /// Fires the countdowns that are due, then executes a command. Returns the script's output: a line for each event, and the rejection if there is one.
+    /// Fires the countdowns that are due, then executes a command. Returns the script's output: a line for
+    /// each event, and the rejection if there is one.
     fn apply(&mut self, command: Command) -> Result<String> {
         self.engine.apply(self.at_ms, Command::Elapse)?;
         let refused = self.engine.apply(self.at_ms, command).err();
@@ -152,7 +153,8 @@ impl Script {
         Ok(Command::Countdown { account, symbol: "BTCUSDT".into(), until_ms })
     }
 
-    /// Prints an account's position in each contract, with the margin of the position and that of its orders, and then the available balance.
+    /// Prints an account's position in each contract, with the margin of the position and that of its orders,
+    /// and then the available balance.
     fn show_positions(&self, account: &str) -> Result<String> {
         let mut out = String::new();
         for (symbol, positions) in self.engine.positions(account) {
@@ -256,7 +258,8 @@ impl Runner for Script {
     }
 }
 
-/// Prints an event for the script's output. The order reports and balances of the market maker's account `house` are left out.
+/// Prints an event for the script's output. The order reports and balances of the market maker's account
+/// `house` are left out.
 fn write_event(out: &mut String, event: &Event) -> Result<()> {
     match event {
         Event::Report(report) if report.order.account == "house" => Ok(()),
@@ -296,7 +299,8 @@ fn write_event(out: &mut String, event: &Event) -> Result<()> {
     }
 }
 
-/// Prints an order report as one line: the execution type, the state of the order, and the details that apply.
+/// Prints an order report as one line: the execution type, the state of the order, and the details that
+/// apply.
 fn write_report(out: &mut String, report: &Report) -> Result<()> {
     let order = &report.order;
     let (executed, quantity) = (order.executed.normalize(), order.quantity.normalize());

@@ -1,4 +1,5 @@
-//! Tests the exchange over in-memory connections and under paused time, above all the effect of faults on a connection.
+//! Tests the exchange over in-memory connections and under paused time, above all the effect of faults on a
+//! connection.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +31,8 @@ fn run_with(options: Options) -> Running {
     run_venue(Venue::new(options, START_MS), None).0
 }
 
-/// Starts an exchange whose clock follows tokio's paused time. Also returns its task, which ends with the server's result.
+/// Starts an exchange whose clock follows tokio's paused time. Also returns its task, which ends with the
+/// server's result.
 pub(crate) fn run_venue(
     venue: Venue,
     journal: Option<Journal>,
@@ -67,7 +69,8 @@ impl Running {
         START_MS + i64::try_from(self.begun.elapsed().as_millis()).expect("not so long")
     }
 
-    /// Sends one request on a new connection. Returns everything received until the connection closes, and the time that took.
+    /// Sends one request on a new connection. Returns everything received until the connection closes, and
+    /// the time that took.
     pub(crate) async fn request(&self, request: String) -> (String, Duration) {
         exchange_with(connect(&self.exchange), request).await
     }
@@ -124,7 +127,8 @@ async fn order_works_over_a_connection() {
 
 #[tokio::test(start_paused = true)]
 async fn fault_affects_connection_and_order() {
-    // Each row: the fault's effect, whether the order exists afterwards, a part of the answer (empty for no answer), and the time until the connection closes.
+    // Each row: the fault's effect, whether the order exists afterwards, a part of the answer (empty for no
+    // answer), and the time until the connection closes.
     for (act, is_placed, answer_has, least_ms) in [
         (r#""drop_request""#, false, "", 0),
         (r#""drop_response""#, true, "", 0),
@@ -188,7 +192,8 @@ async fn fault_affects_connection_and_order() {
     }
 }
 
-/// Both the market maker and a fault with a probability draw from the seed. The transcript of all responses must depend on nothing else.
+/// Both the market maker and a fault with a probability draw from the seed. The transcript of all responses
+/// must depend on nothing else.
 #[tokio::test(start_paused = true)]
 async fn same_seed_gives_same_bytes() {
     let play = async |seed| {

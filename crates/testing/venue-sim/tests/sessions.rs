@@ -6,7 +6,8 @@ use venue_sim::identity::{API_KEY, ED25519_API_KEY};
 
 use crate::client::{Client, START_MS, signature, without_market_maker};
 
-/// Adds the first account's API key, the start time as the timestamp, and the signature to the parameters of a WebSocket request.
+/// Adds the first account's API key, the start time as the timestamp, and the signature to the parameters of
+/// a WebSocket request.
 pub(crate) fn with_signature(mut params: Value) -> Value {
     params["apiKey"] = json!(API_KEY);
     params["timestamp"] = json!(START_MS);
@@ -59,7 +60,8 @@ fn answer_envelope_has_rate_limits() {
     );
 }
 
-/// One subscriber sees a new order, a partial fill, a cancel, a withdrawal and the shutdown, each with the fields of Binance's event.
+/// One subscriber sees a new order, a partial fill, a cancel, a withdrawal and the shutdown, each with the
+/// fields of Binance's event.
 #[test]
 fn subscriber_receives_all_events_in_order() {
     let mut client = Client::new(without_market_maker());
@@ -133,7 +135,8 @@ fn unpaid(client_order_id: &str) -> Value {
     order
 }
 
-/// A rejection appears only in the answer. That holds for a new order, and for a cancel-replace whose cancel has failed.
+/// A rejection appears only in the answer. That holds for a new order, and for a cancel-replace whose cancel
+/// has failed.
 #[test]
 fn rejected_order_is_not_streamed() {
     let mut client = Client::new(without_market_maker());
@@ -175,7 +178,8 @@ fn only_ed25519_keys_can_log_on() {
     assert_eq!(client.ws(session, "userDataStream.subscribe", json!({}))["status"], json!(401));
 }
 
-/// Returns the parameters of a valid `session.logon`. The signature was made by `openssl pkeyutl -sign -rawin` with the private key of the test identity.
+/// Returns the parameters of a valid `session.logon`. The signature was made by
+/// `openssl pkeyutl -sign -rawin` with the private key of the test identity.
 pub(crate) fn logon() -> Value {
     json!({"apiKey": ED25519_API_KEY, "timestamp": START_MS, "signature": "t/Wy7r1wd0ZhR5CxQzSMTtxw403/sZYb+GzKLZB+Kh7COpqJSEhsAeZCnE1CtrpCutWJuWel6Z1V9WEslER0DA=="})
 }
@@ -204,7 +208,8 @@ fn logged_on_session_needs_no_signature() {
     );
 }
 
-/// The address `local` has two sessions, which weigh 2 each, so its second ping exceeds the limit of 5. The ban closes its other session, and not the one from `elsewhere`.
+/// The address `local` has two sessions, which weigh 2 each, so its second ping exceeds the limit of 5. The
+/// ban closes its other session, and not the one from `elsewhere`.
 #[test]
 fn banned_address_loses_its_sessions() {
     let mut client = Client::new(without_market_maker());

@@ -8,7 +8,8 @@ use venue_sim::limits::{ACCOUNTS_MAX, REQUOTED_SYMBOLS_MAX};
 
 use crate::client::{Client, without_market_maker};
 
-/// The largest exchange has 256 accounts. The last one is unknown to a default exchange (-2015), and here trades the 2,048th symbol and one with a Chinese name.
+/// The largest exchange has 256 accounts. The last one is unknown to a default exchange (-2015), and here
+/// trades the 2,048th symbol and one with a Chinese name.
 #[test]
 fn last_account_trades_any_symbol() {
     let all = accounts(ACCOUNTS_MAX + 1);
@@ -31,7 +32,8 @@ fn last_account_trades_any_symbol() {
             .unwrap();
     }
 
-    // The 2,049 base assets and USDT are listed. The account holds its three initial assets and the two that it has bought.
+    // The 2,049 base assets and USDT are listed. The account holds its three initial assets and the two that
+    // it has bought.
     for (query, assets) in [("", 2050), ("omitZeroBalances=true", 5)] {
         let (_, account) = client.signed_by(&last, "GET", "/api/v3/account", query);
         assert_eq!(account["balances"].as_array().unwrap().len(), assets);
@@ -40,7 +42,8 @@ fn last_account_trades_any_symbol() {
     assert_eq!(client.venue.usage(), json!({"weight": 40, "futures_weight": 0, "requests": requests}));
 }
 
-/// There are twice as many symbols as one interval requotes. All have quotes at the start; half of the books change in the first second, and the rest in the next.
+/// There are twice as many symbols as one interval requotes. All have quotes at the start; half of the books
+/// change in the first second, and the rest in the next.
 #[test]
 fn market_maker_quotes_symbols_in_turn() {
     let symbols = Symbol::many(2 * REQUOTED_SYMBOLS_MAX);

@@ -1,4 +1,5 @@
-//! Tests WebSocket connections: requests, the user data stream, market streams, heartbeats, and the effect of faults.
+//! Tests WebSocket connections: requests, the user data stream, market streams, heartbeats, and the effect of
+//! faults.
 
 use std::time::Duration;
 
@@ -95,7 +96,8 @@ async fn requests_and_events_share_a_connection() {
 
 #[tokio::test(start_paused = true)]
 async fn fault_affects_a_socket_request() {
-    // Each row: the fault's effect, whether the order exists afterwards, the status of the answer if there is one, and whether the connection stays open.
+    // Each row: the fault's effect, whether the order exists afterwards, the status of the answer if there is
+    // one, and whether the connection stays open.
     for (act, is_placed, answered, stays_open) in [
         (r#""drop_request""#, false, None, false),
         (r#""drop_response""#, true, None, false),
@@ -177,7 +179,8 @@ async fn client_without_pong_is_closed() {
     }
 }
 
-/// For 81 s the client sends only pongs without the payload of a ping. The first ping, after 20 s, times out a minute later all the same.
+/// For 81 s the client sends only pongs without the payload of a ping. The first ping, after 20 s, times out
+/// a minute later all the same.
 #[tokio::test(start_paused = true)]
 async fn unsolicited_pong_does_not_count() {
     let running = run();

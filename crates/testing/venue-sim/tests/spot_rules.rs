@@ -1,4 +1,5 @@
-//! Tests rules of spot orders and events: rounded amounts, trailing stops, decrements, waived fees and event filters.
+//! Tests rules of spot orders and events: rounded amounts, trailing stops, decrements, waived fees and event
+//! filters.
 
 use serde_json::{Value, json};
 use venue_sim::Options;
@@ -22,7 +23,8 @@ fn with_ethbtc(mut options: Options) -> Options {
     options
 }
 
-/// In each direction of rounding, the order, its event and its trade must show the amount that has left the balance of 100 BTC.
+/// In each direction of rounding, the order, its event and its trade must show the amount that has left the
+/// balance of 100 BTC.
 #[test]
 fn rounded_amount_agrees_with_balance() {
     for (rounding, amount, left) in [
@@ -95,7 +97,8 @@ fn trailing_stop_follows_best_price() {
     }
 }
 
-/// A trailing stop with a stop price has its delta `d` at once, but no trailing time `D` until a trade reaches that price.
+/// A trailing stop with a stop price has its delta `d` at once, but no trailing time `D` until a trade
+/// reaches that price.
 #[test]
 fn trailing_time_begins_at_stop_price() {
     let mut client = Client::subscribed(without_market_maker());
@@ -124,7 +127,8 @@ fn trailing_delta_is_checked() {
     assert_eq!(code(TRAILING_SELL.replace("&trailingDelta=100", "")), Some(-1102));
 }
 
-/// A sell of 1 meets the account's own buy of 3. Both lose 1 without a trade, so the buy keeps 2 × 60,000 locked.
+/// A sell of 1 meets the account's own buy of 3. Both lose 1 without a trade, so the buy keeps 2 × 60,000
+/// locked.
 #[test]
 fn decrement_reduces_both_orders() {
     let mut client = Client::new(without_market_maker());
@@ -165,7 +169,8 @@ fn filter_selects_events() {
     let (new, trade, balances) =
         ("executionReport NEW a", "executionReport TRADE a", "outboundAccountPosition");
 
-    // The filter's lists are event types `e`, execution types `x`, symbols `s` and assets `a`. A list holds back only events that have its property.
+    // The filter's lists are event types `e`, execution types `x`, symbols `s` and assets `a`. A list holds
+    // back only events that have its property.
     for (filter, messages) in [
         (json!({"e": ["executionReport"], "x": ["TRADE"]}), vec![trade]),
         (json!({"s": ["ETHUSDT"]}), vec![balances]),

@@ -1,4 +1,5 @@
-//! Tests the wallet: balance changes that are not trades, their histories, the permissions of a key, and the test network.
+//! Tests the wallet: balance changes that are not trades, their histories, the permissions of a key, and the
+//! test network.
 
 use serde_json::{Value, json};
 use venue_sim::identity::ACCOUNTS;

@@ -1,4 +1,5 @@
-//! Fuzz test of the endpoints: every request gets an answer, balances are conserved, and in the end all views agree.
+//! Fuzz test of the endpoints: every request gets an answer, balances are conserved, and in the end all views
+//! agree.
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -102,7 +103,8 @@ fn valid_value(name: &str, choice: usize) -> &'static str {
     }
 }
 
-/// Generates the query of an endpoint: its usual parameters, changed by `draws`. A draw is three random numbers, which select a mutation, a parameter name and a value.
+/// Generates the query of an endpoint: its usual parameters, changed by `draws`. A draw is three random
+/// numbers, which select a mutation, a parameter name and a value.
 pub(crate) fn query(method: &str, path: &str, draws: &[(usize, usize, usize)]) -> String {
     let mut names: Vec<&str> = match (method, path) {
         ("POST", "/api/v3/order/cancelReplace") => {
@@ -123,7 +125,8 @@ pub(crate) fn query(method: &str, path: &str, draws: &[(usize, usize, usize)]) -
         _ => vec!["symbol"],
     };
 
-    // A draw removes a parameter, adds one, or gives one an arbitrary value. Half of the draws change nothing.
+    // A draw removes a parameter, adds one, or gives one an arbitrary value. Half of the draws change
+    // nothing.
     let mut nonsense = Vec::new();
     for (mutation, name_index, value) in draws {
         match mutation % 6 {
@@ -146,7 +149,8 @@ pub(crate) fn query(method: &str, path: &str, draws: &[(usize, usize, usize)]) -
     pairs.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("&")
 }
 
-/// Waits until the lagging queries have caught up, and asserts that they show the orders, trades and balances of the ledger.
+/// Waits until the lagging queries have caught up, and asserts that they show the orders, trades and balances
+/// of the ledger.
 fn assert_queries_match_ledger(client: &mut Client) {
     // Stops the market maker, so that the delayed views catch up.
     client.venue.change_settings(r#"{"quoting": false}"#).expect("a right setting");

@@ -1,7 +1,8 @@
-//! The network between adapters and the simulated exchange: one line for each host name, which a test can break.
+//! The network between adapters and the simulated exchange: one line for each host name, which a test can
+//! break.
 //!
-//! Only tests use this crate. It stands apart from `testing`, so that the tests of `venue` build no Raft, and those of `consensus` no
-//! exchange.
+//! Only tests use this crate. It stands apart from `testing`, so that the tests of `venue` build no Raft, and
+//! those of `consensus` no exchange.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -35,7 +36,8 @@ pub enum Line {
     Answers { status: u16, bytes: usize },
 }
 
-/// The lines of all hosts. They lead to the same simulated exchange, and work until a test sets them otherwise.
+/// The lines of all hosts. They lead to the same simulated exchange, and work until a test sets them
+/// otherwise.
 pub struct Lines {
     exchange: Memory,
     by_host: Mutex<BTreeMap<String, watch::Sender<Line>>>,
@@ -55,7 +57,8 @@ impl Lines {
         })
     }
 
-    /// Changes the line of a host. Any call, even with [`Line::Works`], ends the traffic of its open connections.
+    /// Changes the line of a host. Any call, even with [`Line::Works`], ends the traffic of its open
+    /// connections.
     pub async fn set(&self, host: &str, line: Line) {
         self.by_host.lock().entry(host.into()).or_default().send_replace(line);
         // Under paused time this returns when the open connections have seen the change.
@@ -98,7 +101,8 @@ async fn carry(mut node: DuplexStream, mut exchange: impl Socket, mut changes: w
         _ = copy_bidirectional(&mut node, &mut exchange) => {}
     }
 
-    // Returning closes both ends. A line that drops packets must keep them open, so that the node notices only silence.
+    // Returning closes both ends. A line that drops packets must keep them open, so that the node notices
+    // only silence.
     let _ = changes.wait_for(|line| !matches!(line, Line::Silent | Line::Forgets)).await;
 }
 

@@ -1,5 +1,5 @@
-//! `cargo xtask bench clients`: the time of an order through the Python client beside bare stubs, and the time of a call of each
-//! client while node 1 is frozen.
+//! `cargo xtask bench clients`: the time of an order through the Python client beside bare stubs, and the
+//! time of a call of each client while node 1 is frozen.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -31,7 +31,8 @@ const RENEWAL_LEAD: Duration = Duration::from_millis(20);
 const TIME_RATIO_MAX: f64 = 1.25;
 const FROZEN_MS_MAX: f64 = 1500.0;
 
-/// Compare orders through the Python client with bare stubs, and time the calls of all clients while node 1 is frozen.
+/// Compare orders through the Python client with bare stubs, and time the calls of all clients while node 1
+/// is frozen.
 #[derive(Debug, Parser)]
 #[command(bin_name = "cargo xtask bench clients")]
 pub(crate) struct Settings {
@@ -146,7 +147,8 @@ async fn wait_times(drivers: &[Driver]) -> Result<Vec<f64>> {
     Ok(times)
 }
 
-/// Prints the time of an order through the blocking client and through bare stubs, both at the leader. Returns their ratio.
+/// Prints the time of an order through the blocking client and through bare stubs, both at the leader.
+/// Returns their ratio.
 async fn compare_with_stubs(desk: &Desk, settings: &Settings) -> Result<f64> {
     make_leader(desk, 1).await?;
     for limit in ["requests_per_5_minutes", "orders_per_10_seconds", "orders_per_day"] {

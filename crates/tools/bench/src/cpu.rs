@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-/// The CPU time of each thread of some processes, as the scheduler counts it. Unlike [`micros`] it is exact enough for a tenth of a
-/// second, but lacks the threads that have ended.
+/// The CPU time of each thread of some processes, as the scheduler counts it. Unlike [`micros`] it is exact
+/// enough for a tenth of a second, but lacks the threads that have ended.
 pub(crate) struct Threads(BTreeMap<PathBuf, Duration>);
 
 impl Threads {
@@ -51,8 +51,8 @@ pub(crate) fn micros(pid: u32) -> Result<f64> {
     Ok(ticks as f64 * tick)
 }
 
-/// Returns the ticks in user and kernel mode: fields 14 and 15 of `stat`. Field 2 is the program's name, which may
-/// contain spaces and parentheses.
+/// Returns the ticks in user and kernel mode: fields 14 and 15 of `stat`. Field 2 is the program's name,
+/// which may contain spaces and parentheses.
 fn ticks(stat: &str) -> Option<u64> {
     let (_, rest) = stat.rsplit_once(')')?;
     let mut times = rest.split_ascii_whitespace().skip(11);

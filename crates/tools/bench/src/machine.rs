@@ -18,7 +18,8 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
-    /// Describes this machine and the file system of `directory`. Returns an error if syncs there are not real.
+    /// Describes this machine and the file system of `directory`. Returns an error if syncs there are not
+    /// real.
     pub(crate) fn describe(directory: &Path) -> Result<Self> {
         let mounts = std::fs::read_to_string("/proc/self/mounts")?;
         let file_system = file_system(&mounts, &directory.canonicalize()?)
@@ -56,8 +57,8 @@ pub(crate) fn field(file: &str, name: &str) -> Result<String> {
     Ok(value.trim().into())
 }
 
-/// Returns the file system type of the innermost mount that contains a path. If several are mounted at one place, the
-/// last counts.
+/// Returns the file system type of the innermost mount that contains a path. If several are mounted at one
+/// place, the last counts.
 fn file_system(mounts: &str, path: &Path) -> Option<String> {
     // A line begins with the device, the mount point and the type.
     let mounts = mounts.lines().filter_map(|line| {

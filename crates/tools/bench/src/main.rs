@@ -1,4 +1,5 @@
-//! Benchmarks on one machine. `cargo xtask bench …` builds and starts them, and `docs/benchmarks.md` has their figures.
+//! Benchmarks on one machine. `cargo xtask bench …` builds and starts them, and `docs/benchmarks.md` has
+//! their figures.
 //!
 //! | benchmark | measures |
 //! |---|---|
@@ -11,7 +12,8 @@
 //! | [`port`] | the exchange port beside gRPC |
 //! | [`clients`] | the Python client beside bare stubs, and all clients with a frozen node |
 //!
-//! They share [`ratio`], [`latency`], [`machine`], [`cpu`], [`program`], [`scratch`] and [`page`], and the clients [`bot`] and [`rest`].
+//! They share [`ratio`], [`latency`], [`machine`], [`cpu`], [`program`], [`scratch`] and [`page`], and the
+//! clients [`bot`] and [`rest`].
 
 mod bot;
 mod clients;

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use ::tests::suite;
 use anyhow::{Context, Result, ensure};
 
-/// Environment variable with the profile of the measured program, and whatever else its version does not show.
+/// Environment variable with the profile of the measured program, and whatever else its version does not
+/// show.
 const BUILD: &str = "TENURE_BUILD";
 
 /// The page with the main figures, and the one with the full tables of all loads.

@@ -1,11 +1,13 @@
-//! The programs that a user names. Each is run once for its version, so that a wrong one fails before any measurement.
+//! The programs that a user names. Each is run once for its version, so that a wrong one fails before any
+//! measurement.
 
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-/// Returns the version of a program that must call itself `name`. `source` is the flag or the variable that has its path.
+/// Returns the version of a program that must call itself `name`. `source` is the flag or the variable that
+/// has its path.
 pub(crate) fn version(program: &Path, name: &str, source: &str) -> Result<String> {
     let wrong = || format!("{} is not an executable of {name}; correct {source}", program.display());
     let output = Command::new(program).arg("--version").output().with_context(wrong)?;

@@ -1,8 +1,8 @@
 //! The ratio of two systems that have taken turns, with its confidence interval.
 //!
-//! The speed of a shared machine changes within seconds, so only two figures of the same turn are divided. The ratio is the median of
-//! these quotients. Its interval lies between two of them, and assumes nothing about their distribution: a stall ruins one turn, and
-//! not the result.
+//! The speed of a shared machine changes within seconds, so only two figures of the same turn are divided.
+//! The ratio is the median of these quotients. Its interval lies between two of them, and assumes nothing
+//! about their distribution: a stall ruins one turn, and not the result.
 
 use std::fmt;
 
@@ -11,7 +11,8 @@ use ::tests::rng::Rng;
 /// Probability that the interval contains the true median.
 const CONFIDENCE: f64 = 0.95;
 
-/// Distance of a narrow interval's ends from the ratio, as a share of it. A difference of twice as much shows.
+/// Distance of a narrow interval's ends from the ratio, as a share of it. A difference of twice as much
+/// shows.
 pub(crate) const NARROW: f64 = 0.025;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -52,8 +53,8 @@ impl fmt::Display for Ratio {
     }
 }
 
-/// Draws the order of the systems in the next turn. Work that one leaves behind falls on its successor, and work that a timer starts
-/// would meet a regular order in the same place again and again.
+/// Draws the order of the systems in the next turn. Work that one leaves behind falls on its successor, and
+/// work that a timer starts would meet a regular order in the same place again and again.
 pub(crate) fn shuffle<T>(systems: &mut [T]) {
     Rng::new(Rng::any_seed()).shuffle(systems);
 }
@@ -66,10 +67,11 @@ pub(crate) fn median(values: &[f64]) -> f64 {
     sorted[last / 2].midpoint(sorted[last.div_ceil(2)])
 }
 
-/// Returns how many of `count` sorted values lie beyond each end of the interval; `None` if even their range is not confident.
+/// Returns how many of `count` sorted values lie beyond each end of the interval; `None` if even their range
+/// is not confident.
 ///
-/// Each value is below the true median with probability 1/2, so their number has a binomial distribution. Its terms are computed as
-/// logarithms, because the first ones of a long run are too small for a float.
+/// Each value is below the true median with probability 1/2, so their number has a binomial distribution. Its
+/// terms are computed as logarithms, because the first ones of a long run are too small for a float.
 fn outside_each_end(count: usize) -> Option<usize> {
     let mut log_term = count as f64 * 0.5_f64.ln();
     let mut tail = 0.0;
@@ -100,7 +102,8 @@ mod tests {
         assert_eq!(Ratio::of_turns([(2.0, 0.0)]), None);
     }
 
-    /// The machine's speed varies threefold from turn to turn, each figure by a tenth, and one figure in ten meets a stall.
+    /// The machine's speed varies threefold from turn to turn, each figure by a tenth, and one figure in ten
+    /// meets a stall.
     #[test]
     fn interval_holds_the_truth_despite_stalls() {
         let mut hits = 0;

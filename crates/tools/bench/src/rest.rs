@@ -1,4 +1,5 @@
-//! A client of Binance's signed requests that costs as little as one of gRPC. It talks to the exchange or to an exchange port.
+//! A client of Binance's signed requests that costs as little as one of gRPC. It talks to the exchange or to
+//! an exchange port.
 
 use std::time::SystemTime;
 

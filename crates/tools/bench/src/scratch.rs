@@ -9,7 +9,8 @@ pub(crate) fn prepare(data: &Path) -> Result<()> {
     std::fs::create_dir_all(data).with_context(|| unusable(data))
 }
 
-/// Measures in a new directory below `data`. It is removed after a success, and named by the error after a failure.
+/// Measures in a new directory below `data`. It is removed after a success, and named by the error after a
+/// failure.
 pub(crate) async fn within<T>(data: &Path, measure: impl AsyncFnOnce(&Path) -> Result<T>) -> Result<T> {
     let created =
         data.canonicalize().and_then(|data| tempfile::Builder::new().prefix("run-").tempdir_in(data));

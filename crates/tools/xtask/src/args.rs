@@ -33,7 +33,8 @@ pub(crate) enum Task {
     Fix,
     /// Run all kinds of tests, with the real program and foreign clients
     Test {
-        /// Run only the tests whose name contains this text; `scripts`, `power`, `simulation` and `risk` name whole parts
+        /// Run only the tests whose name contains this text; `scripts`, `power`, `simulation` and `risk` name
+        /// whole parts
         filter: Option<String>,
         /// Run the tests of the crates and a few end-to-end tests: no simulation, risk checker or power cuts
         #[arg(long, conflicts_with = "whole")]
@@ -45,11 +46,13 @@ pub(crate) enum Task {
         #[arg(long)]
         check: bool,
     },
-    /// Test the locks of every Redis library while leaders are killed; writes docs/redis-compatibility.md (5 minutes)
+    /// Test the locks of every Redis library while leaders are killed; writes docs/redis-compatibility.md (5
+    /// minutes)
     Clients,
     /// Write docs/redis-compatibility.md from the command table and the last run of `clients`
     Compatibility,
-    /// Write the tables of metrics, reasons, problems, settings and limits in docs/, and the Python stubs, from the code
+    /// Write the tables of metrics, reasons, problems, settings and limits in docs/, and the Python stubs,
+    /// from the code
     Reference,
     /// Run the lock tests of redis-py and the test suite of Redis against three nodes
     Suites {
@@ -98,7 +101,8 @@ pub(crate) enum Task {
         #[arg(long)]
         seed: Option<u64>,
     },
-    /// Follow orders from authorisation to history, and measure their memory and how soon they are found (15 minutes)
+    /// Follow orders from authorisation to history, and measure their memory and how soon they are found (15
+    /// minutes)
     Orders {
         /// Number of orders
         #[arg(default_value_t = 100_000, value_parser = value_parser!(u64).range(1..=ORDERS_MAX))]
@@ -106,11 +110,13 @@ pub(crate) enum Task {
     },
     /// Send orders while the sending node crashes, and compare them with the exchange's ledger (15 minutes)
     Gateway {
-        /// Number of crashes, with 40 orders each; the default is ten at each step of an order's way to the exchange
+        /// Number of crashes, with 40 orders each; the default is ten at each step of an order's way to the
+        /// exchange
         #[arg(default_value_t = 50, value_parser = value_parser!(u64).range(1..=GATEWAY_KILLS_MAX))]
         kills: u64,
     },
-    /// Run Freqtrade and NautilusTrader through the exchange port under faults; needs Python 3.12 and namespaces (35 minutes)
+    /// Run Freqtrade and NautilusTrader through the exchange port under faults; needs Python 3.12 and
+    /// namespaces (35 minutes)
     Bots {
         /// Run only the tests whose name has this text, such as trailing_stop or Futures.test_restore
         #[arg(long, value_name = "TEXT")]
@@ -118,9 +124,11 @@ pub(crate) enum Task {
         /// Test this program instead of a new build
         program: Option<PathBuf>,
     },
-    /// Let clients fill nodes that have 1 and 2 GiB of memory: none may end, and a bot must close its position (up to an hour)
+    /// Let clients fill nodes that have 1 and 2 GiB of memory: none may end, and a bot must close its
+    /// position (up to an hour)
     Memory,
-    /// Make operators' mistakes on a running cluster: a check must notice each, or the cluster must survive it (5 minutes)
+    /// Make operators' mistakes on a running cluster: a check must notice each, or the cluster must survive
+    /// it (5 minutes)
     Mistakes {
         /// Number of mistakes
         #[arg(default_value_t = 200)]
@@ -129,7 +137,8 @@ pub(crate) enum Task {
         #[arg(long, default_value_t = 1)]
         seed: u64,
     },
-    /// Inject faults while a bot trades: a problem must name each stop, and the report must have its length (an hour)
+    /// Inject faults while a bot trades: a problem must name each stop, and the report must have its length
+    /// (an hour)
     Faults {
         /// Number of faults
         #[arg(default_value_t = 100)]
@@ -137,17 +146,20 @@ pub(crate) enum Task {
         /// Seed of the faults
         #[arg(long, default_value_t = 1)]
         seed: u64,
-        /// Duration of the trading without faults that follows. It must have no problem and no change of leader
+        /// Duration of the trading without faults that follows. It must have no problem and no change of
+        /// leader
         #[arg(long, default_value_t = 30, value_parser = value_parser!(u64).range(0..=MINUTES_MAX))]
         quiet_minutes: u64,
     },
-    /// Run Prometheus and Alertmanager beside real nodes: each fault must deliver its alert, and normal trading none (25 minutes)
+    /// Run Prometheus and Alertmanager beside real nodes: each fault must deliver its alert, and normal
+    /// trading none (25 minutes)
     Alerts {
         /// Duration of the normal trading
         #[arg(long, default_value_t = 20, value_parser = value_parser!(u64).range(ALERTS_MINUTES_MIN..=MINUTES_MAX))]
         minutes: u64,
     },
-    /// Run real nodes beside webhooks: each fault must give one message at its start and one at its end, and planned work none (70 minutes)
+    /// Run real nodes beside webhooks: each fault must give one message at its start and one at its end, and
+    /// planned work none (70 minutes)
     Notifications {
         /// Duration of the planned work
         #[arg(long, default_value_t = 60, value_parser = value_parser!(u64).range(0..=MINUTES_MAX))]
@@ -166,12 +178,14 @@ pub(crate) enum Task {
         /// Program of the last release; without it the release is built first
         released: Option<PathBuf>,
     },
-    /// Build the Debian package, the archive, the debug information and the SBOM, into target/dist (35 minutes)
+    /// Build the Debian package, the archive, the debug information and the SBOM, into target/dist (35
+    /// minutes)
     Dist {
         /// Package this program instead of a new build
         #[arg(long, conflicts_with = "test")]
         binary: Option<PathBuf>,
-        /// Install, upgrade and remove the package on simulated machines, by the commands of the documents; needs root
+        /// Install, upgrade and remove the package on simulated machines, by the commands of the documents;
+        /// needs root
         #[arg(long)]
         test: bool,
         /// Run only these parts of the test
@@ -181,12 +195,14 @@ pub(crate) enum Task {
         #[arg(long, conflicts_with_all = ["test", "binary"])]
         machines: bool,
     },
-    /// Send requests that schemathesis derives from the OpenAPI document, and compare each answer with the document
+    /// Send requests that schemathesis derives from the OpenAPI document, and compare each answer with the
+    /// document
     Openapi {
         /// Test this program instead of a new build
         program: Option<PathBuf>,
     },
-    /// Install the program with `cargo install --git`, and flood its nodes with scripts that loop and allocate (15 minutes)
+    /// Install the program with `cargo install --git`, and flood its nodes with scripts that loop and
+    /// allocate (15 minutes)
     Installed,
     /// Write a data directory and a set-up folder, with which later builds must work
     Fixture {
@@ -236,7 +252,8 @@ pub(crate) struct Sim {
     /// Run only seeds that have a futures account, and none of those that once failed
     #[arg(long, requires = "seeds")]
     pub(crate) futures: bool,
-    /// Judge what becomes of positions and their stops, under an operator, long faults and restores; seeds begin at 1
+    /// Judge what becomes of positions and their stops, under an operator, long faults and restores; seeds
+    /// begin at 1
     #[arg(long, conflicts_with_all = ["futures", "planted"])]
     pub(crate) protection: bool,
     /// Feature level; by default the newest. Level 6 lists the harm that the rules of release 0.4.0 do
@@ -277,7 +294,8 @@ pub(crate) struct Risk {
 
 #[derive(Subcommand)]
 pub(crate) enum Bench {
-    /// Measure Tenure beside etcd, Redis and another build: failover, writes, reads, the idle cluster (50 minutes)
+    /// Measure Tenure beside etcd, Redis and another build: failover, writes, reads, the idle cluster (50
+    /// minutes)
     #[command(disable_help_flag = true)]
     Compare {
         /// Scenarios and options; `--help` lists them
@@ -296,7 +314,8 @@ pub(crate) enum Bench {
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Time orders from the bot to the exchange, and fills back, beside a bot that sends directly or uses etcd (9 minutes)
+    /// Time orders from the bot to the exchange, and fills back, beside a bot that sends directly or uses
+    /// etcd (9 minutes)
     Order {
         /// `--seconds N`, `--routes`, `--other` and `--page`
         #[arg(allow_hyphen_values = true)]
@@ -314,19 +333,22 @@ pub(crate) enum Bench {
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Compare orders through the exchange port with those over gRPC, and measure its streams and its memory (10 minutes)
+    /// Compare orders through the exchange port with those over gRPC, and measure its streams and its memory
+    /// (10 minutes)
     Port {
         /// `--orders N`
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Compare orders through the Python client with bare stubs, and time each client's calls past a frozen node (3 minutes)
+    /// Compare orders through the Python client with bare stubs, and time each client's calls past a frozen
+    /// node (3 minutes)
     Clients {
         /// `--freezes N`
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Time the take-overs of the tutorial's grid, and measure the cost of a state file of 5 and 50 MiB (6 minutes)
+    /// Time the take-overs of the tutorial's grid, and measure the cost of a state file of 5 and 50 MiB (6
+    /// minutes)
     Standby,
     /// Open the console on a small and a large desk, and measure the cost of ten tabs (8 minutes)
     Console,
@@ -336,7 +358,8 @@ pub(crate) enum Bench {
 
 #[derive(Subcommand)]
 pub(crate) enum Demo {
-    /// Redis with Sentinel and Tenure under the same partition; writes docs/partition.svg; needs namespaces (2 minutes)
+    /// Redis with Sentinel and Tenure under the same partition; writes docs/partition.svg; needs namespaces
+    /// (2 minutes)
     Partition {
         /// Set by the command itself once it has entered its namespaces
         #[arg(long, hide = true)]

@@ -1,4 +1,5 @@
-//! `cargo xtask bench …`: builds and runs a benchmark on this machine. `docs/benchmarks.md` has the method and the figures.
+//! `cargo xtask bench …`: builds and runs a benchmark on this machine. `docs/benchmarks.md` has the method
+//! and the figures.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -77,7 +78,8 @@ pub(crate) fn program() -> Result<PathBuf> {
     std::env::var_os(PROGRAM).map_or_else(|| build("tenure"), |program| existing(program.as_ref()))
 }
 
-/// Builds one package in the profile `dist`. Built with another, Tenure would get the library features that the other needs.
+/// Builds one package in the profile `dist`. Built with another, Tenure would get the library features that
+/// the other needs.
 fn build(package: &str) -> Result<PathBuf> {
     // In the usual build directory, the profile would write into the directory of the packages.
     let directory = target().join("dist-build");

@@ -1,5 +1,6 @@
-//! `cargo xtask bots`: unmodified Freqtrade and NautilusTrader trade through the exchange port, on Spot and on futures, in a network
-//! with only loopback. Then Freqtrade with a trailing stop meets each obstacle before a fall of the market, and takes over from itself.
+//! `cargo xtask bots`: unmodified Freqtrade and NautilusTrader trade through the exchange port, on Spot and
+//! on futures, in a network with only loopback. Then Freqtrade with a trailing stop meets each obstacle
+//! before a fall of the market, and takes over from itself.
 
 use std::path::Path;
 

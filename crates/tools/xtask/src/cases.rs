@@ -1,7 +1,7 @@
 //! Evaluates the test cases of resp-compatibility by command group.
 //!
-//! A case fails if it uses only commands that Tenure serves and does not pass. A case that uses any other command is
-//! out of scope, and counted as `BEYOND` if it does not pass.
+//! A case fails if it uses only commands that Tenure serves and does not pass. A case that uses any other
+//! command is out of scope, and counted as `BEYOND` if it does not pass.
 //!
 //! resp-compatibility is a foreign test suite for Redis servers. A case of it is a list of commands with the
 //! expected replies.
@@ -52,8 +52,8 @@ impl Cases {
         Ok(Self(parsed))
     }
 
-    /// Matches the output of the program with the cases. It prints one line for each case, and after them the reasons
-    /// of the failures.
+    /// Matches the output of the program with the cases. It prints one line for each case, and after them the
+    /// reasons of the failures.
     pub(crate) fn results(&self, output: &str, served: &BTreeSet<String>) -> Result<Results<'_>> {
         let mut reasons: Vec<&str> = output.lines().filter(|line| line.starts_with("FailedTest(")).collect();
         let lines: Vec<&str> = output.lines().filter_map(|line| line.strip_prefix("test: ")).collect();
@@ -71,7 +71,8 @@ impl Cases {
                 (Some("passed"), _) => CaseOutcome::Passed,
                 (Some("failed"), Some(missing)) => CaseOutcome::Beyond(missing.clone()),
                 (Some("failed"), None) => {
-                    // Python prints the name in single quotes. Cases can share a name, so each reason is used only once.
+                    // Python prints the name in single quotes. Cases can share a name, so each reason is used
+                    // only once.
                     let name = format!("name={:?}", case.name).replace('"', "'");
                     let index = reasons.iter().position(|reason| reason.contains(&name));
                     let reason = index.map(|index| reasons.remove(index));

@@ -29,8 +29,8 @@ pub(crate) fn check() -> Result<bool> {
     Ok(sum_up(&outcomes))
 }
 
-/// Runs the checks beside a test run, whose build of `targets` has run clippy already. It leaves out rustdoc, for which cargo
-/// would check every dependency once more.
+/// Runs the checks beside a test run, whose build of `targets` has run clippy already. It leaves out rustdoc,
+/// for which cargo would check every dependency once more.
 pub(crate) fn check_after_build(targets: &[&str]) -> Result<bool> {
     let mut outcomes = vec![("lints", print_findings(profile::warnings(targets)?))];
     outcomes.extend(check_files()?);

@@ -1,7 +1,8 @@
 //! Cycles of imports between the files of a crate. Files in a cycle can only be understood together.
 //!
-//! Example: `orders/order.rs` uses a type of `trading/exposure.rs`, which uses one of `orders/order.rs`: a cycle of two files.
-//! `cargo xtask check` fails if a cycle outgrows its limit. The way out is to move what both need to a file of its own.
+//! Example: `orders/order.rs` uses a type of `trading/exposure.rs`, which uses one of `orders/order.rs`: a
+//! cycle of two files. `cargo xtask check` fails if a cycle outgrows its limit. The way out is to move what
+//! both need to a file of its own.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -37,7 +38,8 @@ pub(crate) fn too_large() -> Result<Vec<String>> {
     Ok(findings)
 }
 
-/// Parses the Rust files below a crate's directory `src`, which is relative to the repository. Returns them by their modules.
+/// Parses the Rust files below a crate's directory `src`, which is relative to the repository. Returns them
+/// by their modules.
 fn parse_modules(source: &str) -> Result<BTreeMap<Segments, syn::File>> {
     let mut git = std::process::Command::new("git");
     git.current_dir(root()).args(["ls-files", "--cached", "--others", "--exclude-standard"]);

@@ -1,8 +1,8 @@
-//! `cargo xtask dist`: builds what users install, into `target/dist`: a Debian package, an archive for other systems, the debug
-//! information, an SBOM and checksums.
+//! `cargo xtask dist`: builds what users install, into `target/dist`: a Debian package, an archive for other
+//! systems, the debug information, an SBOM and checksums.
 //!
-//! The same commit gives the same bytes: all times are that of the commit, and no path of this machine is in the program. `cargo
-//! xtask dist --test` then installs the results on simulated machines ([`trial`]).
+//! The same commit gives the same bytes: all times are that of the commit, and no path of this machine is in
+//! the program. `cargo xtask dist --test` then installs the results on simulated machines ([`trial`]).
 
 mod ansible;
 mod by_hand;

@@ -1,7 +1,8 @@
-//! `cargo xtask fuzz`: builds the fuzz targets of `tests/fuzz`, and runs them one after the other with libFuzzer.
+//! `cargo xtask fuzz`: builds the fuzz targets of `tests/fuzz`, and runs them one after the other with
+//! libFuzzer.
 //!
-//! It uses the stable toolchain without a sanitizer, because the parsers have no unsafe code. The corpus stays in the build
-//! directory, so a run continues the one before.
+//! It uses the stable toolchain without a sanitizer, because the parsers have no unsafe code. The corpus
+//! stays in the build directory, so a run continues the one before.
 
 use std::process::Command;
 
@@ -24,7 +25,8 @@ const COVERAGE: [&str; 5] = [
     "-Cllvm-args=-sanitizer-coverage-trace-compares",
 ];
 
-/// An input that takes more seconds or more memory is a finding. Valid inputs need milliseconds and a few megabytes.
+/// An input that takes more seconds or more memory is a finding. Valid inputs need milliseconds and a few
+/// megabytes.
 const LIMITS: [&str; 2] = ["-timeout=10", "-rss_limit_mb=2048"];
 
 /// Runs one target, or all, for `seconds` each. Returns false if any of them has a finding.

@@ -1,7 +1,8 @@
-//! Installs the Redis libraries of other languages and the exchange clients in the versions that `tests/clients` pins.
+//! Installs the Redis libraries of other languages and the exchange clients in the versions that
+//! `tests/clients` pins.
 //!
-//! Python and Node libraries are installed below `target/tools`, Debian's packages through apt. The programs in C and
-//! Rust are compiled below `target/tools`.
+//! Python and Node libraries are installed below `target/tools`, Debian's packages through apt. The programs
+//! in C and Rust are compiled below `target/tools`.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -60,7 +61,8 @@ pub(crate) fn console_modules(tools: &Path) -> Result<PathBuf> {
     node_packages(&tools.join("console"), &root().join("tests/console"))
 }
 
-/// Installs the packages of the `package-lock.json` in `source` into `directory`, and returns their directory.
+/// Installs the packages of the `package-lock.json` in `source` into `directory`, and returns their
+/// directory.
 pub(crate) fn node_packages(directory: &Path, source: &Path) -> Result<PathBuf> {
     let wanted = ["package.json", "package-lock.json"].map(|name| source.join(name));
     unless_done(directory, &[&wanted[0], &wanted[1]], || {
@@ -107,8 +109,8 @@ pub(crate) fn hiredis(tools: &Path) -> Result<PathBuf> {
     Ok(program)
 }
 
-/// Builds the test clients in Rust. They are a workspace of their own, so that nothing of Tenure is built with their
-/// dependencies.
+/// Builds the test clients in Rust. They are a workspace of their own, so that nothing of Tenure is built
+/// with their dependencies.
 pub(crate) fn rust() -> Result<PathBuf> {
     let (source, built) = (clients().join("rust"), target().join("tools/rust"));
     eprintln!("building Redis libraries of Rust …");
@@ -127,10 +129,11 @@ fn cache(manager: &str) -> PathBuf {
     target().join("tools/cache").join(manager)
 }
 
-/// Returns the first program with this name on `PATH` that succeeds with the arguments `works`. If there is none, the Debian
-/// packages are installed first.
+/// Returns the first program with this name on `PATH` that succeeds with the arguments `works`. If there is
+/// none, the Debian packages are installed first.
 ///
-/// A later program can work where the first does not: the Ruby of a version manager does not see Debian's libraries.
+/// A later program can work where the first does not: the Ruby of a version manager does not see Debian's
+/// libraries.
 pub(crate) fn debian(program: &str, works: &[&str], packages: &[&str]) -> Result<PathBuf> {
     let working =
         || on_path(program).into_iter().find(|path| quietly(Command::new(path).args(works)).is_ok());

@@ -1,7 +1,8 @@
 //! Linters and type checkers for the files in Python, JavaScript and shell. `cargo xtask check` calls them.
 //!
-//! Linters read tests too; type checkers read only source. The files in `linters/unchecked.txt` are left as they are. A tool is
-//! installed below `target/tools` when a file first needs it, in the version that `linters/` pins.
+//! Linters read tests too; type checkers read only source. The files in `linters/unchecked.txt` are left as
+//! they are. A tool is installed below `target/tools` when a file first needs it, in the version that
+//! `linters/` pins.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -40,7 +41,8 @@ pub(crate) fn python() -> Result<bool> {
     Ok(passes(ruff, &files)? & passes(mypy, &source(&files))? & python_package(&python)?)
 }
 
-/// Checks the package with the settings in its `pyproject.toml`: for Python 3.10, with strict types, and without the stubs.
+/// Checks the package with the settings in its `pyproject.toml`: for Python 3.10, with strict types, and
+/// without the stubs.
 fn python_package(python: &Path) -> Result<bool> {
     let package = root().join(PYTHON_PACKAGE);
 

@@ -1,7 +1,7 @@
 //! `cargo xtask …`: checks, tests, benchmarks and other maintenance commands of this repository.
 //!
-//! Each group of commands is a module. A new command needs a variant of [`Task`] and a line in [`dispatch`]. The exit code
-//! is 0 only if the command succeeded and found nothing wrong.
+//! Each group of commands is a module. A new command needs a variant of [`Task`] and a line in [`dispatch`].
+//! The exit code is 0 only if the command succeeded and found nothing wrong.
 
 mod args;
 mod bench;

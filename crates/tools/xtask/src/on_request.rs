@@ -1,7 +1,7 @@
-//! Long tests that run only on request, because they take long, need root or write into the repository: `cargo xtask
-//! soak …`, `differential`, `power`, `orders`, `gateway`, `memory`, `mistakes`, `faults`, `alerts`, `notifications`, `upgrade`,
-//! `installed`, `clients`, `fixture N` and `replies VERSION`. Each but `installed` runs end-to-end tests, and passes its
-//! parameters as environment variables.
+//! Long tests that run only on request, because they take long, need root or write into the repository:
+//! `cargo xtask soak …`, `differential`, `power`, `orders`, `gateway`, `memory`, `mistakes`, `faults`,
+//! `alerts`, `notifications`, `upgrade`, `installed`, `clients`, `fixture N` and `replies VERSION`. Each but
+//! `installed` runs end-to-end tests, and passes its parameters as environment variables.
 
 use std::path::Path;
 use std::process::Command;
@@ -66,14 +66,15 @@ pub(crate) fn power_environment(cuts: u64) -> Environment {
     ]
 }
 
-/// Follows orders from their authorisation to the history, and measures the memory that they take and how soon they are
-/// found.
+/// Follows orders from their authorisation to the history, and measures the memory that they take and how
+/// soon they are found.
 pub(crate) fn orders(count: u64) -> Result<bool> {
     let environment = vec![("TENURE_ORDERS", count.to_string().into())];
     run("orders::order_queries_take_under_fifty_milliseconds", environment)
 }
 
-/// Sends orders through the cluster while the sending node crashes, and compares the log with the ledger of the exchange.
+/// Sends orders through the cluster while the sending node crashes, and compares the log with the ledger of
+/// the exchange.
 pub(crate) fn gateway(kills: u64) -> Result<bool> {
     run("gateway::gateway_sends_each_order_once", vec![("TENURE_GATEWAY_KILLS", kills.to_string().into())])
 }
@@ -101,8 +102,8 @@ pub(crate) fn mistakes(count: u64, seed: u64) -> Result<bool> {
     run_test(&Profile::Ci.program()?, "parallel::cluster::mistakes::green_checks_mean_survival", environment)
 }
 
-/// Injects faults of disks, links and the exchange while a bot trades, and then none. The first test is one of every run, with more
-/// faults.
+/// Injects faults of disks, links and the exchange while a bot trades, and then none. The first test is one
+/// of every run, with more faults.
 pub(crate) fn faults(count: u64, seed: u64, quiet_minutes: u64) -> Result<bool> {
     let environment = vec![
         (tools::STRACE, tools::strace()?.into()),
@@ -124,7 +125,8 @@ pub(crate) fn alerts(minutes: u64) -> Result<bool> {
         && run_on(&program, "alerts::quiet::normal_trading_delivers_no_alert", environment)?)
 }
 
-/// Makes faults that must each give one notification and its end, and then does planned work, which must give none.
+/// Makes faults that must each give one notification and its end, and then does planned work, which must give
+/// none.
 pub(crate) fn notifications(minutes: u64) -> Result<bool> {
     let environment = vec![("TENURE_NOTIFICATIONS_MINUTES", minutes.to_string().into())];
     let program = Profile::Ci.program()?;
@@ -132,8 +134,8 @@ pub(crate) fn notifications(minutes: u64) -> Result<bool> {
         && run_on(&program, "notifications::planned_work_sends_nothing", environment)?)
 }
 
-/// Upgrades nodes of the last release to this build one by one under load, and back, and finishes the upgrade. Builds
-/// the release unless its binary is given.
+/// Upgrades nodes of the last release to this build one by one under load, and back, and finishes the
+/// upgrade. Builds the release unless its binary is given.
 pub(crate) fn upgrade(released: Option<&Path>) -> Result<bool> {
     let released = released.map_or_else(released::program, existing)?;
     let mut environment = test_tools::require(&[tools::PYTHON, tools::VENUE_PYTHON])?;
@@ -148,8 +150,8 @@ pub(crate) fn upgrade(released: Option<&Path>) -> Result<bool> {
     Ok(true)
 }
 
-/// Installs the program from the repository's URL as a user does, outside the checkout, and floods its nodes with
-/// scripts.
+/// Installs the program from the repository's URL as a user does, outside the checkout, and floods its nodes
+/// with scripts.
 pub(crate) fn installed() -> Result<bool> {
     let directory = target().join("installed");
     let url = format!("file://{}", root().display());
@@ -175,8 +177,8 @@ pub(crate) fn clients() -> Result<bool> {
     Ok(run("clients::all_library_locks_survive_leader_kills", environment)? && compatibility::fix()?)
 }
 
-/// Writes a data directory and a set-up folder, with which later builds must work. Uses the present build unless the binary of the
-/// release is given.
+/// Writes a data directory and a set-up folder, with which later builds must work. Uses the present build
+/// unless the binary of the release is given.
 pub(crate) fn fixture(number: u32, released: Option<&Path>) -> Result<bool> {
     let program = released.map_or_else(|| Profile::Release.program(), existing)?;
     let environment = vec![("TENURE_FIXTURE", number.to_string().into())];
@@ -184,8 +186,8 @@ pub(crate) fn fixture(number: u32, released: Option<&Path>) -> Result<bool> {
         && run_on(&program, "fixture_setup::setup_folder_of_release_is_written", environment)?)
 }
 
-/// Records the replies of a released build, which later builds must give, too. Uses the present build unless the binary of the
-/// release is given.
+/// Records the replies of a released build, which later builds must give, too. Uses the present build unless
+/// the binary of the release is given.
 pub(crate) fn replies(version: &str, released: Option<&Path>) -> Result<bool> {
     let program = released.map_or_else(|| Profile::Release.program(), existing)?;
     run_on(
@@ -219,7 +221,8 @@ fn run_test(program: &Path, name: &str, environment: Environment) -> Result<bool
     succeeds(cargo("--nocapture").env("TENURE_BIN", program).envs(environment))
 }
 
-/// Checks that this machine can give each node a file system of its own, which the tests create, mount and shut down.
+/// Checks that this machine can give each node a file system of its own, which the tests create, mount and
+/// shut down.
 pub(crate) fn check_disks() -> Result<()> {
     ensure!(tools::is_root(), "this test creates, mounts and shuts down file systems; run it as root");
     for (program, version) in [("mkfs.ext4", "-V"), ("mount", "-V"), ("umount", "-V"), ("python3", "-V")] {

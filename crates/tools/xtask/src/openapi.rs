@@ -1,5 +1,5 @@
-//! Tests the HTTP API against its OpenAPI document: schemathesis generates requests from the document, sends them to `tenure dev`,
-//! and fails on a server error or on an answer that the document does not describe.
+//! Tests the HTTP API against its OpenAPI document: schemathesis generates requests from the document, sends
+//! them to `tenure dev`, and fails on a server error or on an answer that the document does not describe.
 //!
 //! The cluster has one node. It always leads and always has a quorum, so every status from 500 up is a fault.
 
@@ -20,7 +20,8 @@ const OPTIONS: [(&str, &str); 7] = [
     ("--max-examples", "50"),
     ("--generation-database", "none"),
     ("--checks", "all"),
-    // A schema cannot express all rules, such as the step of a quantity. The API refuses such requests with the documented 400.
+    // A schema cannot express all rules, such as the step of a quantity. The API refuses such requests with
+    // the documented 400.
     ("--exclude-checks", "positive_data_acceptance"),
     // Event streams have no end. The hooks check their first events.
     ("--exclude-path-regex", "/(watch|events)$"),
@@ -51,7 +52,8 @@ pub(crate) fn check(program: &Path) -> Result<bool> {
     succeeds(run.current_dir(directory))
 }
 
-/// Returns a base port whose listeners are all free. They lie below the ports that the kernel gives to clients.
+/// Returns a base port whose listeners are all free. They lie below the ports that the kernel gives to
+/// clients.
 fn free_base_port() -> Result<u16> {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     let mut bases = (9_000..30_000).step_by(1_000);

@@ -27,8 +27,8 @@ const FIRST_SEED: u64 = 1;
 /// Maximum number of seeds for a bug; one that takes more would go unnoticed.
 const PLANTED_SEEDS_MAX: u64 = 200;
 
-/// Bugs that every test run searches for, from all subsystems. Many seeds find each of them. Any change of timing can make a
-/// known seed miss its bug; the search then goes on with the next seeds.
+/// Bugs that every test run searches for, from all subsystems. Many seeds find each of them. Any change of
+/// timing can make a known seed miss its bug; the search then goes on with the next seeds.
 const COMMON: [Bug; 12] = [
     Bug::AckBeforeSync,
     Bug::StateStoreTrusted,

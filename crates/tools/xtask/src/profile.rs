@@ -43,11 +43,12 @@ pub(crate) fn binary(name: &str) -> Result<PathBuf> {
     Ok(Profile::Ci.directory().join(name))
 }
 
-/// Returns a command of cargo for the whole workspace in the profile `ci`. For a single package cargo would choose other
-/// features of the dependencies, and build them once more.
+/// Returns a command of cargo for the whole workspace in the profile `ci`. For a single package cargo would
+/// choose other features of the dependencies, and build them once more.
 ///
-/// The planted bugs are compiled in, so that the program under test and the simulation share their libraries. Only the simulation
-/// and the risk checker can activate one. The feature `foreign-tools` adds the tests that cannot run without xtask.
+/// The planted bugs are compiled in, so that the program under test and the simulation share their libraries.
+/// Only the simulation and the risk checker can activate one. The feature `foreign-tools` adds the tests that
+/// cannot run without xtask.
 pub(crate) fn cargo_ci(command: &str) -> Command {
     let mut cargo = cargo();
     let profile = if command.starts_with("nextest") { "--cargo-profile" } else { "--profile" };
@@ -67,7 +68,8 @@ pub(crate) fn build(targets: &[&str]) -> Result<()> {
     built(&mut build_command(targets))
 }
 
-/// Returns the warnings of compiler and clippy for these targets. Cargo repeats them for a target that is built already.
+/// Returns the warnings of compiler and clippy for these targets. Cargo repeats them for a target that is
+/// built already.
 pub(crate) fn warnings(targets: &[&str]) -> Result<Vec<String>> {
     let messages = output(build_command(targets).args(["--quiet", "--message-format", "json"]))?;
     warnings_in(&messages)

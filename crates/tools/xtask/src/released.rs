@@ -1,4 +1,5 @@
-//! The last release: its sources, its program, and programs that were written for its clients. All is built below `target/released`.
+//! The last release: its sources, its program, and programs that were written for its clients. All is built
+//! below `target/released`.
 
 use std::env::join_paths;
 use std::fs;
@@ -28,8 +29,8 @@ pub(crate) fn program() -> Result<PathBuf> {
     Ok(build.join("release/tenure"))
 }
 
-/// Builds the release's Rust programs with its library and with the present one. Returns the variables that name them, and both
-/// Python libraries.
+/// Builds the release's Rust programs with its library and with the present one. Returns the variables that
+/// name them, and both Python libraries.
 pub(crate) fn clients() -> Result<Environment> {
     let sources = sources()?;
     let programs =

@@ -1,4 +1,5 @@
-//! `cargo xtask risk`: runs the checker of the risk rules, and proves with planted bugs that it finds violations.
+//! `cargo xtask risk`: runs the checker of the risk rules, and proves with planted bugs that it finds
+//! violations.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -32,8 +33,8 @@ pub(crate) fn risk(options: &Risk) -> Result<bool> {
     if options.planted { find_planted_bugs(&program) } else { check(&program, options) }
 }
 
-/// Runs the part of `cargo xtask test`, which has built the checker. Returns whether the seeds passed, and whether the planted bugs
-/// were found.
+/// Runs the part of `cargo xtask test`, which has built the checker. Returns whether the seeds passed, and
+/// whether the planted bugs were found.
 pub(crate) fn test() -> Result<Vec<bool>> {
     let program = Profile::Ci.directory().join(PROGRAM);
     Ok(vec![check(&program, &Risk::default())?, find_planted_bugs(&program)?])

@@ -1,5 +1,5 @@
-//! Dependency rules of `ARCHITECTURE.md`: the crates of this workspace that a crate may use, and the crates that may
-//! use an outside library directly.
+//! Dependency rules of `ARCHITECTURE.md`: the crates of this workspace that a crate may use, and the crates
+//! that may use an outside library directly.
 
 use std::collections::BTreeMap;
 

@@ -13,7 +13,8 @@ pub(crate) fn root() -> PathBuf {
     here.ancestors().nth(3).map(PathBuf::from).unwrap_or(here)
 }
 
-/// Returns the directory of each crate in `crates/`, sorted. A crate lies there itself, or in the folder of its role.
+/// Returns the directory of each crate in `crates/`, sorted. A crate lies there itself, or in the folder of
+/// its role.
 pub(crate) fn crate_directories() -> Result<Vec<PathBuf>> {
     let mut crates = Vec::new();
     for directory in subdirectories(&root().join("crates"))? {
@@ -45,7 +46,8 @@ pub(crate) fn target() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), |target| root().join(target))
 }
 
-/// Returns name and text of the tracked files, and of new ones that are not ignored. Files that are not text are left out.
+/// Returns name and text of the tracked files, and of new ones that are not ignored. Files that are not text
+/// are left out.
 pub(crate) fn repository_files() -> Result<Vec<(String, String)>> {
     let list = ["ls-files", "--cached", "--others", "--exclude-standard"];
     let names = output(Command::new("git").current_dir(root()).args(list))?;
@@ -93,7 +95,8 @@ pub(crate) fn existing(file: &Path) -> Result<PathBuf> {
     std::fs::canonicalize(file).with_context(|| file.display().to_string())
 }
 
-/// Applies `work` to all items, on every processor at the same time. Returns the results in the order of the items.
+/// Applies `work` to all items, on every processor at the same time. Returns the results in the order of the
+/// items.
 pub(crate) fn on_every_processor<T: Sync, R: Send + Sync>(
     items: &[T],
     work: impl Fn(&T) -> Result<R> + Sync,

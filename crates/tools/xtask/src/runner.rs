@@ -1,7 +1,7 @@
 //! Runs tests that are built in the profile `ci`, and counts their results.
 //!
-//! cargo-nextest runs them where it is installed: it has one pool for all test programs and a timeout for each test
-//! (`.config/nextest.toml`). Otherwise `cargo test` does. Neither repeats a test that failed.
+//! cargo-nextest runs them where it is installed: it has one pool for all test programs and a timeout for
+//! each test (`.config/nextest.toml`). Otherwise `cargo test` does. Neither repeats a test that failed.
 
 use std::ffi::OsString;
 use std::fmt;
@@ -17,7 +17,8 @@ use crate::run::{cargo, output, quietly, target};
 /// Name of the test program with the end-to-end tests.
 pub(crate) const END_TO_END: &str = "e2e";
 
-/// Variable that names the directory for the reports of skipped tests. Without it, a test that lacks a tool fails.
+/// Variable that names the directory for the reports of skipped tests. Without it, a test that lacks a tool
+/// fails.
 pub(crate) const SKIPPED: &str = "TENURE_SKIPPED";
 
 /// Environment variables of tests.
@@ -38,9 +39,11 @@ pub(crate) struct Selection<'a> {
 
 pub(crate) struct Runner {
     environment: Environment,
-    /// File that lists the test programs for nextest. With it nextest builds nothing, so it does not wait for another build.
+    /// File that lists the test programs for nextest. With it nextest builds nothing, so it does not wait for
+    /// another build.
     programs: Option<PathBuf>,
-    /// Directory in which a test that lacks a tool writes the reason, under its name. Another runner would empty it.
+    /// Directory in which a test that lacks a tool writes the reason, under its name. Another runner would
+    /// empty it.
     skipped_directory: PathBuf,
     /// Name and reason of each skipped test.
     skipped: Vec<String>,
@@ -154,7 +157,8 @@ pub(crate) struct Totals {
 }
 
 impl Totals {
-    /// Returns whether tests were selected, and none failed. A misspelt name selects no test, which cargo calls a success.
+    /// Returns whether tests were selected, and none failed. A misspelt name selects no test, which cargo
+    /// calls a success.
     pub(crate) fn none_failed(&self) -> bool {
         self.passed + self.skipped.len() > 0 && self.failed == 0
     }

@@ -1,5 +1,5 @@
-//! `cargo xtask sim`: runs many seeds of the simulation and sums up the results. Each run is a process of its own, so
-//! that no run affects the next.
+//! `cargo xtask sim`: runs many seeds of the simulation and sums up the results. Each run is a process of its
+//! own, so that no run affects the next.
 
 pub(crate) mod protection;
 
@@ -34,7 +34,8 @@ const REPEATED: usize = 3;
 /// Minimum share of conclusive runs, in which enough happened for a verdict, in percent.
 const CONCLUSIVE_MIN: usize = 90;
 
-/// Refusal reasons that any large set of seeds must show: a control that never refused anything was not tested.
+/// Refusal reasons that any large set of seeds must show: a control that never refused anything was not
+/// tested.
 const REFUSALS: [&str; 9] = [
     "FENCED",
     "EXPIRED",
@@ -56,8 +57,8 @@ const CALLED_WRONGLY: i32 = 2;
 /// Result of one seed.
 pub(crate) struct Run {
     seed: u64,
-    /// Exit code. 0: no promise was broken; 1: one was; 3: inconclusive; `None`: killed by a signal, as after a failed
-    /// assertion.
+    /// Exit code. 0: no promise was broken; 1: one was; 3: inconclusive; `None`: killed by a signal, as after
+    /// a failed assertion.
     code: Option<i32>,
     summary: Value,
     pub(crate) said: String,
@@ -86,7 +87,8 @@ pub(crate) fn futures(program: &Path, count: u64, first: Option<u64>) -> Result<
     check(program, &[], &fresh, &[])
 }
 
-/// Runs old and fresh seeds, and returns whether all have passed. Enough seeds must show each of the `refusals`.
+/// Runs old and fresh seeds, and returns whether all have passed. Enough seeds must show each of the
+/// `refusals`.
 fn check(program: &Path, old: &[u64], fresh: &[u64], refusals: &[&str]) -> Result<bool> {
     let (count, first) = (fresh.len(), fresh.first().copied().unwrap_or_default());
     let started = Instant::now();
@@ -147,7 +149,8 @@ pub(crate) fn build() -> Result<PathBuf> {
     profile::binary(PROGRAM)
 }
 
-/// Returns the first seed of the committed code: new for each change in `crates`, and the same for everybody who runs it.
+/// Returns the first seed of the committed code: new for each change in `crates`, and the same for everybody
+/// who runs it.
 pub(crate) fn of_the_code() -> Result<u64> {
     let tree = Command::new("git").args(["rev-parse", "HEAD:crates"]).current_dir(root()).output();
     let tree = String::from_utf8(tree.context("cannot run git")?.stdout)?;

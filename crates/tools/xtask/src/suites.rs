@@ -1,8 +1,9 @@
-//! `cargo xtask suites …`: foreign test suites for Redis servers and clients, run against three nodes of `tenure dev`.
+//! `cargo xtask suites …`: foreign test suites for Redis servers and clients, run against three nodes of
+//! `tenure dev`.
 //!
-//! They are fetched into the build directory; the repository contains none of them. Tests of features that Tenure does
-//! not have, as saving to disk or replicas, are excluded by the suite's own options. Run the suites before and after a
-//! change of the Redis protocol.
+//! They are fetched into the build directory; the repository contains none of them. Tests of features that
+//! Tenure does not have, as saving to disk or replicas, are excluded by the suite's own options. Run the
+//! suites before and after a change of the Redis protocol.
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -17,14 +18,15 @@ use crate::run::{cargo, quietly, succeeds, target};
 /// First of the nodes' ports.
 const BASE_PORT: u16 = 9300;
 
-/// Version of redis-py whose source contains the tests; the same as in `tests/clients/python/requirements.txt`.
+/// Version of redis-py whose source contains the tests; the same as in
+/// `tests/clients/python/requirements.txt`.
 const REDIS_PY: &str = "redis==8.1.0";
 
 /// Debian's source package of Redis 7.0.15.
 const REDIS: &str = "redis";
 
-/// Minimum number of passed tests of the Tcl suite; fewer are a regression. It leaves room for a dozen tests with
-/// random hashes, which may exceed the size limit of a value.
+/// Minimum number of passed tests of the Tcl suite; fewer are a regression. It leaves room for a dozen tests
+/// with random hashes, which may exceed the size limit of a value.
 const TCL_PASSES_MIN: usize = 380;
 
 /// File with the cases of resp-compatibility.
@@ -46,8 +48,8 @@ const TCL_UNITS: [&str; 10] = [
 const TCL_TAGS: &str =
     "-needs:debug -needs:repl -needs:config-maxmemory -needs:config-resetstat -needs:reset -needs:save -slow";
 
-/// Skipped tests: those of refused commands or beyond the limits, and those that then leave the harness's connection
-/// between MULTI and EXEC, or the server busy.
+/// Skipped tests: those of refused commands or beyond the limits, and those that then leave the harness's
+/// connection between MULTI and EXEC, or the server busy.
 const TCL_SKIP: &str = "/COPY
 /SORT
 /XADD
@@ -104,8 +106,8 @@ pub(crate) fn redis_py() -> Result<bool> {
     Ok(has_passed)
 }
 
-/// Runs the test suite of Redis in its mode for an external server. Some of its tests may fail; returns whether
-/// at least [`TCL_PASSES_MIN`] pass.
+/// Runs the test suite of Redis in its mode for an external server. Some of its tests may fail; returns
+/// whether at least [`TCL_PASSES_MIN`] pass.
 pub(crate) fn tcl() -> Result<bool> {
     let directory = directory("tcl")?;
     let source = directory.join("source");
@@ -148,8 +150,8 @@ pub(crate) fn tcl() -> Result<bool> {
     Ok(passes >= TCL_PASSES_MIN)
 }
 
-/// Runs the cases for Redis 6.2 from a local clone of resp-compatibility. All cases that use only served commands must
-/// pass.
+/// Runs the cases for Redis 6.2 from a local clone of resp-compatibility. All cases that use only served
+/// commands must pass.
 pub(crate) fn resp_compatibility(clone: &str) -> Result<bool> {
     let clone = std::fs::canonicalize(clone).with_context(|| clone.to_owned())?;
     let directory = directory("resp-compatibility")?;
@@ -230,7 +232,8 @@ fn venv(directory: &Path, packages: &[&str]) -> Result<()> {
     quietly(Command::new(venv.join("bin/python")).args(install).args(packages))
 }
 
-/// Downloads a source package with package lists of its own, so that the system's apt need not know any sources.
+/// Downloads a source package with package lists of its own, so that the system's apt need not know any
+/// sources.
 fn apt_source(directory: &Path, package: &str) -> Result<()> {
     let (lists, cache, parts) = (directory.join("lists"), directory.join("cache"), directory.join("parts"));
     for path in [&lists, &cache, &parts] {
@@ -281,8 +284,8 @@ fn unpack(directory: &Path, name: &str, to: &Path) -> Result<()> {
     quietly(Command::new("tar").arg("--extract").args(extract).arg(to).arg("--file").arg(archive))
 }
 
-/// Changes steps of the test harness that are not possible here: before each file it flushes functions and sets
-/// encodings. Also removes the half of the scripting tests that repeats everything as functions.
+/// Changes steps of the test harness that are not possible here: before each file it flushes functions and
+/// sets encodings. Also removes the half of the scripting tests that repeats everything as functions.
 fn patch_harness(source: &Path) -> Result<()> {
     let changes = [
         ("tests/support/server.tcl", "\n    r function flush\n", "\n    catch {r function flush}\n"),
@@ -300,8 +303,8 @@ fn patch_harness(source: &Path) -> Result<()> {
         std::fs::write(&path, text.replace(before, after))?;
     }
 
-    // Between the tests, this file sets and reads how Redis encodes small values and their memory. Neither is possible
-    // here.
+    // Between the tests, this file sets and reads how Redis encodes small values and their memory. Neither is
+    // possible here.
     let path = source.join("tests/unit/type/hash.tcl");
     let text = std::fs::read_to_string(&path).with_context(|| path.display().to_string())?;
     let unsupported = ["r config set ", "config_set ", "assert_morethan [memory_usage "];

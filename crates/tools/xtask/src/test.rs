@@ -2,8 +2,8 @@
 //!
 //! The run first announces its duration and the tools that it installs. One build follows, beside their
 //! installation. The tests of the crates and the end-to-end tests then run in the foreground. The simulation,
-//! the checker of the risk rules and the other checks run at the lowest priority, in the CPU time that is left. A
-//! failure does not stop the others; a failed build does.
+//! the checker of the risk rules and the other checks run at the lowest priority, in the CPU time that is
+//! left. A failure does not stop the others; a failed build does.
 
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
@@ -64,7 +64,8 @@ const BACKGROUND: i32 = 19;
 /// Work in the background, with its name. It returns one verdict for each check that it has made.
 type Background<'scope> = (&'static str, ScopedJoinHandle<'scope, Result<Vec<bool>>>);
 
-/// Runs the tests whose name contains `filter`, and with `checks` also `cargo xtask check`. Returns whether all passed.
+/// Runs the tests whose name contains `filter`, and with `checks` also `cargo xtask check`. Returns whether
+/// all passed.
 pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result<bool> {
     let needed = test_tools::needed_by(|name| is_selected(name, extent, filter))?;
     println!("{}", expected_duration(extent, filter));
@@ -149,8 +150,8 @@ fn expected_duration(extent: Extent, filter: Option<&str>) -> String {
     )
 }
 
-/// Builds everything while the tools are installed. Returns a runner that passes the programs to the tests, and a warning for each
-/// tool that is missing.
+/// Builds everything while the tools are installed. Returns a runner that passes the programs to the tests,
+/// and a warning for each tool that is missing.
 fn prepare(extent: Extent, needed: &[&Tool]) -> Result<(Runner, Vec<String>)> {
     let (program, Installed { mut environment, warnings }) = std::thread::scope(|scope| {
         let installed = scope.spawn(move || test_tools::install(needed));
@@ -170,7 +171,8 @@ fn prepare(extent: Extent, needed: &[&Tool]) -> Result<(Runner, Vec<String>)> {
     Ok((Runner::new(environment)?, warnings))
 }
 
-/// Runs the tests of the crates, the end-to-end tests that may share the machine, and those that run one at a time.
+/// Runs the tests of the crates, the end-to-end tests that may share the machine, and those that run one at a
+/// time.
 fn run_tests(runner: &mut Runner, parts: &mut Timing, extent: Extent, filter: Option<&str>) -> Result<()> {
     let filters = filter.as_slice();
     runner.run(&Selection { filters, except: &[PARALLEL, EXCLUSIVE, LONG], ..Selection::default() })?;
@@ -212,8 +214,8 @@ fn new_seed() -> (&'static str, std::ffi::OsString) {
     ("PROPTEST_RNG_SEED", seed.to_string().into())
 }
 
-/// Floods the script engine with scripts that exceed their limits. The build runs outside the checkout, as with `cargo
-/// install --git`, where `.cargo/config.toml` has no effect.
+/// Floods the script engine with scripts that exceed their limits. The build runs outside the checkout, as
+/// with `cargo install --git`, where `.cargo/config.toml` has no effect.
 fn flood_scripts() -> Result<bool> {
     let mut build = cargo_ci("build");
     build.current_dir(std::env::temp_dir()).env("CARGO_TARGET_DIR", target());
@@ -221,7 +223,8 @@ fn flood_scripts() -> Result<bool> {
     Ok(succeeds(&mut build)? && succeeds(&mut Command::new(Profile::Ci.directory().join("examples/limits")))?)
 }
 
-/// Runs the simulation. Returns whether the seeds of each kind passed, and whether the planted bugs were found.
+/// Runs the simulation. Returns whether the seeds of each kind passed, and whether the planted bugs were
+/// found.
 fn simulate(extent: Extent) -> Result<Vec<bool>> {
     let program = Profile::Ci.directory().join(sim::PROGRAM);
     let seeds = if extent == Extent::Whole { sim::SEEDS_WHOLE } else { sim::SEEDS };
@@ -254,7 +257,8 @@ fn program_variables(program: impl Into<std::ffi::OsString>) -> Environment {
     ]
 }
 
-/// Runs the end-to-end tests whose name contains one of `filters`, one at a time, on a program that was built elsewhere.
+/// Runs the end-to-end tests whose name contains one of `filters`, one at a time, on a program that was built
+/// elsewhere.
 pub(crate) fn with_program(program: &Path, filters: &[&str], mut environment: Environment) -> Result<bool> {
     let needed = test_tools::needed_by(|name| filters.iter().any(|filter| name.contains(filter)))?;
     let installed = test_tools::install(&needed)?;

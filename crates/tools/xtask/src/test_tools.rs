@@ -1,7 +1,8 @@
 //! Table of the foreign tools that tests need, and the choice of those that a run installs.
 //!
-//! A test reads the path of a tool from an environment variable. If the table does not list the test, a run that selects only
-//! that test leaves the variable unset, and the test counts as skipped. It never counts as passed.
+//! A test reads the path of a tool from an environment variable. If the table does not list the test, a run
+//! that selects only that test leaves the variable unset, and the test counts as skipped. It never counts as
+//! passed.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -22,7 +23,8 @@ pub(crate) struct Tool {
     packages: &'static [&'static str],
     /// Receives `target/tools`, installs the tool unless it is present, and returns its path.
     install: fn(&Path) -> Result<PathBuf>,
-    /// Name prefixes of the tests that need it. The commands of the long tests name their tools themselves, by [`require`].
+    /// Name prefixes of the tests that need it. The commands of the long tests name their tools themselves,
+    /// by [`require`].
     tests: &'static [&'static str],
 }
 
@@ -197,7 +199,8 @@ pub(crate) fn needed_by(is_selected: impl Fn(&str) -> bool) -> Result<Vec<&'stat
     Ok(TOOLS.iter().filter(|tool| tool.tests.iter().copied().any(is_selected_prefix)).collect())
 }
 
-/// Returns the message that announces what [`install`] can install, and where. `checks` adds the linters of `cargo xtask check`.
+/// Returns the message that announces what [`install`] can install, and where. `checks` adds the linters of
+/// `cargo xtask check`.
 pub(crate) fn announcement(needed: &[&Tool], checks: bool, is_root: bool) -> String {
     let mut local: Vec<&str> = needed.iter().filter_map(|tool| tool.local).collect();
     let mut packages: BTreeSet<&str> = needed.iter().flat_map(|tool| tool.packages).copied().collect();
@@ -239,7 +242,8 @@ pub(crate) struct Installed {
     pub(crate) warnings: Vec<String>,
 }
 
-/// Installs the tools that are not present. A tool that cannot be installed skips its tests, except in CI, where it is an error.
+/// Installs the tools that are not present. A tool that cannot be installed skips its tests, except in CI,
+/// where it is an error.
 pub(crate) fn install(needed: &[&Tool]) -> Result<Installed> {
     let mut environment = Environment::new();
     let mut warnings = Vec::new();
@@ -258,8 +262,8 @@ pub(crate) fn install(needed: &[&Tool]) -> Result<Installed> {
     Ok(Installed { environment, warnings })
 }
 
-/// Installs the tools with these variables unless they are present, and returns the environment that names them. Fails if one
-/// cannot be installed.
+/// Installs the tools with these variables unless they are present, and returns the environment that names
+/// them. Fails if one cannot be installed.
 pub(crate) fn require(variables: &[&'static str]) -> Result<Environment> {
     let mut environment = Environment::new();
     for &variable in variables {
@@ -287,8 +291,8 @@ fn tools_directory() -> PathBuf {
 
 /// Returns the full name of each test that can need a tool.
 ///
-/// The names are read from the sources. The test programs could list them only after the build, which is too late to announce
-/// the tools, and to install them beside it.
+/// The names are read from the sources. The test programs could list them only after the build, which is too
+/// late to announce the tools, and to install them beside it.
 fn test_names() -> Result<Vec<String>> {
     let mut names = vec![CCXT_TEST.to_owned(), UNITS_TEST.to_owned()];
     for module in modules(&root().join(END_TO_END_SOURCES), "")? {

@@ -1,5 +1,5 @@
-//! Style checks that no compiler makes: files that are too long, tests that are skipped or sleep, traces of one
-//! machine.
+//! Style checks that no compiler makes: files that are too long, tests that are skipped or sleep, traces of
+//! one machine.
 //!
 //! Only `cargo xtask check` calls them, and they change nothing.
 
@@ -17,8 +17,8 @@ const LINES_MAX: usize = 550;
 /// Crates that programs of users depend on.
 const PUBLISHED: [&str; 2] = ["tenure-client", "tenure-proto"];
 
-/// Returns forbidden texts, and the reason for each. They are put together here, so that this file does not contain
-/// them.
+/// Returns forbidden texts, and the reason for each. They are put together here, so that this file does not
+/// contain them.
 fn never() -> [(String, &'static str); 6] {
     [
         (["/ho", "me/"].concat(), "a path that exists on one machine only"),
@@ -90,7 +90,8 @@ fn look_at_source(name: &str, text: &str) -> Vec<String> {
     findings
 }
 
-/// Checks that every crate uses the lints of the workspace, has a description, and is published only if it is for users.
+/// Checks that every crate uses the lints of the workspace, has a description, and is published only if it is
+/// for users.
 fn manifests(root: &Path) -> Result<Vec<String>> {
     let mut findings = Vec::new();
     let mut manifests: Vec<PathBuf> = vec![root.join("tests/Cargo.toml")];

@@ -1,8 +1,10 @@
-//! Finds foreign programs for the tests, the benchmarks and `cargo xtask dist`, and installs the missing ones.
+//! Finds foreign programs for the tests, the benchmarks and `cargo xtask dist`, and installs the missing
+//! ones.
 //!
-//! A program on `PATH` is used as it is. Root installs Debian packages with apt; another user can only unpack some of them below
-//! `target/tools`. Libraries for Python and Node.js are always there ([`crate::libraries`]). Only apt installs outside `target`.
-//! [`crate::test_tools`] knows which test needs which program.
+//! A program on `PATH` is used as it is. Root installs Debian packages with apt; another user can only unpack
+//! some of them below `target/tools`. Libraries for Python and Node.js are always there
+//! ([`crate::libraries`]). Only apt installs outside `target`. [`crate::test_tools`] knows which test needs
+//! which program.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -42,7 +44,8 @@ pub(crate) const SHELLCHECK_PACKAGES: [&str; 1] = ["shellcheck"];
 /// Package of redis-cli, and those of its libraries that a minimal system lacks.
 pub(crate) const REDIS_PACKAGES: [&str; 4] = ["redis-tools", "libatomic1", "libjemalloc2", "liblzf1"];
 
-/// Programs of which the tests also run a companion from the same directory. `redis-check-rdb` serves as redis-server.
+/// Programs of which the tests also run a companion from the same directory. `redis-check-rdb` serves as
+/// redis-server.
 const COMPANIONS: [(&str, &str); 4] = [
     ("redis-cli", "redis-check-rdb"),
     ("prometheus", "promtool"),
@@ -53,7 +56,8 @@ const COMPANIONS: [(&str, &str); 4] = [
 /// Directory from which Debian's Alertmanager reads its templates. No flag changes it.
 const DEBIAN_TEMPLATES: &str = "/usr/share/prometheus/alertmanager";
 
-/// Directory that replaces [`DEBIAN_TEMPLATES`], relative to the working directory. `tests/src/monitoring.rs` provides it.
+/// Directory that replaces [`DEBIAN_TEMPLATES`], relative to the working directory. `tests/src/monitoring.rs`
+/// provides it.
 const LOCAL_TEMPLATES: &str = "templates";
 
 /// Returns the environment in which unpacked programs find unpacked libraries.
@@ -103,7 +107,8 @@ pub(crate) fn shellcheck(tools: &Path) -> Result<PathBuf> {
     debian(tools, &SHELLCHECK_PACKAGES, "shellcheck")
 }
 
-/// Returns the environment that names the servers of `cargo xtask bench compare`. A variable that is set already stays.
+/// Returns the environment that names the servers of `cargo xtask bench compare`. A variable that is set
+/// already stays.
 pub(crate) fn compared() -> Result<Environment> {
     let tools = target().join("tools");
     let servers = [(ETCD, etcd as fn(&Path) -> _), (ETCD_CURRENT, current_etcd), (REDIS_CLI, redis_cli)];
@@ -151,8 +156,8 @@ pub(crate) fn alertmanager(tools: &Path) -> Result<PathBuf> {
     if is_unpacked { with_local_templates(&program) } else { Ok(program) }
 }
 
-/// Returns a copy of an unpacked Alertmanager that reads its templates from [`LOCAL_TEMPLATES`]. The original does not start
-/// without files in [`DEBIAN_TEMPLATES`], outside `target`.
+/// Returns a copy of an unpacked Alertmanager that reads its templates from [`LOCAL_TEMPLATES`]. The original
+/// does not start without files in [`DEBIAN_TEMPLATES`], outside `target`.
 fn with_local_templates(original: &Path) -> Result<PathBuf> {
     let copy = original.with_extension("local");
     if copy.is_file() {
@@ -177,7 +182,8 @@ fn with_local_templates(original: &Path) -> Result<PathBuf> {
     Ok(copy)
 }
 
-/// Returns the path of a server. Its package is only unpacked, even as root: an installed one would start a service.
+/// Returns the path of a server. Its package is only unpacked, even as root: an installed one would start a
+/// service.
 fn server(tools: &Path, package: &str, program: &str) -> Result<PathBuf> {
     if let Some(path) = find(tools, program) {
         return Ok(path);
@@ -223,7 +229,8 @@ pub(crate) fn packaging() -> Result<()> {
     apt_install(&missing)
 }
 
-/// Returns a command of cargo that a [`Plugin`] provides. The plugin is built unless that version is installed.
+/// Returns a command of cargo that a [`Plugin`] provides. The plugin is built unless that version is
+/// installed.
 pub(crate) fn cargo_plugin((name, version): Plugin) -> Result<Command> {
     let directory = target().join("tools").join(format!("{name}-{version}"));
     let command = || {
@@ -305,7 +312,8 @@ fn unpack(tools: &Path, packages: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Returns a program from `PATH`, a library of libfaketime from the system, or either from `target/tools/debian`.
+/// Returns a program from `PATH`, a library of libfaketime from the system, or either from
+/// `target/tools/debian`.
 fn find(tools: &Path, name: &str) -> Option<PathBuf> {
     let unpacked = tools.join("debian");
     let mut places = vec![unpacked.join("usr/bin")];
@@ -319,7 +327,8 @@ fn find(tools: &Path, name: &str) -> Option<PathBuf> {
     on_path(name).into_iter().chain(elsewhere).find(|path| path.is_file() && has_companion(path))
 }
 
-/// Returns false for a program that lacks its companion of [`COMPANIONS`], such as a redis-cli that was copied alone.
+/// Returns false for a program that lacks its companion of [`COMPANIONS`], such as a redis-cli that was
+/// copied alone.
 fn has_companion(program: &Path) -> bool {
     match COMPANIONS.iter().find(|(name, _)| program.ends_with(name)) {
         Some((_, companion)) => program.with_file_name(companion).is_file(),

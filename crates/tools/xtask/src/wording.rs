@@ -1,7 +1,8 @@
-//! Words and forms that make a text hard to understand and impossible to search. `cargo xtask check` refuses them.
+//! Words and forms that make a text hard to understand and impossible to search. `cargo xtask check` refuses
+//! them.
 //!
-//! A comment names a thing with its noun: "Returns the idempotency key", not "By which it is known again". An engineer who
-//! searches for a term of the field then finds the place.
+//! A comment names a thing with its noun: "Returns the idempotency key", not "By which it is known again". An
+//! engineer who searches for a term of the field then finds the place.
 
 /// Words that stand for a role without naming it. Write the role: caller, client, operator, holder, leader.
 const VAGUE: [&str; 2] = ["whoever", "somebody"];

@@ -1,8 +1,8 @@
 //! One account at this node: its adapter, its faults, and the signals between sending and reconciliation.
 //!
-//! A fault of an account stops its orders at this node at once. The reconciler then logs it as a [`TradingBlock`], so that every
-//! node refuses them with the cause. The *take-over* is the first reconciliation in a term or with a new key; no order may leave
-//! before it ends.
+//! A fault of an account stops its orders at this node at once. The reconciler then logs it as a
+//! [`TradingBlock`], so that every node refuses them with the cause. The *take-over* is the first
+//! reconciliation in a term or with a new key; no order may leave before it ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -72,8 +72,8 @@ pub(crate) struct Faults {
     pub(crate) flattens: BTreeMap<Subject, String>,
 }
 
-/// The leader's knowledge of an account's count of orders. Where the first fill of an order lowers the count, it ends the
-/// pause, and one order *probes* whether the exchange takes orders again.
+/// The leader's knowledge of an account's count of orders. Where the first fill of an order lowers the count,
+/// it ends the pause, and one order *probes* whether the exchange takes orders again.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct OrderCount {
     /// Whether an answer has shown a limit reached, and the limits were not queried since.
@@ -84,7 +84,8 @@ pub(crate) struct OrderCount {
     needs_probe: bool,
 }
 
-/// Requests that the exchange has refused as overloaded. It still takes exits and cancels, so their answers do not end the count.
+/// Requests that the exchange has refused as overloaded. It still takes exits and cancels, so their answers
+/// do not end the count.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Overload {
     refusals: u32,
@@ -145,7 +146,8 @@ impl AccountHandle {
         &self.exchange().venue
     }
 
-    /// Returns whether the adapter is one for this account of the desk: it has the same venue and the same market.
+    /// Returns whether the adapter is one for this account of the desk: it has the same venue and the same
+    /// market.
     pub(crate) fn serves(&self, account: &Account) -> bool {
         account.venue == *self.venue() && account.market() == self.adapter.market()
     }
@@ -182,7 +184,8 @@ impl AccountHandle {
         self.wake();
     }
 
-    /// Stops new orders until the account is taken over with the new key, which may belong to another account.
+    /// Stops new orders until the account is taken over with the new key, which may belong to another
+    /// account.
     pub(crate) fn key_replaced(&self) {
         self.taken_over_term.store(0, Ordering::Relaxed);
         self.key_replaced.notify_one();
@@ -206,8 +209,8 @@ impl AccountHandle {
         self.taken_over_term.load(Ordering::Relaxed) == term
     }
 
-    /// Notes the fault of this account that an answer shows: a refused key, too many orders, or overload. `cause` is the
-    /// exchange's refusal.
+    /// Notes the fault of this account that an answer shows: a refused key, too many orders, or overload.
+    /// `cause` is the exchange's refusal.
     pub(crate) fn observe(&self, signal: Signal, cause: &str) {
         match signal {
             Signal::Unauthorized => {
@@ -223,14 +226,16 @@ impl AccountHandle {
         self.wake();
     }
 
-    /// Notes the first fill of an order. That ends a pause for the order count, if the exchange counts only unfilled orders.
+    /// Notes the first fill of an order. That ends a pause for the order count, if the exchange counts only
+    /// unfilled orders.
     pub(crate) fn note_first_fill(&self) {
         if self.adapter.fills_lower_order_count() {
             self.faults.lock().order_count.is_lowered = true;
         }
     }
 
-    /// Waits until an order may go to its gate. Returns a guard if it probes the order count: the others wait until that is dropped.
+    /// Waits until an order may go to its gate. Returns a guard if it probes the order count: the others wait
+    /// until that is dropped.
     pub(crate) async fn wait_for_order_probe(&self) -> Option<MutexGuard<'_, ()>> {
         let needs_probe = || self.faults.lock().order_count.needs_probe;
         if !needs_probe() {
@@ -248,8 +253,9 @@ impl AccountHandle {
         }
     }
 
-    /// Counts the answer to an order, and pauses the account if one order after the other comes too late. A single one is normal after
-    /// a pause of this process. Without the block nothing would show that the account cannot trade.
+    /// Counts the answer to an order, and pauses the account if one order after the other comes too late. A
+    /// single one is normal after a pause of this process. Without the block nothing would show that the
+    /// account cannot trade.
     pub(crate) fn count_late_order(&self, signal: Signal) {
         let late_orders = {
             let mut faults = self.faults.lock();
@@ -275,7 +281,8 @@ impl AccountHandle {
         self.faults.lock().pause = Some(TradingBlock::new(cause, &detail).until(until_ms));
     }
 
-    /// Returns the block that the faults of the account demand now, given its `logged` block. A fault of the key goes before a pause.
+    /// Returns the block that the faults of the account demand now, given its `logged` block. A fault of the
+    /// key goes before a pause.
     pub(crate) fn block_after(&self, logged: Option<&TradingBlock>) -> Option<TradingBlock> {
         if !self.adapter.has_key() {
             return Some(missing_key());
@@ -291,7 +298,8 @@ impl AccountHandle {
         let pause = faults.pause.as_ref().or(logged_pause);
         let mut running_pause = pause.filter(|pause| pause.until_ms > self.adapter.now_ms()).cloned();
 
-        // A fill has lowered the count of orders, so that pause ends early. One order then probes whether there is room.
+        // A fill has lowered the count of orders, so that pause ends early. One order then probes whether
+        // there is room.
         let is_for_order_count =
             running_pause.as_ref().is_some_and(|pause| pause.cause == BlockCause::OrderCount);
         if is_for_order_count && faults.order_count.is_lowered {

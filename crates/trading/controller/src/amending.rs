@@ -1,7 +1,8 @@
 //! Sends the amendments that the log has authorised, and records their outcomes.
 //!
-//! An *amendment* changes the quantity or the price of a resting limit order, which keeps its ids. It must never be sent twice. If
-//! its outcome is unknown, the reconciler queries the order, and the terms in the answer decide.
+//! An *amendment* changes the quantity or the price of a resting limit order, which keeps its ids. It must
+//! never be sent twice. If its outcome is unknown, the reconciler queries the order, and the terms in the
+//! answer decide.
 
 use domain::Serial;
 use domain::orders::amendment::{AmendOutcome, Amendment};
@@ -37,7 +38,8 @@ impl Controller {
         }
     }
 
-    /// Returns the request of an order's last amendment, with the timestamp and the window of its authorisation.
+    /// Returns the request of an order's last amendment, with the timestamp and the window of its
+    /// authorisation.
     fn amend_request(&self, order: &Order, attempt: Serial) -> Option<AmendRequest> {
         let amendment =
             order.amendment.as_ref().filter(|amendment| amendment.authorization.serial == attempt)?;
@@ -87,8 +89,8 @@ fn outcome_reports(order: &Order, attempt: Serial, outcome: Outcome) -> Vec<Repo
     vec![cluster_report(order, Fact::Amend { amendment: attempt, outcome })]
 }
 
-/// Returns the report that resolves an amendment in doubt, given the reports that a query has found; `None` while it can still be
-/// applied. `is_final`: the query began after the amendment's window and the read lag.
+/// Returns the report that resolves an amendment in doubt, given the reports that a query has found; `None`
+/// while it can still be applied. `is_final`: the query began after the amendment's window and the read lag.
 pub(crate) fn resolving_report(
     order: &Order,
     amendment: &Amendment,
@@ -97,7 +99,8 @@ pub(crate) fn resolving_report(
 ) -> Option<Report> {
     let fact = |outcome| Fact::Amend { amendment: amendment.authorization.serial, outcome };
 
-    // A lagging query can show the same terms from an earlier amendment, so before the end only a later change counts.
+    // A lagging query can show the same terms from an earlier amendment, so before the end only a later
+    // change counts.
     let applied = found.iter().find(|report| {
         let has_asked_terms = report.terms.as_ref().is_some_and(|terms| {
             terms.quantity == Some(amendment.asked.quantity) && terms.price == Some(amendment.asked.price)

@@ -1,14 +1,15 @@
-//! The circuit breaker of an exchange: derives the exchange's health from its answers, and records each change of
-//! phase.
+//! The circuit breaker of an exchange: derives the exchange's health from its answers, and records each
+//! change of phase.
 //!
-//! A change that holds requests back takes effect on this node at once, and on every node as soon as the log has it. The
-//! breaker closes only through the log.
+//! A change that holds requests back takes effect on this node at once, and on every node as soon as the log
+//! has it. The breaker closes only through the log.
 //!
-//! The adapter asks here before each request and reports each answer, so a rate limit or a ban is logged whichever
-//! request of whichever node meets it. Failures count only at the leader, and only after the retries of a query. A change
-//! that could not be logged is proposed again every 100 ms.
+//! The adapter asks here before each request and reports each answer, so a rate limit or a ban is logged
+//! whichever request of whichever node meets it. Failures count only at the leader, and only after the
+//! retries of a query. A change that could not be logged is proposed again every 100 ms.
 //!
-//! The exchange's wallet has rate limits of its own. Its pause holds back only reads of the wallet, and is not logged.
+//! The exchange's wallet has rate limits of its own. Its pause holds back only reads of the wallet, and is
+//! not logged.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,8 +75,8 @@ impl Controller {
             handle.count_late_order(signal);
         }
 
-        // A refused key blocks only its account. A log without blocks has only the breaker, which stops all accounts, so there it
-        // counts once every key is refused.
+        // A refused key blocks only its account. A log without blocks has only the breaker, which stops all
+        // accounts, so there it counts once every key is refused.
         let is_refused = |handle: &Arc<AccountHandle>| handle.faults.lock().key.is_some();
         let has_no_key_left =
             feature_level < level::BLOCKS && self.accounts_at(exchange).iter().all(is_refused);
@@ -84,7 +85,8 @@ impl Controller {
             // The adapter has reported a pause already.
             Signal::None | Signal::Throttled(_) | Signal::Blocked(_) | Signal::Banned(_) => return,
             Signal::Failing => {
-                // A short outage fails the queries of all accounts at once. The probes judge it, and end it without a pause.
+                // A short outage fails the queries of all accounts at once. The probes judge it, and end it
+                // without a pause.
                 let was_in_doubt = exchange.reachability.doubt();
                 if was_in_doubt && call == Call::Query {
                     return;
@@ -92,7 +94,8 @@ impl Controller {
                 VenueCallResult::Failed
             }
             Signal::Unauthorized if has_no_key_left => VenueCallResult::Unauthorized,
-            // An overloaded exchange still takes cancels and reducing orders, which an open breaker would hold back.
+            // An overloaded exchange still takes cancels and reducing orders, which an open breaker would
+            // hold back.
             Signal::Overloaded => VenueCallResult::Answered,
             Signal::Healthy | Signal::ClockWrong | Signal::OrderCount(_) | Signal::Unauthorized => {
                 VenueCallResult::Answered
@@ -103,7 +106,8 @@ impl Controller {
 }
 
 impl venue::Breaker for CircuitBreaker {
-    /// Rejects a request that the present phase, or a pause of the wallet, holds back. The adapter calls it before each request.
+    /// Rejects a request that the present phase, or a pause of the wallet, holds back. The adapter calls it
+    /// before each request.
     fn admit(&self, purpose: Purpose) -> Result<(), NotSentReason> {
         if purpose == Purpose::Wallet && self.observations.lock().wallet_paused_until > Some(Instant::now()) {
             return Err(NotSentReason(format!(
@@ -118,7 +122,8 @@ impl venue::Breaker for CircuitBreaker {
         Err(NotSentReason(format!("the circuit breaker of {} is {}: {reason}", self.venue, phase.as_str())))
     }
 
-    /// Begins the pause that an answer demands, or keeps the cause of a failure. The adapter calls it after each request.
+    /// Begins the pause that an answer demands, or keeps the cause of a failure. The adapter calls it after
+    /// each request.
     fn observe(&self, purpose: Purpose, signal: Signal, cause: &str) {
         match signal {
             Signal::Banned(duration) => self.pause(Phase::Banned, duration, cause),
@@ -204,8 +209,8 @@ impl CircuitBreaker {
         breaker.is_some_and(|breaker| breaker.awaits_probe(now))
     }
 
-    /// Changes the phase if `rule` returns a transition for the log time and the logged breaker. The change is pending until
-    /// [`Self::run`] has logged it.
+    /// Changes the phase if `rule` returns a transition for the log time and the logged breaker. The change
+    /// is pending until [`Self::run`] has logged it.
     pub(crate) fn decide(
         &self,
         reason: &str,
@@ -244,8 +249,8 @@ impl CircuitBreaker {
         self.observations.lock().cause.clone()
     }
 
-    /// Returns the pending or else the logged phase, with its reason, if `accepts` is true for it. `accepts` gets a phase, and
-    /// whether its pause has ended.
+    /// Returns the pending or else the logged phase, with its reason, if `accepts` is true for it. `accepts`
+    /// gets a phase, and whether its pause has ended.
     fn find_phase(&self, accepts: impl Fn(Phase, bool) -> bool) -> Option<(Phase, String)> {
         // The pending change is read first: it is removed only after the log has it.
         let pending = self.observations.lock().pending.clone();
@@ -275,7 +280,8 @@ impl CircuitBreaker {
         self.replica.stamp().is_some()
     }
 
-    /// Proposes the pending change once. Returns whether the log has everything that this node knows of the breaker.
+    /// Proposes the pending change once. Returns whether the log has everything that this node knows of the
+    /// breaker.
     async fn log_pending(&self) -> bool {
         let Some(pending) = self.observations.lock().pending.clone() else { return true };
         let result = self.replica.propose(vec![self.action_for(&pending)]).await.pop();
@@ -310,7 +316,8 @@ impl CircuitBreaker {
         }))
     }
 
-    /// Decides the rest of a pause anew, from the breaker that the log has now; `None` if that needs no change.
+    /// Decides the rest of a pause anew, from the breaker that the log has now; `None` if that needs no
+    /// change.
     fn rebase_pause(&self, pending: &Pending) -> Option<Pending> {
         let (now, breaker) = self.logged();
         let phase = pending.transition.phase;
@@ -328,8 +335,8 @@ impl Observations {
         }
     }
 
-    /// Replaces the proposed change with `retry`, unless a stricter one has replaced it. Returns whether nothing is left
-    /// to record.
+    /// Replaces the proposed change with `retry`, unless a stricter one has replaced it. Returns whether
+    /// nothing is left to record.
     fn end_proposal(&mut self, proposed: &Pending, retry: Option<Pending>) -> bool {
         if self.pending.as_ref() == Some(proposed) {
             self.pending = retry;

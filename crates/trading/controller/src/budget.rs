@@ -1,9 +1,11 @@
-//! Rate limit for this node's queries to one exchange. Each query has a *weight*, of which the exchange allows so much in a
-//! *window* of its clock, a minute at Binance. A query for which there is no room is not sent, and a later round tries again.
+//! Rate limit for this node's queries to one exchange. Each query has a *weight*, of which the exchange
+//! allows so much in a *window* of its clock, a minute at Binance. A query for which there is no room is not
+//! sent, and a later round tries again.
 //!
-//! Exchanges count the requests of an address, whatever account they are about, and block an address that asks too much. Orders
-//! and cancels are never held back here. Each [`Priority`] may fill the window's limit up to its own share, counting everything
-//! that the address has used. So work that can wait leaves room for a take-over at any second of the window.
+//! Exchanges count the requests of an address, whatever account they are about, and block an address that
+//! asks too much. Orders and cancels are never held back here. Each [`Priority`] may fill the window's limit
+//! up to its own share, counting everything that the address has used. So work that can wait leaves room for
+//! a take-over at any second of the window.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +28,8 @@ pub(crate) enum Priority {
     Background,
     /// Comparisons of accounts that trade. Those of many accounts must not keep a blocked symbol waiting.
     Comparison,
-    /// Repeated and numerous queries. Their share rises through the window, so that a burst leaves something for later.
+    /// Repeated and numerous queries. Their share rises through the window, so that a burst leaves something
+    /// for later.
     Routine,
     /// Symbols in use that differ, prices, and new keys.
     Urgent,
@@ -56,8 +59,8 @@ pub(crate) struct Reservation<'a> {
 }
 
 impl Budget {
-    /// Reserves `cost` of weight; `None` if that would exceed the share of its priority. `weight_budget` has the exchange's limit,
-    /// and its own count for this window.
+    /// Reserves `cost` of weight; `None` if that would exceed the share of its priority. `weight_budget` has
+    /// the exchange's limit, and its own count for this window.
     pub(crate) fn reserve(
         &self,
         cost: u64,
@@ -71,7 +74,8 @@ impl Budget {
             return None;
         }
 
-        // The limit of routine queries rises evenly through the window, so that a burst leaves something for later.
+        // The limit of routine queries rises evenly through the window, so that a burst leaves something for
+        // later.
         if priority == Priority::Routine {
             let at_once = share_of(weight_budget, WEIGHT_AT_ONCE_PERCENT);
             let limit = at_once + (share - at_once) * elapsed_ms / window_ms(weight_budget);
@@ -85,7 +89,8 @@ impl Budget {
         Some(Reservation { budget: self, cost })
     }
 
-    /// Reserves a relayed read. The share of [`Priority::Background`] is split equally among this number of `strategies`.
+    /// Reserves a relayed read. The share of [`Priority::Background`] is split equally among this number of
+    /// `strategies`.
     pub(crate) fn reserve_relayed(
         &self,
         cost: u64,
@@ -96,10 +101,12 @@ impl Budget {
     ) -> Option<Reservation<'_>> {
         let reservation = self.reserve(cost, Priority::Background, now_ms, weight_budget)?;
 
-        // Declared after the reservation, so that it is unlocked first: a dropped reservation takes the same lock.
+        // Declared after the reservation, so that it is unlocked first: a dropped reservation takes the same
+        // lock.
         let (mut spent, elapsed_ms) = self.spent(now_ms, weight_budget);
 
-        // A strategy's part rises through the window, so that this node's own queries come first. It is at least one read.
+        // A strategy's part rises through the window, so that this node's own queries come first. It is at
+        // least one read.
         let part = share_of(weight_budget, WEIGHT_BACKGROUND_PERCENT) / strategies.max(1);
         let accrued = part * elapsed_ms / window_ms(weight_budget);
         let at_once = part * WEIGHT_RELAYED_AT_ONCE_PERCENT / 100;

@@ -1,7 +1,9 @@
-//! Cancels in a pause after 429 or 403. The exchange may take them all the same, but it bans an address that keeps sending
-//! refused requests. So one cancel probes: if it is answered the others follow, and if it is refused all back off.
+//! Cancels in a pause after 429 or 403. The exchange may take them all the same, but it bans an address that
+//! keeps sending refused requests. So one cancel probes: if it is answered the others follow, and if it is
+//! refused all back off.
 //!
-//! Example: however many cancels are queued in a pause of a minute, the exchange refuses five: after 0, 2, 6, 14 and 30 s.
+//! Example: however many cancels are queued in a pause of a minute, the exchange refuses five: after 0, 2, 6,
+//! 14 and 30 s.
 
 use std::time::Duration;
 
@@ -28,7 +30,8 @@ struct ProbeState {
 }
 
 impl CancelProbe {
-    /// Waits until a cancel may leave. Returns a guard if it is the probe: the others wait until that is dropped.
+    /// Waits until a cancel may leave. Returns a guard if it is the probe: the others wait until that is
+    /// dropped.
     pub(crate) async fn wait_for_turn(&self, is_paused: impl Fn() -> bool) -> Option<MutexGuard<'_, ()>> {
         if !is_paused() {
             return None;
@@ -39,7 +42,8 @@ impl CancelProbe {
             sleep(ROUND_PAUSE).await;
         }
 
-        // Once the pause has ended or a cancel has passed, no probe is needed, and the next cancel follows at once.
+        // Once the pause has ended or a cancel has passed, no probe is needed, and the next cancel follows at
+        // once.
         let is_probe = is_paused() && !self.state.lock().cancels_pass;
         is_probe.then_some(first_in_queue)
     }

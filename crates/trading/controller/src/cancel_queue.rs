@@ -1,8 +1,8 @@
 //! The order in which a mass cancel sends its cancels. It reads no clock and no state.
 //!
-//! A *mass cancel* cancels all orders of a kill switch or of a lost lease. A cancel is *unconfirmed* while its order still rests.
-//! Symbols take turns, and a symbol with fewer unconfirmed cancels goes first. So a symbol whose cancels fail or hang never takes
-//! the place of one whose cancels pass.
+//! A *mass cancel* cancels all orders of a kill switch or of a lost lease. A cancel is *unconfirmed* while
+//! its order still rests. Symbols take turns, and a symbol with fewer unconfirmed cancels goes first. So a
+//! symbol whose cancels fail or hang never takes the place of one whose cancels pass.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -33,7 +33,8 @@ impl CancelQueue {
         let attempts_of = |order: &OrderId| self.attempts.get(order).copied().unwrap_or(0);
         self.attempts = orders.keys().map(|order| (*order, attempts_of(order))).collect();
 
-        // An order that was taken and is still here had its cancel refused by the log. It must not keep others from their turn.
+        // An order that was taken and is still here had its cancel refused by the log. It must not keep
+        // others from their turn.
         let fewest = self.attempts.values().min().copied();
         self.queued.clear();
         for (order, symbol) in orders {
@@ -64,7 +65,8 @@ impl CancelQueue {
         self.attempts.values().any(|attempts| *attempts == 0)
     }
 
-    /// Returns the symbol with the fewest unconfirmed cancels; among equals, the one whose last turn is longest ago.
+    /// Returns the symbol with the fewest unconfirmed cancels; among equals, the one whose last turn is
+    /// longest ago.
     fn next_symbol(&self, unconfirmed: &Unconfirmed) -> Option<Symbol> {
         let rank = |symbol: &&Symbol| {
             let unconfirmed_count = unconfirmed.get(*symbol).copied().unwrap_or(0);

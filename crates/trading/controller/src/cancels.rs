@@ -1,12 +1,13 @@
-//! Authorises a cancel again while its order rests at the exchange: an earlier one was lost, came too early, or was not sent.
+//! Authorises a cancel again while its order rests at the exchange: an earlier one was lost, came too early,
+//! or was not sent.
 //!
-//! It runs for each account while this node leads, and must never wait for a query or for the reconciliation. A *mass cancel* is
-//! that of a kill switch or of a lost lease.
+//! It runs for each account while this node leads, and must never wait for a query or for the reconciliation.
+//! A *mass cancel* is that of a kill switch or of a lost lease.
 //!
 //! A bot's cancel of a stop is repeated only while that bot could place the next one.
 //!
-//! An exchange refuses cancels in a halted symbol, and each refusal costs request weight. Such cancels are repeated only once a
-//! minute, and at once when the halt ends.
+//! An exchange refuses cancels in a halted symbol, and each refusal costs request weight. Such cancels are
+//! repeated only once a minute, and at once when the halt ends.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -69,11 +70,13 @@ impl Controller {
         loop {
             let orders = self.uncanceled_orders(handle);
 
-            // The exchange has the resting orders, whatever happened to the answers, so their cancels need not wait.
+            // The exchange has the resting orders, whatever happened to the answers, so their cancels need
+            // not wait.
             let resting = orders.iter().filter(|(_, order)| order.attempts != Attempts::Premature);
             self.0.placing.release(&resting.map(|(id, _)| *id).collect());
 
-            // The pauses start anew when the exchange is back, and when it shows an order that it did not know.
+            // The pauses start anew when the exchange is back, and when it shows an order that it did not
+            // know.
             let is_breaker_open = handle.exchange().breaker.is_open();
             let is_back = was_breaker_open && !is_breaker_open;
             was_breaker_open = is_breaker_open;
@@ -97,7 +100,8 @@ impl Controller {
         }
     }
 
-    /// Returns the orders whose cancel must be repeated now. Those of a mass cancel go through `queue`, a few at a time.
+    /// Returns the orders whose cancel must be repeated now. Those of a mass cancel go through `queue`, a few
+    /// at a time.
     fn due_cancels(
         &self,
         handle: &AccountHandle,
@@ -198,7 +202,8 @@ impl Controller {
         };
 
         let by = match repetition {
-            // The release of the switch can reach the log first. `apply` then refuses the cluster's cancel, but not an operator's.
+            // The release of the switch can reach the log first. `apply` then refuses the cluster's cancel,
+            // but not an operator's.
             CancelRepetition::Unconditional if is_in_mass_cancel => Authority::Cluster,
             CancelRepetition::Unconditional => {
                 let audit = self.audit("cancel again", order.to_string(), "the order is still open");

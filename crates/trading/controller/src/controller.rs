@@ -1,10 +1,12 @@
 //! Life cycle of the controller: standby until this node leads, then one reconciler for each account, until
 //! another node leads.
 //!
-//! The *desk* is the trading configuration in the log. The cluster sends the orders of its *gateway* accounts. The bots of a *direct*
-//! account send their own, and the leader reconciles it only if it is *watched*.
+//! The *desk* is the trading configuration in the log. The cluster sends the orders of its *gateway*
+//! accounts. The bots of a *direct* account send their own, and the leader reconciles it only if it is
+//! *watched*.
 //!
-//! A node that no longer leads must send no order. The next leader resolves the orders that have no answer by then.
+//! A node that no longer leads must send no order. The next leader resolves the orders that have no answer by
+//! then.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -98,8 +100,9 @@ pub(crate) struct Inner {
 }
 
 impl Controller {
-    /// Takes over the sending of orders from `replica`. Must be called once for each replica. Orders are sent in tasks
-    /// of `spawn`. Long answers are parsed and compared in tasks of `background`, which should not share Raft's thread.
+    /// Takes over the sending of orders from `replica`. Must be called once for each replica. Orders are sent
+    /// in tasks of `spawn`. Long answers are parsed and compared in tasks of `background`, which should not
+    /// share Raft's thread.
     pub fn start(
         replica: Replica,
         spawn: Arc<dyn Spawn>,
@@ -128,8 +131,8 @@ impl Controller {
         controller
     }
 
-    /// Adds the accounts that this node does not have yet, and leaves the others as they are. A leader takes each new one over as
-    /// after an election. All accounts of a venue must share one connection to it.
+    /// Adds the accounts that this node does not have yet, and leaves the others as they are. A leader takes
+    /// each new one over as after an election. All accounts of a venue must share one connection to it.
     pub fn add_accounts(&self, accounts: Accounts) {
         let mut new_exchanges = Vec::new();
         self.0.accounts.send_modify(|handles| {
@@ -181,8 +184,8 @@ impl Controller {
         by_venue.into_values().cloned().collect()
     }
 
-    /// Returns by how many milliseconds the clock of each exchange is ahead of this wall clock. Exchanges whose clock
-    /// was not measured are missing.
+    /// Returns by how many milliseconds the clock of each exchange is ahead of this wall clock. Exchanges
+    /// whose clock was not measured are missing.
     pub fn clock_differences(&self, wall_ms: i64) -> Vec<(VenueId, i64)> {
         let mut differences = Vec::new();
         for exchange in self.exchanges() {
@@ -199,7 +202,8 @@ impl Controller {
         exchanges.map(|exchange| (exchange.venue.clone(), exchange.order_durations.read())).collect()
     }
 
-    /// Returns whether the event stream of each followed account is connected; nothing unless this node leads.
+    /// Returns whether the event stream of each followed account is connected; nothing unless this node
+    /// leads.
     pub fn event_streams(&self) -> Vec<(AccountId, bool)> {
         if !self.leads() {
             return Vec::new();
@@ -243,7 +247,8 @@ impl Controller {
         }
     }
 
-    /// Does the leader's work for each account and its exchange, also for those that are added during the term. Never returns.
+    /// Does the leader's work for each account and its exchange, also for those that are added during the
+    /// term. Never returns.
     async fn lead_accounts(&self, term: u64) {
         let mut added = self.0.accounts.subscribe();
         let mut led_accounts = BTreeSet::new();
@@ -273,7 +278,8 @@ impl Controller {
     }
 
     async fn lead_account(&self, handle: Arc<AccountHandle>, term: u64) {
-        // The mass cancel is polled before the repeats, so that a new leader repeats no cancel while orders are untried.
+        // The mass cancel is polled before the repeats, so that a new leader repeats no cancel while orders
+        // are untried.
         join4(
             self.reconcile(&handle, term),
             self.cancel_in_mass(&handle),
@@ -283,8 +289,9 @@ impl Controller {
         .await;
     }
 
-    /// Keeps a block in the log for each gateway account that this node's config file does not have at its venue, or has with an
-    /// adapter for another market. Such an account has no reconciler that would log the cause.
+    /// Keeps a block in the log for each gateway account that this node's config file does not have at its
+    /// venue, or has with an adapter for another market. Such an account has no reconciler that would log the
+    /// cause.
     async fn block_unserved_accounts(&self, term: u64) {
         loop {
             self.propose_trading(self.unserved_blocks(term)).await;
@@ -292,7 +299,8 @@ impl Controller {
         }
     }
 
-    /// Returns the actions that block the gateway accounts which this node cannot serve, unless the log has that block already.
+    /// Returns the actions that block the gateway accounts which this node cannot serve, unless the log has
+    /// that block already.
     fn unserved_blocks(&self, term: u64) -> Vec<TradingAction> {
         let state = self.0.replica.local();
         if state.level() < level::BLOCKS {
@@ -350,7 +358,8 @@ impl Controller {
         account.is_some_and(|account| account.mode == AccountMode::Gateway && handle.serves(account))
     }
 
-    /// Returns whether the cluster sends cancels for an account: a gateway account, or one that has left the desk with open orders.
+    /// Returns whether the cluster sends cancels for an account: a gateway account, or one that has left the
+    /// desk with open orders.
     pub(crate) fn cancels_for(&self, handle: &AccountHandle) -> bool {
         let is_removed = {
             let state = self.0.replica.local();
@@ -367,7 +376,8 @@ impl Controller {
         account.is_some_and(|account| account.is_followed() && handle.serves(account))
     }
 
-    /// Returns whether the desk has an account at this exchange, whether the cluster or its bots send the orders.
+    /// Returns whether the desk has an account at this exchange, whether the cluster or its bots send the
+    /// orders.
     pub(crate) fn trades_at(&self, venue: &VenueId) -> bool {
         self.0.replica.local().trading().configuration.accounts().any(|account| account.venue == *venue)
     }
@@ -401,8 +411,8 @@ impl Controller {
         Audit { wall_ms, actor, action: action.into(), subject, reason: reason.into() }
     }
 
-    /// Waits for the answers that are pending, for a planned stop. The next leader resolves orders that have none by
-    /// then.
+    /// Waits for the answers that are pending, for a planned stop. The next leader resolves orders that have
+    /// none by then.
     pub async fn finish(&self) {
         let answered = async {
             self.0.placing.all_answered().await;
@@ -415,7 +425,8 @@ impl Controller {
     }
 }
 
-/// Returns the clock from which an order gets its timestamp: that of its account's exchange. Each reading is a [`Step::Proposed`].
+/// Returns the clock from which an order gets its timestamp: that of its account's exchange. Each reading is
+/// a [`Step::Proposed`].
 fn exchange_time(accounts: watch::Receiver<Handles>, observer: Observer) -> ExchangeTime {
     Arc::new(move |account: &AccountId| {
         let now_ms = accounts.borrow().get(account)?.adapter.now_ms();

@@ -1,7 +1,9 @@
-//! The countdown: the exchange's dead-man switch, which cancels all orders of a symbol unless it is renewed in time.
+//! The countdown: the exchange's dead-man switch, which cancels all orders of a symbol unless it is renewed
+//! in time.
 //!
-//! The leader renews it for each symbol that a strategy of the account owns. Each renewal follows a quorum round, so a leader that is
-//! cut off from the cluster cannot keep the orders alive. A new leader renews at once, so a failover cancels nothing.
+//! The leader renews it for each symbol that a strategy of the account owns. Each renewal follows a quorum
+//! round, so a leader that is cut off from the cluster cannot keep the orders alive. A new leader renews at
+//! once, so a failover cancels nothing.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -34,7 +36,8 @@ impl Controller {
         loop {
             sleep(ROUND_PAUSE).await;
 
-            // Until the take-over has confirmed the key, a countdown could cancel the orders of another account.
+            // Until the take-over has confirmed the key, a countdown could cancel the orders of another
+            // account.
             let wanted = self.wanted_countdowns(handle);
             if !wanted.symbols.is_empty() && !handle.is_taken_over(term) {
                 continue;
@@ -58,7 +61,8 @@ impl Controller {
         }
     }
 
-    /// Returns the countdowns that the desk wants for an account; none unless it is a gateway account with `countdown_ms`.
+    /// Returns the countdowns that the desk wants for an account; none unless it is a gateway account with
+    /// `countdown_ms`.
     fn wanted_countdowns(&self, handle: &AccountHandle) -> Countdowns {
         let configuration = self.0.replica.local().trading().configuration.clone();
         let span_ms =
@@ -72,7 +76,8 @@ impl Controller {
         }
     }
 
-    /// Renews the countdowns of the `due` symbols, or ends those that are not `wanted`. A symbol stays due if its request fails.
+    /// Renews the countdowns of the `due` symbols, or ends those that are not `wanted`. A symbol stays due if
+    /// its request fails.
     async fn renew_countdowns(
         &self,
         handle: &AccountHandle,

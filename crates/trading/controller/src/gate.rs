@@ -1,7 +1,7 @@
 //! The last check of a new order, a replacement or an amendment, right before its first byte leaves.
 //!
-//! The log has authorised the order, but leadership, the lease or the desk can have changed since. An order that fails the check
-//! must never leave, and is recorded as not sent.
+//! The log has authorised the order, but leadership, the lease or the desk can have changed since. An order
+//! that fails the check must never leave, and is recorded as not sent.
 
 use domain::orders::order::{Authorization, Order, TermAndTime};
 use domain::orders::reason::Reason;
@@ -12,8 +12,8 @@ use crate::controller::Controller;
 use crate::limits::WINDOW_LEFT_MIN;
 
 impl Controller {
-    /// Rejects an order if this node no longer leads in its term, if its lease is lost by now, if a kill switch, a mode
-    /// or a circuit breaker forbids it by now, or if it would arrive too late.
+    /// Rejects an order if this node no longer leads in its term, if its lease is lost by now, if a kill
+    /// switch, a mode or a circuit breaker forbids it by now, or if it would arrive too late.
     pub(crate) fn check_before_sending(
         &self,
         term: u64,
@@ -41,12 +41,14 @@ impl Controller {
         )
     }
 
-    /// Rejects a request unless this node leads in `term`. That is the only check of a request that adds no risk.
+    /// Rejects a request unless this node leads in `term`. That is the only check of a request that adds no
+    /// risk.
     pub(crate) fn check_leadership(&self, term: u64) -> Result<(), NotSentReason> {
         if self.leads_in(term) { Ok(()) } else { refuse("this node no longer leads") }
     }
 
-    /// Rejects every order of an account unless this node may send them in `term`. Returns that term with the log time.
+    /// Rejects every order of an account unless this node may send them in `term`. Returns that term with the
+    /// log time.
     pub(crate) fn check_sender(
         &self,
         term: u64,
@@ -63,7 +65,8 @@ impl Controller {
         Ok(TermAndTime { term, now: timestamp.time })
     }
 
-    /// Rejects the orders of an account that is no gateway account any more, is blocked, or is not reconciled in this term.
+    /// Rejects the orders of an account that is no gateway account any more, is blocked, or is not reconciled
+    /// in this term.
     fn check_account(&self, term: u64, handle: &AccountHandle) -> Result<(), NotSentReason> {
         if !self.sends_for(handle) {
             return refuse(format!("the desk no longer has the account at {}", handle.venue()));
@@ -79,7 +82,8 @@ impl Controller {
             return refuse(block.to_string());
         }
 
-        // This holds whatever the desk's file says: the cluster sends nothing for an account whose orders it does not know.
+        // This holds whatever the desk's file says: the cluster sends nothing for an account whose orders it
+        // does not know.
         if !is_reconciled || !handle.is_taken_over(term) {
             return refuse("the account is not reconciled");
         }
@@ -87,7 +91,8 @@ impl Controller {
     }
 }
 
-/// Rejects an entry in a contract that the adapter does not support, such as a dated one. A position in it keeps its exits.
+/// Rejects an entry in a contract that the adapter does not support, such as a dated one. A position in it
+/// keeps its exits.
 fn check_contract(order: &Order, handle: &AccountHandle) -> Result<(), NotSentReason> {
     let symbol = order.symbol();
     let rules = handle.exchange().rules.borrow();
@@ -97,7 +102,8 @@ fn check_contract(order: &Order, handle: &AccountHandle) -> Result<(), NotSentRe
     if is_exit { Ok(()) } else { refuse(format!("{symbol} takes only reducing orders: {reason}")) }
 }
 
-/// Rejects an order that would arrive after its window, the time in which the exchange accepts it. `now_ms` is the exchange's time.
+/// Rejects an order that would arrive after its window, the time in which the exchange accepts it. `now_ms`
+/// is the exchange's time.
 ///
 /// Example: an order with a window of 2,000 ms is sent only while at least 500 ms of it are left.
 fn check_window(authorization: Option<Authorization>, now_ms: Option<i64>) -> Result<(), NotSentReason> {

@@ -1,7 +1,9 @@
-//! A leader that cannot trade an account gives way to a node that can trade that one too, and all that the leader can.
+//! A leader that cannot trade an account gives way to a node that can trade that one too, and all that the
+//! leader can.
 //!
-//! The cause can be its route, its key, or the kind of venue in its config file. The successor tries route and key first, so a fault
-//! that all nodes share moves nothing. Each such hand-over gains an account, so it needs no cooldown.
+//! The cause can be its route, its key, or the kind of venue in its config file. The successor tries route
+//! and key first, so a fault that all nodes share moves nothing. Each such hand-over gains an account, so it
+//! needs no cooldown.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -18,7 +20,8 @@ use crate::account::AccountHandle;
 use crate::controller::{Controller, Inner};
 use crate::limits::{GIVE_WAY_AFTER, HAND_OVER_DELAY, ROUND_PAUSE, SUCCESSOR_SEARCH_PAUSE};
 
-/// Answers the replica's questions about the accounts that this node can trade. Its reference is weak, because the controller owns the replica, and the replica owns this.
+/// Answers the replica's questions about the accounts that this node can trade. Its reference is weak,
+/// because the controller owns the replica, and the replica owns this.
 pub(crate) struct Check(pub(crate) Weak<Inner>);
 
 impl TradingCheck for Check {
@@ -26,7 +29,8 @@ impl TradingCheck for Check {
         self.0.upgrade().is_some_and(|inner| Controller(inner).usable_account(account).is_some())
     }
 
-    /// Probes the exchanges of these accounts and checks their keys, so that this node's report of what it can trade is current.
+    /// Probes the exchanges of these accounts and checks their keys, so that this node's report of what it
+    /// can trade is current.
     fn verify(&self, accounts: Vec<AccountId>) -> BoxFuture<'static, ()> {
         let controller = self.0.upgrade().map(Controller);
         async move {
@@ -68,7 +72,8 @@ impl Controller {
         }
     }
 
-    /// Returns a node that trades more than this leader, and the reason for the audit history; `None` once this node leads no more.
+    /// Returns a node that trades more than this leader, and the reason for the audit history; `None` once
+    /// this node leads no more.
     async fn await_successor(&self) -> Option<(NodeId, String)> {
         let mut unable_since = BTreeMap::new();
         loop {
@@ -89,7 +94,8 @@ impl Controller {
                 unable_since.entry(account).or_insert_with(Instant::now);
             }
 
-            // The newest fault counts, so that an account that no node can trade does not shorten the wait for another.
+            // The newest fault counts, so that an account that no node can trade does not shorten the wait
+            // for another.
             let Some((account, &since)) = unable_since.iter().max_by_key(|(_, since)| **since) else {
                 continue;
             };
@@ -102,7 +108,8 @@ impl Controller {
         }
     }
 
-    /// Returns a voter that can trade more accounts than this leader, whose newest fault began at `since`. Returns `None` if there is none, or if a last check shows that this node's faults have changed.
+    /// Returns a voter that can trade more accounts than this leader, whose newest fault began at `since`.
+    /// Returns `None` if there is none, or if a last check shows that this node's faults have changed.
     async fn confirmed_successor(&self, since: Instant) -> Option<NodeId> {
         let untradable = self.0.replica.untradable_accounts();
         let successor = self.0.replica.voter_trading_more(since).await?;
@@ -151,13 +158,15 @@ impl Controller {
         account.is_some_and(|account| handle.market_conflict(account).is_some())
     }
 
-    /// Returns whether the exchange names the account that the log expects for a key, or one that the desk does not have yet.
+    /// Returns whether the exchange names the account that the log expects for a key, or one that the desk
+    /// does not have yet.
     async fn is_key_of_account(&self, handle: &AccountHandle) -> bool {
         let Ok(holdings) = handle.adapter.holdings().await else { return false };
         handle.foreign_key_fault(&self.0.replica.local(), &holdings.number).is_none()
     }
 
-    /// Returns whether an account's key may trade, and notes a refusal. Any other error says nothing about the key.
+    /// Returns whether an account's key may trade, and notes a refusal. Any other error says nothing about
+    /// the key.
     async fn try_key(&self, handle: &AccountHandle) -> bool {
         let Some(symbol) = self.any_symbol(handle.venue()) else { return false };
         if handle.exchange().admit(Purpose::Query).is_err() {

@@ -1,7 +1,7 @@
 //! Orders whose request waits for an answer.
 //!
-//! An order enters before its request, and leaves when the answer is recorded. A cancel waits until its order is no longer in flight,
-//! and a planned stop until none is.
+//! An order enters before its request, and leaves when the answer is recorded. A cancel waits until its order
+//! is no longer in flight, and a planned stop until none is.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
-//! The API keys of this node: checks them while it does not lead, so that a key that does not work is found before a
-//! failover, and checks a new key before it replaces the old one.
+//! The API keys of this node: checks them while it does not lead, so that a key that does not work is found
+//! before a failover, and checks a new key before it replaces the old one.
 //!
-//! A node is offered the keys that have changed at each SIGHUP. A key passes if it belongs to the account that the log knows, and may
-//! trade. Otherwise it gets an error line, and `tenure status` shows it. A new key must never be used before it has passed. A check
-//! without an answer is repeated after 5 s.
+//! A node is offered the keys that have changed at each SIGHUP. A key passes if it belongs to the account
+//! that the log knows, and may trade. Otherwise it gets an error line, and `tenure status` shows it. A new
+//! key must never be used before it has passed. A check without an answer is repeated after 5 s.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -69,7 +69,8 @@ impl Keys {
         let _ = self.offers.send(keys);
     }
 
-    /// Returns the gateway and watched accounts whose key does not work at this node, or is for another market, each with the reason.
+    /// Returns the gateway and watched accounts whose key does not work at this node, or is for another
+    /// market, each with the reason.
     pub fn faults(&self) -> BTreeMap<AccountId, String> {
         let is_follower = !self.controller.leads();
         let state = self.controller.0.replica.local();
@@ -85,7 +86,8 @@ impl Keys {
         faults
     }
 
-    /// Returns why this node could not trade an account, or does not use its new key; `None` if nothing is wrong.
+    /// Returns why this node could not trade an account, or does not use its new key; `None` if nothing is
+    /// wrong.
     fn fault_of(&self, account: &Account, is_follower: bool) -> Option<String> {
         let handle = self.controller.account(&account.id);
         if let Some(conflict) = handle.as_ref().and_then(|handle| handle.market_conflict(account)) {
@@ -127,7 +129,8 @@ impl Keys {
         }
     }
 
-    /// Returns whether to check a key now. A leader checks only new keys here: its reconciler checks the one in use.
+    /// Returns whether to check a key now. A leader checks only new keys here: its reconciler checks the one
+    /// in use.
     async fn is_due(&self, handle: &AccountHandle, check: &Check) -> bool {
         // The key can have failed while this node led, or when a leader had it verified.
         let has_failed_since =
@@ -189,7 +192,8 @@ impl Keys {
         }
     }
 
-    /// Returns the fault of a key that belongs to another account. Fails if the key of a gateway account may not trade.
+    /// Returns the fault of a key that belongs to another account. Fails if the key of a gateway account may
+    /// not trade.
     async fn find_fault(
         &self,
         handle: &AccountHandle,
@@ -200,7 +204,8 @@ impl Keys {
             None => &handle.adapter,
         };
 
-        // The permission to trade is checked first, because that is cheap, and a refused key is checked often.
+        // The permission to trade is checked first, because that is cheap, and a refused key is checked
+        // often.
         let is_gateway = self.controller.sends_for(handle);
         if let Some(symbol) = self.controller.any_symbol(handle.venue())
             && is_gateway
@@ -218,7 +223,8 @@ impl Keys {
 }
 
 impl AccountHandle {
-    /// Returns the fault of a key for which the exchange names `number`, if the log shows that to be another account.
+    /// Returns the fault of a key for which the exchange names `number`, if the log shows that to be another
+    /// account.
     pub(crate) fn foreign_key_fault(&self, state: &State, number: &AccountNumber) -> Option<String> {
         let trading = state.trading();
         let contradiction = match trading.ledgers.number(&self.account) {

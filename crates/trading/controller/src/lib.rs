@@ -1,13 +1,13 @@
-//! The controller runs on the elected node. It sends the orders and cancels that the log has authorised, and reconciles
-//! each account with its exchange after every change of leadership.
+//! The controller runs on the elected node. It sends the orders and cancels that the log has authorised, and
+//! reconciles each account with its exchange after every change of leadership.
 //!
 //! ```text
 //! standby ──elected──▶ taking over: each account and symbol opens by itself ──▶ active ──deposed──▶ standby
 //! ```
 //!
-//! An order is sent at most once. After that, only evidence from the exchange changes its status, and the leader keeps
-//! querying until there is some. Reports of the exchange are proposed until the log has them, also by a node that no
-//! longer leads.
+//! An order is sent at most once. After that, only evidence from the exchange changes its status, and the
+//! leader keeps querying until there is some. Reports of the exchange are proposed until the log has them,
+//! also by a node that no longer leads.
 //!
 //! | modules, in reading order | subject |
 //! |---|---|

@@ -1,7 +1,8 @@
 //! Protects the Spot positions whose stops the cluster has *lifted*: canceled to free their coins for a sale.
 //!
-//! A flatten places such a stop again if its sale fails. This covers every other case: the kill switch was released, the flatten is
-//! stuck, the exchange has refused the new stop, or a stop has given way to an order that failed. It must never wait for a query.
+//! A flatten places such a stop again if its sale fails. This covers every other case: the kill switch was
+//! released, the flatten is stuck, the exchange has refused the new stop, or a stop has given way to an order
+//! that failed. It must never wait for a query.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,7 +27,8 @@ impl Controller {
         loop {
             rounds.next().await;
 
-            // A delay counts only while orders can be sent, so that after an outage the sale gets its turn first.
+            // A delay counts only while orders can be sent, so that after an outage the sale gets its turn
+            // first.
             let earlier = std::mem::take(&mut ready_since);
             for (stop, LiftedStop { position, cancel, .. }, delay) in self.ready_stops(handle, term) {
                 let since = earlier.get(&(stop, cancel)).copied().unwrap_or_else(Instant::now);
@@ -61,15 +63,16 @@ impl Controller {
         ready
     }
 
-    /// Cancels the reinstated or restored stops that give way to a strategy's order. Fails unless their coins are free then: together with
-    /// such a stop the order would sell more than the position.
+    /// Cancels the reinstated or restored stops that give way to a strategy's order. Fails unless their coins
+    /// are free then: together with such a stop the order would sell more than the position.
     pub(crate) async fn make_way(&self, term: u64, order: &Order) -> Result<(), NotSentReason> {
         let stops = self.0.replica.local().stops_giving_way(order);
         for (id, attempt) in stops {
             let filled = self.order(id).map(|stop| stop.filled_quantity());
             Box::pin(self.cancel(term, id, attempt, self.0.canceling.enter(vec![id]))).await;
 
-            // The stop must be closed without a new fill: a fill would have sold coins that the order counts on.
+            // The stop must be closed without a new fill: a fill would have sold coins that the order counts
+            // on.
             let closed = self.order(id).filter(|stop| stop.end_at_venue().is_some());
             if closed.map(|stop| stop.filled_quantity()) != filled {
                 return Err(NotSentReason(format!(
@@ -81,7 +84,8 @@ impl Controller {
     }
 }
 
-/// Returns the time after which a lifted stop is placed again, or left in place; `None` for a reinstated stop that is open.
+/// Returns the time after which a lifted stop is placed again, or left in place; `None` for a reinstated stop
+/// that is open.
 fn delay(state: &State, stop: OrderId, lifted: &LiftedStop) -> Option<Duration> {
     if state.orders().get(stop).is_some_and(|stop| stop.end_at_venue().is_none()) {
         return lifted.cancel.map(|_| LIFT_DOUBT);

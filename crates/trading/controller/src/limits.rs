@@ -1,38 +1,43 @@
 //! Every limit of this crate, with its reason.
 //!
-//! None can be configured. A query beyond the rate limit is held back. An order with too little of its window left is not sent.
+//! None can be configured. A query beyond the rate limit is held back. An order with too little of its window
+//! left is not sent.
 
 use std::time::Duration;
 
-/// Longest pause between two rounds of a loop, such as the check for orders whose outcome is unknown. A round without work costs
-/// no request.
+/// Longest pause between two rounds of a loop, such as the check for orders whose outcome is unknown. A round
+/// without work costs no request.
 pub const ROUND_PAUSE: Duration = Duration::from_millis(250);
 
-/// Pause between two checks whether a pause of the exchange has ended. An answered probe ends the wait at once.
+/// Pause between two checks whether a pause of the exchange has ended. An answered probe ends the wait at
+/// once.
 pub const TAKE_OVER_PAUSE: Duration = Duration::from_millis(20);
 
 /// Time for which the first comparison waits for the event stream: four round trips to a distant exchange.
 pub const SUBSCRIBE_WAIT: Duration = Duration::from_millis(400);
 
-/// Time for which an account waits for symbols that differ, before it opens without them. Most reads end sooner, and a bot that
-/// waits for the account then meets no blocked symbol.
+/// Time for which an account waits for symbols that differ, before it opens without them. Most reads end
+/// sooner, and a bot that waits for the account then meets no blocked symbol.
 pub const OPENING_GRACE: Duration = Duration::from_millis(500);
 
-/// Interval between two comparisons of open orders and balances while events arrive: single ones get lost unnoticed.
+/// Interval between two comparisons of open orders and balances while events arrive: single ones get lost
+/// unnoticed.
 pub const COMPARE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The same without an event stream, and while a balance differs and is no finding yet.
 pub const COMPARE_INTERVAL_POLLING: Duration = Duration::from_secs(10);
 
-/// The same while at least [`ORDERS_IN_DOUBT_MIN`] orders are unknown: one comparison then weighs less than their queries.
+/// The same while at least [`ORDERS_IN_DOUBT_MIN`] orders are unknown: one comparison then weighs less than
+/// their queries.
 pub const COMPARE_INTERVAL_IN_DOUBT: Duration = Duration::from_secs(2);
 pub const ORDERS_IN_DOUBT_MIN: usize = 25;
 
-/// Share of an address's rate limit up to which idle symbols are swept. Each share includes all that the exchange has counted
-/// for the address, also requests of other programs there.
+/// Share of an address's rate limit up to which idle symbols are swept. Each share includes all that the
+/// exchange has counted for the address, also requests of other programs there.
 pub const WEIGHT_SWEEP_PERCENT: u64 = 25;
 
-/// Share for reads that no order waits for. It leaves room to read 50 symbols with their orders after a failover.
+/// Share for reads that no order waits for. It leaves room to read 50 symbols with their orders after a
+/// failover.
 pub const WEIGHT_BACKGROUND_PERCENT: u64 = 50;
 
 /// Part of its share for relayed reads that a strategy can use at the beginning of a minute.
@@ -45,35 +50,40 @@ pub const WEIGHT_COMPARISON_PERCENT: u64 = 65;
 pub const WEIGHT_AT_ONCE_PERCENT: u64 = 20;
 pub const WEIGHT_ROUTINE_PERCENT: u64 = 90;
 
-/// Shares for reads that a symbol in use, or a whole account, waits for. The rest is for orders and for forecasts that were too
-/// low: an address that uses all of its limit can send no orders until the minute ends.
+/// Shares for reads that a symbol in use, or a whole account, waits for. The rest is for orders and for
+/// forecasts that were too low: an address that uses all of its limit can send no orders until the minute
+/// ends.
 pub const WEIGHT_URGENT_PERCENT: u64 = 95;
 pub const WEIGHT_TAKE_OVER_PERCENT: u64 = 97;
 
-/// Part of the rate limit that all regular comparisons use at most. Their interval grows beyond 10 accounts at Binance Spot, and
-/// beyond 4 at its futures.
+/// Part of the rate limit that all regular comparisons use at most. Their interval grows beyond 10 accounts
+/// at Binance Spot, and beyond 4 at its futures.
 pub const COMPARISON_LOAD_PERCENT: u64 = 34;
 
-/// Pause before events are subscribed to again. It doubles each time. Binance allows 300 connections in 5 minutes.
+/// Pause before events are subscribed to again. It doubles each time. Binance allows 300 connections in 5
+/// minutes.
 pub const SUBSCRIBE_PAUSE: Duration = Duration::from_millis(500);
 pub const SUBSCRIBE_PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// Maximum number of events in a batch. A batch has the events that arrived while the last one was recorded.
 pub const EVENTS_PER_BATCH_MAX: usize = 256;
 
-/// Maximum number of reports that are compared under one lock of the state, or proposed at once. Raft waits for each such step.
+/// Maximum number of reports that are compared under one lock of the state, or proposed at once. Raft waits
+/// for each such step.
 pub const REPORTS_PER_STEP_MAX: usize = 128;
 
 /// Maximum number of symbols of one account that are read at once.
 pub const SYMBOL_READS_MAX: usize = 8;
 
-/// Pause between two reads of idle symbols at one exchange. They use 400 of weight in a minute at Binance, of 6,000.
+/// Pause between two reads of idle symbols at one exchange. They use 400 of weight in a minute at Binance, of
+/// 6,000.
 pub const SWEEP_PAUSE: Duration = Duration::from_secs(3);
 
 /// Time after a read of a symbol in which the sweep skips it.
 pub const SWEEP_AGE_MIN: Duration = Duration::from_secs(50);
 
-/// Delay of the first read of the symbols' rules, whose long answer must not slow a take-over, and the interval after that.
+/// Delay of the first read of the symbols' rules, whose long answer must not slow a take-over, and the
+/// interval after that.
 pub const RULES_DELAY: Duration = Duration::from_secs(2);
 pub const RULES_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -83,17 +93,20 @@ pub const RULES_INTERVAL_IN_DOUBT: Duration = Duration::from_secs(5);
 /// Symbols of a venue whose differing rules `tenure status` lists. It counts the others.
 pub const RULE_NOTES_MAX: usize = 20;
 
-/// Interval between two checks of the leader's key while the exchange refuses it: its account is closed until then.
+/// Interval between two checks of the leader's key while the exchange refuses it: its account is closed until
+/// then.
 pub const REFUSED_KEY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Time from the start of a node that does not lead to the first check of its keys, and the interval after that.
+/// Time from the start of a node that does not lead to the first check of its keys, and the interval after
+/// that.
 pub const KEY_CHECK_DELAY: Duration = Duration::from_secs(5);
 pub const KEY_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Pause before a key that failed its check is checked again: an operator may have given it the permission.
 pub const KEY_INTERVAL_REFUSED: Duration = Duration::from_secs(30);
 
-/// Interval between two probes of an exchange by one node. Three nodes use 36 of weight in a minute, of 6,000.
+/// Interval between two probes of an exchange by one node. Three nodes use 36 of weight in a minute, of
+/// 6,000.
 pub const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The same for a leader that cannot reach the exchange: trading resumes with the first answer.
@@ -102,14 +115,16 @@ pub const PROBE_INTERVAL_LOST: Duration = Duration::from_millis(500);
 /// The same after a 403: the exchange's firewall may count requests.
 pub const PROBE_INTERVAL_BLOCKED: Duration = Duration::from_secs(30);
 
-/// Consecutive failed probes at which an exchange counts as unreachable. Fewer may only have met dead connections.
+/// Consecutive failed probes at which an exchange counts as unreachable. Fewer may only have met dead
+/// connections.
 pub const PROBE_FAILURES_MAX: u32 = 3;
 
-/// Accounts of one exchange for which a standby keeps an event connection. With more, two standbys could use over a third of the
-/// connections that Binance allows an address.
+/// Accounts of one exchange for which a standby keeps an event connection. With more, two standbys could use
+/// over a third of the connections that Binance allows an address.
 pub const STANDBY_ACCOUNTS_MAX: usize = 16;
 
-/// Time for which a leader cannot trade an account before it looks for a successor. Shorter faults pass sooner than a hand-over.
+/// Time for which a leader cannot trade an account before it looks for a successor. Shorter faults pass
+/// sooner than a hand-over.
 pub const GIVE_WAY_AFTER: Duration = Duration::from_secs(2);
 
 /// Pause after such a search has found no node.
@@ -118,20 +133,22 @@ pub const SUCCESSOR_SEARCH_PAUSE: Duration = Duration::from_secs(1);
 /// Time with slow answers after which a leader looks for a successor. Each follower has probed by then.
 pub const HAND_OVER_DELAY: Duration = consensus::limits::SLOW_FOR;
 
-/// Number of consecutive orders that the exchange rejects for their timestamps, after which the account pauses. Each further one pauses
-/// it again.
+/// Number of consecutive orders that the exchange rejects for their timestamps, after which the account
+/// pauses. Each further one pauses it again.
 pub const LATE_ORDERS_MAX: u32 = 5;
 pub const LATE_ORDERS_PAUSE: Duration = Duration::from_secs(5);
 
-/// Number of orders that an overloaded exchange refuses before `tenure status` names it, and the time without one that ends the count.
+/// Number of orders that an overloaded exchange refuses before `tenure status` names it, and the time without
+/// one that ends the count.
 pub const OVERLOAD_REFUSALS_MIN: u32 = 5;
 pub const OVERLOAD_ENDS_AFTER: Duration = Duration::from_secs(30);
 
-/// Round trip to an exchange from which a leader looks for a much faster node. Below it the gain is not worth a hand-over.
+/// Round trip to an exchange from which a leader looks for a much faster node. Below it the gain is not worth
+/// a hand-over.
 pub const SLOW_ROUND_TRIP: Duration = Duration::from_millis(200);
 
-/// Round trip from which `tenure status` names the leader even if no node is faster: it misses the objective for orders. A desk on
-/// another continent stays below.
+/// Round trip from which `tenure status` names the leader even if no node is faster: it misses the objective
+/// for orders. A desk on another continent stays below.
 pub const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 
 /// Interval between two requests for market prices. They use 48 of weight in a minute at Binance, of 6,000.
@@ -153,20 +170,21 @@ pub const ASK_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// Maximum number of queries of single orders in flight for one account.
 pub const QUESTIONS_MAX: usize = 8;
 
-/// Pause before a cancel whose outcome is unknown is sent again. It doubles each time, because every attempt is in the
-/// history.
+/// Pause before a cancel whose outcome is unknown is sent again. It doubles each time, because every attempt
+/// is in the history.
 pub const CANCEL_INTERVAL: Duration = Duration::from_secs(2);
 pub const CANCEL_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
-/// Maximum number of cancels in flight with which a mass cancel goes on: half the connections for cancels, so that bots can
-/// cancel too. A repeated cancel that fails keeps its place for [`CANCEL_INTERVAL`], so an outage costs 8 requests a second.
+/// Maximum number of cancels in flight with which a mass cancel goes on: half the connections for cancels, so
+/// that bots can cancel too. A repeated cancel that fails keeps its place for [`CANCEL_INTERVAL`], so an
+/// outage costs 8 requests a second.
 pub const MASS_CANCELS_MAX: usize = 16;
 
 /// Maximum error of this node's reading of an exchange's clock, in milliseconds.
 pub const CLOCK_ERROR_MS: i64 = 500;
 
-/// Symbols that are read for a quote asset whose balance differs, the most recently used. A trade in any other changes its base
-/// asset too, unless another one cancels it out; the sweep then finds both.
+/// Symbols that are read for a quote asset whose balance differs, the most recently used. A trade in any
+/// other changes its base asset too, unless another one cancels it out; the sweep then finds both.
 pub const QUOTE_READS_MAX: usize = 20;
 
 /// Longest time for which a difference waits for reads that fail, before it becomes a finding.
@@ -175,51 +193,62 @@ pub const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Age up to which the wallet's histories can explain a difference: longer than an outage over a weekend.
 pub const WALLET_HISTORY_AGE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
-/// The same for an asset with an accepted finding, counted back from the start of the difference. The accepted amount may contain
-/// older entries.
+/// The same for an asset with an accepted finding, counted back from the start of the difference. The
+/// accepted amount may contain older entries.
 pub const WALLET_HISTORY_AGE_MAX_ADJUSTED: Duration = Duration::from_secs(600);
 
-/// Shortest time between two reads of an account's wallet. Binance allows ten reads of the withdrawals in a minute.
+/// Shortest time between two reads of an account's wallet. Binance allows ten reads of the withdrawals in a
+/// minute.
 pub const WALLET_PAUSE: Duration = Duration::from_secs(15);
 
 /// Interval between two reads of the wallet while an account has a finding: an entry can appear late.
 pub const WALLET_INTERVAL: Duration = Duration::from_secs(300);
 
-/// Longest time after the read lag for which a difference waits for a wallet that fails, before it becomes a finding.
+/// Longest time after the read lag for which a difference waits for a wallet that fails, before it becomes a
+/// finding.
 pub const WALLET_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Interval between two reads of a futures account's income, and of its settings, when no event prompts one.
 pub const INCOME_INTERVAL: Duration = Duration::from_secs(300);
 pub const SETTINGS_INTERVAL: Duration = Duration::from_secs(300);
 
-/// Shortest time between two reads that events prompt. Funding brings an event for each position, all within a moment.
+/// Shortest time between two reads that events prompt. Funding brings an event for each position, all within
+/// a moment.
 pub const PROMPTED_READ_PAUSE: Duration = Duration::from_secs(3);
 
-/// Time for which income is read again after the read lag. Binance states no bound for that lag, and the log refuses older rows.
+/// Time for which income is read again after the read lag. Binance states no bound for that lag, and the log
+/// refuses older rows.
 pub const INCOME_OVERLAP: Duration = Duration::from_secs(60);
 
-/// Maximum number of an account's renewals of countdowns in flight. They share their connections with cancels.
+/// Maximum number of an account's renewals of countdowns in flight. They share their connections with
+/// cancels.
 pub const COUNTDOWN_REQUESTS_MAX: usize = 8;
 
-/// Number of closing orders from which a flatten leaves further positions to its next pass: one for each connection for orders.
+/// Number of closing orders from which a flatten leaves further positions to its next pass: one for each
+/// connection for orders.
 pub const CLOSING_ORDERS_PER_PASS: usize = 32;
 
 /// Maximum number of orders into which one round splits a position. The next round takes the remainder.
 pub const CLOSING_PARTS_MAX: usize = 64;
 
-/// Pause after the first round for a position that is still open. It doubles each time, so five rounds outlast a fault of 15 s.
+/// Pause after the first round for a position that is still open. It doubles each time, so five rounds
+/// outlast a fault of 15 s.
 pub const FLATTEN_ROUND_PAUSE: Duration = Duration::from_secs(1);
 
-/// Time after which a Spot stop is placed again if its flatten has sent no sale. It outlasts the read lag of the balance.
+/// Time after which a Spot stop is placed again if its flatten has sent no sale. It outlasts the read lag of
+/// the balance.
 pub const LIFTED_TIME_MAX: Duration = Duration::from_secs(15);
 
-/// Time after which a stop that is still open has survived a flatten's cancel. A comparison with the exchange has run by then.
+/// Time after which a stop that is still open has survived a flatten's cancel. A comparison with the exchange
+/// has run by then.
 pub const LIFT_DOUBT: Duration = Duration::from_secs(45);
 
-/// Time for which a new leader's flatten waits for the rules of the symbols, which have the largest market order.
+/// Time for which a new leader's flatten waits for the rules of the symbols, which have the largest market
+/// order.
 pub const FLATTEN_RULES_WAIT: Duration = Duration::from_secs(5);
 
-/// Shortest time between two queries of an account's order limits. They are queried only when the account reaches one.
+/// Shortest time between two queries of an account's order limits. They are queried only when the account
+/// reaches one.
 pub const ORDER_LIMITS_PAUSE: Duration = Duration::from_secs(300);
 
 /// Pause before a report that could not be recorded is proposed again.

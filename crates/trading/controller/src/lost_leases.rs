@@ -1,7 +1,7 @@
 //! Finds the orders of strategies whose lease has been lost for their `cancel_after_lease_loss_ms`.
 //!
-//! The log times each loss. A new leader waits the whole delay again, so that a failover cancels nothing: bots could not reach
-//! the cluster during it.
+//! The log times each loss. A new leader waits the whole delay again, so that a failover cancels nothing:
+//! bots could not reach the cluster during it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,7 +65,8 @@ impl LostLeases {
                 continue;
             }
 
-            // Below feature level 6 the log has no timer, and the loss counts from the round that first sees it.
+            // Below feature level 6 the log has no timer, and the loss counts from the round that first sees
+            // it.
             let timer = state.trading().lease_losses.get(&strategy.id);
             let is_lost = match timer {
                 Some(timer) => timer.grant.is_none(),
@@ -95,8 +96,8 @@ impl LostLeases {
     }
 }
 
-/// Returns the orders to cancel in one position. An order that is younger than the delay is spared: its bot may be back in a
-/// moment.
+/// Returns the orders to cancel in one position. An order that is younger than the delay is spared: its bot
+/// may be back in a moment.
 fn orders_to_cancel<'a>(
     state: &'a State,
     strategy: &Strategy,
@@ -120,7 +121,8 @@ fn orders_to_cancel<'a>(
     resting.filter(|order| order.position_key() == *position && is_old(order) && !is_kept(order)).collect()
 }
 
-/// Returns whether an order is a stop that the exchange lets only reduce. It always stays: it protects a leveraged position.
+/// Returns whether an order is a stop that the exchange lets only reduce. It always stays: it protects a
+/// leveraged position.
 fn is_reducing_stop(order: &Order) -> bool {
     order.is_stop() && order.is_reducing()
 }

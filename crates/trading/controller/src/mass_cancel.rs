@@ -1,9 +1,12 @@
-//! Cancels orders that no bot cancels: those of a kill switch with `--cancel`, and those of a strategy that has lost its lease.
+//! Cancels orders that no bot cancels: those of a kill switch with `--cancel`, and those of a strategy that
+//! has lost its lease.
 //!
-//! The leader authorises the first cancel of each order here, a few at a time and in the order of the [`CancelQueue`]. Repeats are
-//! left to [`Controller::repeat_cancels`]. The log has the progress, so the next leader goes on from there.
+//! The leader authorises the first cancel of each order here, a few at a time and in the order of the
+//! [`CancelQueue`]. Repeats are left to [`Controller::repeat_cancels`]. The log has the progress, so the next
+//! leader goes on from there.
 //!
-//! A *firm* cancel is one that must be repeated until its order is closed. A *protective* stop is one that fits its position, and a *reducing* stop one that the exchange lets only reduce it.
+//! A *firm* cancel is one that must be repeated until its order is closed. A *protective* stop is one that
+//! fits its position, and a *reducing* stop one that the exchange lets only reduce it.
 
 use std::collections::BTreeSet;
 use std::mem::take;
@@ -52,8 +55,8 @@ impl Controller {
         }
     }
 
-    /// Fills the queue with the orders that need their first cancel. Returns an audit record for each lost lease whose cancels
-    /// begin with that.
+    /// Fills the queue with the orders that need their first cancel. Returns an audit record for each lost
+    /// lease whose cancels begin with that.
     fn queue_first_cancels(
         &self,
         handle: &AccountHandle,
@@ -95,8 +98,8 @@ impl Controller {
         audits
     }
 
-    /// Warns that the orders of a strategy are canceled, with so many protective `stops`, and that so many reducing stops are `kept`.
-    /// Returns the audit record.
+    /// Warns that the orders of a strategy are canceled, with so many protective `stops`, and that so many
+    /// reducing stops are `kept`. Returns the audit record.
     fn announce_lease_loss(
         &self,
         account: &AccountId,
@@ -170,7 +173,8 @@ impl Controller {
         }
     }
 
-    /// Returns each kill switch that has reached a new stage, with that stage and the text for the audit history.
+    /// Returns each kill switch that has reached a new stage, with that stage and the text for the audit
+    /// history.
     fn reached_stages(&self) -> Vec<(Subject, Stage, String)> {
         let placing = self.0.placing.orders();
         let state = self.0.replica.local();
@@ -213,8 +217,8 @@ fn cancel_action(order: OrderId) -> Action {
     Action::Order(Box::new(OrderAction::Cancel(cancel)))
 }
 
-/// Returns the stage that a mass cancel has reached and not logged, with the text for the audit history. `is_sending`
-/// is whether one of its orders still waits for the answer to its submission.
+/// Returns the stage that a mass cancel has reached and not logged, with the text for the audit history.
+/// `is_sending` is whether one of its orders still waits for the answer to its submission.
 fn next_stage(mass_cancel: &MassCancel, is_sending: bool) -> Option<(Stage, String)> {
     let MassCancel { stage, open, canceled, filled, never_placed, .. } = mass_cancel;
     match stage {

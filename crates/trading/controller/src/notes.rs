@@ -1,7 +1,8 @@
 //! Notes: the leader's observations for `tenure status`, each with the operator's next step.
 //!
-//! A note reports what the log does not record as a fault, such as a lost event stream or a symbol rule that differs from the desk.
-//! Notes are computed for each request from memory. They must never change the state or send a request to an exchange.
+//! A note reports what the log does not record as a fault, such as a lost event stream or a symbol rule that
+//! differs from the desk. Notes are computed for each request from memory. They must never change the state
+//! or send a request to an exchange.
 //!
 //! `cargo xtask reference` writes their table in `docs/problems.md` from the doc comments of [`NoteKind`].
 
@@ -53,13 +54,15 @@ pub enum NoteKind {
     /// An account cannot be compared with its exchange.
     /// * Next: `tenure venue check`
     NoComparison,
-    /// The leader gets no market prices, so the limits of an account use old ones or refuse orders. A loss can go unnoticed.
+    /// The leader gets no market prices, so the limits of an account use old ones or refuse orders. A loss
+    /// can go unnoticed.
     /// * Next: `tenure venue check`. See docs/positions.md#daily-loss-limit.
     NoPrices,
     /// The income of a futures account cannot be read, so the log may lack funding payments.
     /// * Next: `tenure venue check`
     IncomeUnread,
-    /// The settings of a futures account cannot be read. After a change of leader only reducing orders pass until they can.
+    /// The settings of a futures account cannot be read. After a change of leader only reducing orders pass
+    /// until they can.
     /// * Next: `tenure venue check`
     SettingsUnread,
     /// The countdown of a futures account was not renewed. The exchange cancels its orders when it runs out.
@@ -72,15 +75,18 @@ pub enum NoteKind {
     /// * Next: Remove the obstacle that it names. See docs/stopping.md#close-all-positions.
     FlattenWaits,
     /// A kill switch with `--flatten` has left a position that is more than dust.
-    /// * Next: Repeat the command, or close the position at the exchange. See docs/stopping.md#positions-that-remain.
+    /// * Next: Repeat the command, or close the position at the exchange. See
+    ///   docs/stopping.md#positions-that-remain.
     FlattenIncomplete,
     /// The leader sends no orders of an account, and the feature level is too low to record why.
     /// * Next: `tenure venue check`
     NotSent,
     /// The desk and the exchange have different names for an asset of a symbol.
-    /// * Next: Correct the desk file by `tenure desk symbols`. See docs/reconciliation.md#rules-that-differ-from-the-exchanges.
+    /// * Next: Correct the desk file by `tenure desk symbols`. See
+    ///   docs/reconciliation.md#rules-that-differ-from-the-exchanges.
     AssetsDiffer,
-    /// A symbol's `tick` or `step` differs from the exchange's, or the desk allows more than the exchange does.
+    /// A symbol's `tick` or `step` differs from the exchange's, or the desk allows more than the exchange
+    /// does.
     /// * Severity: note
     /// * Next: See docs/reconciliation.md#rules-that-differ-from-the-exchanges.
     RulesDiffer,
@@ -182,7 +188,8 @@ impl Controller {
         notes
     }
 
-    /// Warns of an account's faults at its exchange: no event stream, a failed request, or orders that are not sent.
+    /// Warns of an account's faults at its exchange: no event stream, a failed request, or orders that are
+    /// not sent.
     fn account_warnings(&self, handle: &AccountHandle) -> Vec<Note> {
         let account = &handle.account;
         let faults = handle.faults.lock().clone();
@@ -216,7 +223,8 @@ impl Controller {
             }
         }
 
-        // The status shows a trading block from the log. Below the feature level that records blocks, only this note shows it.
+        // The status shows a trading block from the log. Below the feature level that records blocks, only
+        // this note shows it.
         if let Some(block) = handle.block_after(None)
             && !log_records_blocks
             && self.sends_for(handle)
@@ -297,7 +305,8 @@ impl Controller {
                     }
                 };
 
-                // Several strategies can have a residual position in one symbol, and no two notes may have the same subject.
+                // Several strategies can have a residual position in one symbol, and no two notes may have
+                // the same subject.
                 let subject = format!("{subject} {account} {symbol} {position_side}");
                 if let Some(earlier) = notes.iter_mut().find(|note| note.subject == subject) {
                     earlier.what += &format!("; and {quantity}: {cause}");
@@ -352,8 +361,9 @@ impl Controller {
             }
         }
 
-        // A restored order was placed after the backup from which the cluster was restored, so its strategy is unknown. An
-        // account gets one warning for as long as such orders are open or have left a position.
+        // A restored order was placed after the backup from which the cluster was restored, so its strategy
+        // is unknown. An account gets one warning for as long as such orders are open or have left a
+        // position.
         let mut accounts = BTreeSet::new();
         for key in trading.counters.positions.keys().chain(state.exposures().positions()) {
             if key.holder == Holder::Restored
@@ -369,7 +379,8 @@ impl Controller {
             notes.push(NoteKind::RestoredOrders.note(what, "tenure reconcile report"));
         }
 
-        // On futures they count for the owner of their symbol. A stop that its bot cannot cancel would close the next position.
+        // On futures they count for the owner of their symbol. A stop that its bot cannot cancel would close
+        // the next position.
         for account in trading.futures.keys().filter(|account| !accounts.contains(account)) {
             if state.orders().restored(account).next().is_some() {
                 let what = format!(

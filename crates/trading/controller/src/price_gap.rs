@@ -1,4 +1,5 @@
-//! Market prices that the leader needs and does not get, and the accounts whose limits are blind without them.
+//! Market prices that the leader needs and does not get, and the accounts whose limits are blind without
+//! them.
 //!
 //! The log cannot show this, because a price that has not moved is not recorded either.
 
@@ -26,7 +27,8 @@ pub(crate) struct PriceGap {
 }
 
 impl PriceGap {
-    /// Notes that a reading is due. It comes before the request, so that one which hangs, or is never sent, counts too.
+    /// Notes that a reading is due. It comes before the request, so that one which hangs, or is never sent,
+    /// counts too.
     pub(crate) fn await_reading(&mut self, term: u64) {
         if self.term != term {
             *self = Self { term, ..Self::default() };
@@ -59,7 +61,8 @@ impl PriceGap {
                 .then(|| self.error.clone().unwrap_or_else(|| "the request for them is overdue".into()));
         }
 
-        // A desk can list symbols that have never traded. Their lack of a price matters only once there is a position.
+        // A desk can list symbols that have never traded. Their lack of a price matters only once there is a
+        // position.
         let unpriced = positions.find(|key| self.omitted.contains(&key.symbol))?;
         Some(format!("the exchange gives none for {}", unpriced.symbol))
     }

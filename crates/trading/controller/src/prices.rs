@@ -1,8 +1,10 @@
-//! Market prices, which limits are checked against and positions are valued at. That of a futures symbol is its mark price.
+//! Market prices, which limits are checked against and positions are valued at. That of a futures symbol is
+//! its mark price.
 //!
-//! The leader queries each exchange every 5 s. It records a price only if the logged one is old, or off by more than the symbol's
-//! *tolerance*, in basis points. An exchange that does not answer must never stop trading: its last price counts until there is a
-//! newer one, and `status` warns of the limits that rest on it.
+//! The leader queries each exchange every 5 s. It records a price only if the logged one is old, or off by
+//! more than the symbol's *tolerance*, in basis points. An exchange that does not answer must never stop
+//! trading: its last price counts until there is a newer one, and `status` warns of the limits that rest on
+//! it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -138,7 +140,8 @@ impl Controller {
         let (mut prices, within_tolerance): (BTreeMap<_, _>, BTreeMap<_, _>) =
             by_symbol.into_iter().partition(is_lacking);
 
-        // Older feature levels have only the command for one price. Without a price that has moved, this returns no action.
+        // Older feature levels have only the command for one price. Without a price that has moved, this
+        // returns no action.
         if prices.is_empty() || state.level() < level::PROTECTION {
             let record = |(symbol, price)| TradingAction::RecordPrice {
                 venue: venue.clone(),
@@ -148,7 +151,8 @@ impl Controller {
             return prices.into_iter().map(|price| Action::Trading(Box::new(record(price)))).collect();
         }
 
-        // One leg of a hedge can move by less than its tolerance, and still make up for the loss of the other.
+        // One leg of a hedge can move by less than its tolerance, and still make up for the loss of the
+        // other.
         let held = symbols_with_positions(&state, venue);
         if prices.keys().any(|symbol| held.contains(symbol)) {
             prices.extend(within_tolerance.into_iter().filter(|(symbol, _)| held.contains(symbol)));
@@ -161,7 +165,8 @@ impl Controller {
     }
 }
 
-/// Returns the symbols in which an account of this venue has a position or a finding; none at a feature level that does not value positions.
+/// Returns the symbols in which an account of this venue has a position or a finding; none at a feature level
+/// that does not value positions.
 fn symbols_with_positions(state: &State, venue: &VenueId) -> BTreeSet<Symbol> {
     let mut symbols = BTreeSet::new();
     if state.level() < level::POSITIONS {

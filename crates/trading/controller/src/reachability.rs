@@ -1,13 +1,13 @@
-//! Whether this node reaches an exchange. Every node finds out with *probes*: queries for the exchange's time, which also measure
-//! the clock.
+//! Whether this node reaches an exchange. Every node finds out with *probes*: queries for the exchange's
+//! time, which also measure the clock.
 //!
 //! ```text
 //! reachable ──3 probes in a row fail, or one gets 403──▶ lost ──a probe is answered──▶ reachable
 //! ```
 //!
-//! `tenure status` names a node that has lost the exchange. A leader also opens the circuit breaker, and may give way to another node
-//! (`giving_way`). A leader whose round trips are slow hands over to a much faster node, or is named.
-//! A loss at a follower must never stop the cluster's trading.
+//! `tenure status` names a node that has lost the exchange. A leader also opens the circuit breaker, and may
+//! give way to another node (`giving_way`). A leader whose round trips are slow hands over to a much faster
+//! node, or is named. A loss at a follower must never stop the cluster's trading.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,8 +103,8 @@ impl Controller {
         tokio::join!(self.keep_probing(&exchange), self.keep_breaker_open_while_lost(&exchange));
     }
 
-    /// Keeps the event connections of a take-over open while this node does not lead. It follows the probes, and so obeys the
-    /// same pauses, but never delays one.
+    /// Keeps the event connections of a take-over open while this node does not lead. It follows the probes,
+    /// and so obeys the same pauses, but never delays one.
     pub(crate) async fn stand_by(self, exchange: Arc<SharedExchange>) {
         loop {
             exchange.standby_probed.notified().await;
@@ -123,7 +123,8 @@ impl Controller {
         }
     }
 
-    /// Sends each probe that is due, and hands leadership over if another node reaches the exchange much faster.
+    /// Sends each probe that is due, and hands leadership over if another node reaches the exchange much
+    /// faster.
     async fn keep_probing(&self, exchange: &SharedExchange) {
         let mut next_search = Instant::now();
         let mut next_hand_over = Instant::now();
@@ -135,7 +136,8 @@ impl Controller {
             if Instant::now() >= next_search && self.is_slow_leader(exchange) {
                 next_search = Instant::now() + HAND_OVER_DELAY;
 
-                // The search also runs during the cooldown: `tenure status` names a slow leader if it finds a faster node.
+                // The search also runs during the cooldown: `tenure status` names a slow leader if it finds a
+                // faster node.
                 if let Some((successor, reason)) = self.find_faster_node(exchange).await
                     && Instant::now() >= next_hand_over
                     && self.0.replica.may_resign()
@@ -149,7 +151,8 @@ impl Controller {
         }
     }
 
-    /// Returns whether to probe now. While no probe may be sent, it also withdraws the result of the last one.
+    /// Returns whether to probe now. While no probe may be sent, it also withdraws the result of the last
+    /// one.
     fn is_probe_due(&self, exchange: &SharedExchange) -> bool {
         if !self.trades_at(&exchange.venue) {
             self.0.replica.set_exchange_reached(&exchange.venue, None);
@@ -170,13 +173,15 @@ impl Controller {
         exchange.reachability.is_probe_due(term, is_stale || is_awaited)
     }
 
-    /// Returns whether this node has every logged pause. A follower that has just started or is cut off may lack one.
+    /// Returns whether this node has every logged pause. A follower that has just started or is cut off may
+    /// lack one.
     async fn has_current_breaker(&self, exchange: &SharedExchange) -> bool {
         if self.leads() {
             return true;
         }
 
-        // A linearizable read brings a follower up to date. If it is elected in the meantime, it need not wait for that.
+        // A linearizable read brings a follower up to date. If it is elected in the meantime, it need not
+        // wait for that.
         tokio::select! {
             biased;
             () = exchange.woken() => self.leads(),
@@ -213,7 +218,8 @@ impl Controller {
         }
     }
 
-    /// Notes that the clock was measured in this term, and wakes the accounts if their queries have waited for that.
+    /// Notes that the clock was measured in this term, and wakes the accounts if their queries have waited
+    /// for that.
     fn release_queries(&self, exchange: &SharedExchange, term: u64) {
         let were_held = !exchange.is_clock_measured(term);
         exchange.set_clock_measured(term);
@@ -224,7 +230,8 @@ impl Controller {
         }
     }
 
-    /// Keeps the breaker open while this node leads and cannot reach the exchange, also after a reset. Never waits for a probe.
+    /// Keeps the breaker open while this node leads and cannot reach the exchange, also after a reset. Never
+    /// waits for a probe.
     async fn keep_breaker_open_while_lost(&self, exchange: &SharedExchange) {
         loop {
             // Only a probe that failed in the present term counts.
@@ -239,7 +246,8 @@ impl Controller {
         }
     }
 
-    /// Returns whether the cluster sends orders to this exchange. Bots of direct accounts have connections of their own.
+    /// Returns whether the cluster sends orders to this exchange. Bots of direct accounts have connections of
+    /// their own.
     pub(crate) fn sends_to(&self, exchange: &SharedExchange) -> bool {
         self.accounts_at(exchange).iter().any(|handle| self.sends_for(handle))
     }
@@ -248,7 +256,8 @@ impl Controller {
         self.leads() && exchange.reachability.lasting_slowness().is_some() && self.sends_to(exchange)
     }
 
-    /// Returns a node that the exchange answers much faster than this leader, and the reason for the audit history.
+    /// Returns a node that the exchange answers much faster than this leader, and the reason for the audit
+    /// history.
     async fn find_faster_node(&self, exchange: &SharedExchange) -> Option<(NodeId, String)> {
         let SharedExchange { venue, reachability, .. } = exchange;
 
@@ -265,7 +274,8 @@ impl Controller {
 }
 
 impl Reachability {
-    /// Makes a probe due, because another request has failed or is slow. Returns whether reachability was in doubt already.
+    /// Makes a probe due, because another request has failed or is slow. Returns whether reachability was in
+    /// doubt already.
     pub(crate) fn doubt(&self) -> bool {
         let mut state = self.0.lock();
         let was_doubted = std::mem::replace(&mut state.is_doubted, true);
@@ -289,8 +299,8 @@ impl Reachability {
         self.loss().is_some()
     }
 
-    /// Returns whether a probe is due. `term` is the one in which this node leads. `is_wanted` makes one due at once, except in an
-    /// outage, which has intervals of its own.
+    /// Returns whether a probe is due. `term` is the one in which this node leads. `is_wanted` makes one due
+    /// at once, except in an outage, which has intervals of its own.
     fn is_probe_due(&self, term: Option<u64>, is_wanted: bool) -> bool {
         let state = self.0.lock();
 
@@ -313,7 +323,8 @@ impl Reachability {
         probed_at.elapsed() >= interval
     }
 
-    /// Records the round trip or the error of a probe. Only the loss of the exchange and its return get a log line.
+    /// Records the round trip or the error of a probe. Only the loss of the exchange and its return get a log
+    /// line.
     fn record(&self, venue: &VenueId, term: Option<u64>, answer: Result<Duration, ReadError>) {
         let mut state = self.0.lock();
 
@@ -358,7 +369,8 @@ impl Slowness {
         self.has_faster_node || self.round_trip >= ROUND_TRIP_MAX
     }
 
-    /// Returns whether its end must be noticed soon. A desk that is far from its exchange is probed no more often than others.
+    /// Returns whether its end must be noticed soon. A desk that is far from its exchange is probed no more
+    /// often than others.
     fn is_watched(self) -> bool {
         self.since.elapsed() < HAND_OVER_DELAY || self.is_problem()
     }

@@ -1,12 +1,12 @@
-//! Reconciliation of one account in one term: brings the log and the exchange into agreement, opens the account symbol by
-//! symbol, and keeps comparing.
+//! Reconciliation of one account in one term: brings the log and the exchange into agreement, opens the
+//! account symbol by symbol, and keeps comparing.
 //!
-//! The *take-over* is the first part of that work: a new leader learns what happened at the exchange before it lets the account
-//! trade. A symbol must never open before the log has its fills. The *read lag* is the longest time by which the exchange's
-//! queries lag behind its matching engine.
+//! The *take-over* is the first part of that work: a new leader learns what happened at the exchange before
+//! it lets the account trade. A symbol must never open before the log has its fills. The *read lag* is the
+//! longest time by which the exchange's queries lag behind its matching engine.
 //!
-//! A reconciler consists of loops that run concurrently and share their [`Progress`], so that a slow query delays nothing but its
-//! own symbol:
+//! A reconciler consists of loops that run concurrently and share their [`Progress`], so that a slow query
+//! delays nothing but its own symbol:
 //!
 //! | loop | work |
 //! |---|---|
@@ -72,8 +72,8 @@ use crate::limits::{RETRY_PAUSE, ROUND_PAUSE, TAKE_OVER_PAUSE};
 struct Reconciler<'a> {
     controller: &'a Controller,
     handle: &'a AccountHandle,
-    /// False for a watched direct account, whose bots send their own orders. Nothing is blocked there, and its queries do not
-    /// count for the circuit breaker.
+    /// False for a watched direct account, whose bots send their own orders. Nothing is blocked there, and
+    /// its queries do not count for the circuit breaker.
     is_gateway: bool,
     /// Whether it is a futures account, which has positions, income and settings at the exchange.
     is_futures: bool,
@@ -90,7 +90,8 @@ struct Progress {
     stream: Stream,
     /// Whether events may have been missed since the last comparison began.
     has_gap: bool,
-    /// End of the first comparison. Nothing else is read or recorded before, because it also confirms the account of the key.
+    /// End of the first comparison. Nothing else is read or recorded before, because it also confirms the
+    /// account of the key.
     compared_at: Option<Instant>,
     /// Reason why the first comparison has failed so far.
     obstacle: Option<TradingBlock>,
@@ -102,9 +103,11 @@ struct Progress {
     booked: BookedTransfers,
     /// Unlisted orders that are so old that the exchange may have dropped them.
     missing: BTreeMap<OrderId, MissingOrder>,
-    /// Whether the log has the result of a comparison of the settings. A futures account does not open before.
+    /// Whether the log has the result of a comparison of the settings. A futures account does not open
+    /// before.
     has_settings: bool,
-    /// Exchange's time from which the log must keep single rows of income, because a mismatch is judged by them.
+    /// Exchange's time from which the log must keep single rows of income, because a mismatch is judged by
+    /// them.
     income_needed_from_ms: Option<i64>,
 }
 
@@ -118,7 +121,8 @@ enum Stream {
 }
 
 impl Controller {
-    /// Reconciles an account until this future is dropped. The take-over begins anew after a change of its mode or key.
+    /// Reconciles an account until this future is dropped. The take-over begins anew after a change of its
+    /// mode or key.
     pub(crate) async fn reconcile(&self, handle: &AccountHandle, term: u64) {
         loop {
             handle.begin_take_over();
@@ -141,7 +145,8 @@ impl Controller {
                 prompts: Prompts::new(handle.adapter.read_lag()),
             };
 
-            // A loop returns only if the take-over must begin anew. That drops the other loops, and their progress.
+            // A loop returns only if the take-over must begin anew. That drops the other loops, and their
+            // progress.
             tokio::select! {
                 biased;
                 () = handle.until_key_replaced() => {}
@@ -164,7 +169,8 @@ impl Controller {
 }
 
 impl Reconciler<'_> {
-    /// Locks the state. Raft cannot apply entries until the guard is dropped, and a second guard can deadlock with it.
+    /// Locks the state. Raft cannot apply entries until the guard is dropped, and a second guard can deadlock
+    /// with it.
     fn state(&self) -> RwLockReadGuard<'_, State> {
         self.controller.0.replica.local()
     }
@@ -177,7 +183,8 @@ impl Reconciler<'_> {
         self.state().level() >= level
     }
 
-    /// Fails if the circuit breaker holds queries back, or if this leader has not measured the exchange's clock yet.
+    /// Fails if the circuit breaker holds queries back, or if this leader has not measured the exchange's
+    /// clock yet.
     fn may_query(&self) -> Result<(), ReadError> {
         let exchange = self.handle.exchange();
         exchange.admit(Purpose::Query).map_err(|reason| local_error(reason.0))?;
@@ -232,7 +239,8 @@ impl Reconciler<'_> {
         answer
     }
 
-    /// Awaits a query whose failure may concern only its symbol or its key, and must not stop the whole exchange.
+    /// Awaits a query whose failure may concern only its symbol or its key, and must not stop the whole
+    /// exchange.
     async fn query_uncounted<T>(&self, query: Read<'_, T>) -> Result<T, ReadError> {
         query.await.inspect_err(|error| self.handle.observe(error.signal, &error.message))
     }
@@ -265,13 +273,14 @@ impl Reconciler<'_> {
         Ok(())
     }
 
-    /// Returns whether an order was authorised before the take-over. One without an authorisation counts as such.
+    /// Returns whether an order was authorised before the take-over. One without an authorisation counts as
+    /// such.
     fn predates_take_over(&self, order: &Order) -> bool {
         order.authorization.is_none_or(|authorization| authorization.serial <= self.take_over_serial)
     }
 
-    /// Returns whether every query must show by now what happened at this time of the exchange. An unknown time counts as long
-    /// ago, but no time does while the exchange's clock is unknown.
+    /// Returns whether every query must show by now what happened at this time of the exchange. An unknown
+    /// time counts as long ago, but no time does while the exchange's clock is unknown.
     fn is_past_read_lag(&self, venue_ms: Option<i64>) -> bool {
         let lag_ms = self.handle.adapter.read_lag().as_millis() as u64;
         let visible_ms = venue_ms.map(|ms| ms.saturating_add_unsigned(lag_ms));

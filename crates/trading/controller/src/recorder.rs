@@ -1,7 +1,8 @@
 //! Records reports of an exchange in the log, and retries until the log has them.
 //!
-//! A proposal that fails is repeated every 100 ms. A report that the log does not take from this node gets an error line, and a later
-//! read of the exchange finds it again. Long lists are compared and proposed in batches, so that Raft never waits long.
+//! A proposal that fails is repeated every 100 ms. A report that the log does not take from this node gets an
+//! error line, and a later read of the exchange finds it again. Long lists are compared and proposed in
+//! batches, so that Raft never waits long.
 
 use consensus::ProposeError;
 use domain::orders::command::{OrderAction, OrderAnswer};
@@ -15,8 +16,8 @@ use crate::controller::Controller;
 use crate::limits::{PROPOSE_PAUSE, REPORTS_PER_STEP_MAX};
 
 impl Controller {
-    /// Proposes the reports that would change the state until the log has them, whichever node leads. Returns false if it had to
-    /// skip one.
+    /// Proposes the reports that would change the state until the log has them, whichever node leads. Returns
+    /// false if it had to skip one.
     pub(crate) async fn record(&self, reports: Vec<Report>) -> bool {
         let reports = self.new_reports(reports);
         self.note_first_fills(&reports);
@@ -27,7 +28,8 @@ impl Controller {
 
         let mut is_complete = true;
         while let Some(batch) = batches.pop() {
-            // The commands that count rejections follow the reports. Their results are dropped, so `results` matches `batch`.
+            // The commands that count rejections follow the reports. Their results are dropped, so `results`
+            // matches `batch`.
             let rejection_counts = batch.iter().filter_map(|report| self.rejection_to_count(report));
             let actions = batch.iter().map(report_action).chain(rejection_counts).collect();
             let mut results = self.0.replica.propose(actions).await;
@@ -56,7 +58,8 @@ impl Controller {
         is_complete
     }
 
-    /// Returns the reports that would change the state, as its feature level can hold them. It locks the state for one batch at a time.
+    /// Returns the reports that would change the state, as its feature level can hold them. It locks the
+    /// state for one batch at a time.
     pub(crate) fn new_reports(&self, reports: Vec<Report>) -> Vec<Report> {
         let mut remaining = reports.into_iter();
         let mut new_reports = Vec::new();
@@ -72,7 +75,8 @@ impl Controller {
         new_reports
     }
 
-    /// Returns the command that counts a reported rejection against the health of its account, unless the bot has caused it.
+    /// Returns the command that counts a reported rejection against the health of its account, unless the bot
+    /// has caused it.
     fn rejection_to_count(&self, report: &Report) -> Option<Action> {
         let (Fact::Refused(rejection) | Fact::Status { status: VenueStatus::Rejected(rejection), .. }) =
             &report.fact
@@ -108,7 +112,8 @@ impl Controller {
         }
     }
 
-    /// Proposes commands once, and returns whether the log has accepted all of them. Stops after the first batch with a failure.
+    /// Proposes commands once, and returns whether the log has accepted all of them. Stops after the first
+    /// batch with a failure.
     pub(crate) async fn propose_trading(&self, actions: Vec<TradingAction>) -> bool {
         for batch in actions.chunks(REPORTS_PER_STEP_MAX) {
             let batch = batch.iter().map(|action| Action::Trading(Box::new(action.clone()))).collect();
@@ -144,7 +149,8 @@ enum UnrecordedReports {
     Again(Vec<Report>),
 }
 
-/// Returns the reports of a proposed batch that are worth another proposal. `results` has one result for each report.
+/// Returns the reports of a proposed batch that are worth another proposal. `results` has one result for each
+/// report.
 fn unrecorded<T>(mut batch: Vec<Report>, results: Vec<Result<T, ProposeError>>) -> UnrecordedReports {
     if batch.len() > 1 && matches!(results.first(), Some(Err(ProposeError::TooLarge))) {
         let second = batch.split_off(batch.len() / 2);

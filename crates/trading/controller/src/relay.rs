@@ -54,8 +54,8 @@ impl Controller {
         handle.adapter.relay(read).await.map_err(RelayError::Failed)
     }
 
-    /// Returns the balance events of an account until this node no longer leads. The first one is a gap, which means that
-    /// earlier events are missing.
+    /// Returns the balance events of an account until this node no longer leads. The first one is a gap,
+    /// which means that earlier events are missing.
     pub fn balance_events(
         &self,
         account: &AccountId,
@@ -71,7 +71,8 @@ impl Controller {
         Ok(stream::iter([BalanceEvent::Gap]).chain(events).take_until(deposed).boxed())
     }
 
-    /// Returns the term in which this node leads, and the account. Fails unless it leads, and has this gateway account.
+    /// Returns the term in which this node leads, and the account. Fails unless it leads, and has this
+    /// gateway account.
     fn relaying(&self, account: &AccountId) -> Result<(u64, Arc<AccountHandle>), RelayError> {
         let term = self.leader_term().ok_or(RelayError::NotLeader)?;
         match self.account(account) {
@@ -80,7 +81,8 @@ impl Controller {
         }
     }
 
-    /// Counts the strategies on the gateway accounts of a venue whose leases are held. They share the rate limit of relayed reads.
+    /// Counts the strategies on the gateway accounts of a venue whose leases are held. They share the rate
+    /// limit of relayed reads.
     fn running_strategies(&self, venue: &VenueId) -> u64 {
         let state = self.0.replica.local();
         let desk = &state.trading().configuration;

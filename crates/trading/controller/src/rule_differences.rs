@@ -18,7 +18,8 @@ pub(crate) struct MisnamedAsset<'a> {
     pub(crate) at_exchange: &'a Asset,
 }
 
-/// Returns a problem for each symbol with a misnamed asset, and a note for each symbol whose other rules differ.
+/// Returns a problem for each symbol with a misnamed asset, and a note for each symbol whose other rules
+/// differ.
 pub(crate) fn notes(venue: &Venue, rules: &Rules) -> Vec<Note> {
     let mut notes =
         notes_of_kind(NoteKind::AssetsDiffer, venue, |symbol, desk| asset_differences(symbol, desk, rules));
@@ -37,7 +38,8 @@ fn asset_differences(symbol: &Symbol, desk: &Instrument, rules: &Rules) -> Vec<S
     differences
 }
 
-/// Describes the other differences of a symbol; none while the exchange's rules of it are unknown or incomplete.
+/// Describes the other differences of a symbol; none while the exchange's rules of it are unknown or
+/// incomplete.
 fn rule_differences(symbol: &Symbol, desk: &Instrument, rules: &Rules) -> Vec<String> {
     match rules.get(symbol) {
         Some(Some(SymbolRules { unsupported: Some(reason), .. })) => vec![reason.clone()],
@@ -47,7 +49,8 @@ fn rule_differences(symbol: &Symbol, desk: &Instrument, rules: &Rules) -> Vec<St
     }
 }
 
-/// Returns the assets of a symbol that the desk names differently; none while the exchange's rules of it are unknown.
+/// Returns the assets of a symbol that the desk names differently; none while the exchange's rules of it are
+/// unknown.
 pub(crate) fn misnamed_assets<'a>(
     symbol: &Symbol,
     desk: &'a Instrument,
@@ -94,9 +97,11 @@ fn notes_of_kind<'a>(
     notes
 }
 
-/// Returns a tick or step that differs, and each other setting by which the desk allows more than the exchange.
+/// Returns a tick or step that differs, and each other setting by which the desk allows more than the
+/// exchange.
 ///
-/// A coarser tick or step counts too: it refuses a bot that rounds by the exchange's, and can leave a rest that no order sells.
+/// A coarser tick or step counts too: it refuses a bot that rounds by the exchange's, and can leave a rest
+/// that no order sells.
 fn setting_differences(desk: &Instrument, exchange: &Instrument) -> Vec<String> {
     let differs: fn(&Decimal, &Decimal) -> bool = Decimal::ne;
     let settings = [

@@ -1,7 +1,7 @@
 //! Reads the exchange's rules for the desk's symbols while this node leads.
 //!
-//! The rules show which symbols are halted, and where the desk differs from the exchange, such as in a tick. No order may wait for
-//! them, and after a failed read the last ones count.
+//! The rules show which symbols are halted, and where the desk differs from the exchange, such as in a tick.
+//! No order may wait for them, and after a failed read the last ones count.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;

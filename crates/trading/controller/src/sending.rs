@@ -1,7 +1,8 @@
-//! Sends the orders, cancels and replacements that the log has authorised to an exchange, and records the answers.
+//! Sends the orders, cancels and replacements that the log has authorised to an exchange, and records the
+//! answers.
 //!
-//! A new order must never be sent twice. If its outcome is unknown, that is recorded, and the reconciler queries the exchange.
-//! A cancel with an unknown outcome is authorised again while the order is open.
+//! A new order must never be sent twice. If its outcome is unknown, that is recorded, and the reconciler
+//! queries the exchange. A cancel with an unknown outcome is authorised again while the order is open.
 //!
 //! A request about one leg of an OCO list concerns both, so its outcome is recorded for both.
 //!
@@ -40,8 +41,9 @@ impl Controller {
         let controller = self.clone();
         (self.0.observer)(Step::Authorized);
 
-        // Each request is registered here, in the order of the log, because a cancel waits for the answer to its order.
-        // `unanswered` delays a planned hand-over, so a new order keeps it until the log has the exchange's answer.
+        // Each request is registered here, in the order of the log, because a cancel waits for the answer to
+        // its order. `unanswered` delays a planned hand-over, so a new order keeps it until the log has the
+        // exchange's answer.
         match answer {
             OrderAnswer::Authorized { order, .. } => {
                 let guard = self.0.placing.enter(self.with_other_leg(order));
@@ -177,7 +179,8 @@ impl Controller {
                 let log_keeps_reason = self.0.replica.local().level() >= level::RESOLUTIONS;
                 if log_keeps_reason { Fact::Withheld(Text::new(&reason.0)) } else { Fact::NotSent }
             }
-            // An event has shown the order, so the refusal is that of a copy, which a server on the route has sent.
+            // An event has shown the order, so the refusal is that of a copy, which a server on the route has
+            // sent.
             Outcome::Refused(_) if self.legs(order.id).iter().any(|leg| leg.venue.is_alive()) => return,
             Outcome::Refused(reason) => Fact::Refused(reason),
             Outcome::Unknown(cause) => {
@@ -206,7 +209,8 @@ impl Controller {
         })
     }
 
-    /// Sends a cancel, and records its outcome. `attempt` is the serial under which this cancel was authorised.
+    /// Sends a cancel, and records its outcome. `attempt` is the serial under which this cancel was
+    /// authorised.
     pub(crate) async fn cancel(&self, term: u64, id: OrderId, attempt: Serial, _guard: InFlightGuard) {
         // A cancel that overtook its order would find nothing to cancel.
         self.0.placing.answered(id).await;
@@ -223,7 +227,8 @@ impl Controller {
             return;
         }
 
-        // While the exchange throttles this address, one cancel goes first, and the others wait for its answer.
+        // While the exchange throttles this address, one cancel goes first, and the others wait for its
+        // answer.
         let breaker = &handle.exchange().breaker;
         let probe = breaker.cancels.wait_for_turn(|| self.leads_in(term) && breaker.is_throttled()).await;
 
@@ -259,8 +264,8 @@ impl Controller {
         }
     }
 
-    /// Replaces an order at the exchange with a new one. The old order is canceled even if the new one is rejected, unless the
-    /// replacement is conditional: valid only while the old order has no fills.
+    /// Replaces an order at the exchange with a new one. The old order is canceled even if the new one is
+    /// rejected, unless the replacement is conditional: valid only while the old order has no fills.
     async fn replace(&self, term: u64, old_id: OrderId, new_id: OrderId, guards: ReplaceGuards) {
         self.0.placing.answered(old_id).await;
 
@@ -289,8 +294,8 @@ impl Controller {
         self.record_health(handle, Call::Order, replaced.signal);
         drop(probe);
 
-        // The cancel of a conditional replacement is never sent alone. Its outcome comes first, because the log takes the cancel
-        // back when the new order fails.
+        // The cancel of a conditional replacement is never sent alone. Its outcome comes first, because the
+        // log takes the cancel back when the new order fails.
         if new.is_conditional() {
             if !matches!(replaced.cancel, Outcome::NotSent(_)) {
                 self.record_cancel(handle, &old, attempt, replaced.cancel).await;
@@ -314,7 +319,8 @@ impl Controller {
     }
 }
 
-/// Returns whether the cancel of a replacement must be sent again by itself, given its outcome and the signal of the request.
+/// Returns whether the cancel of a replacement must be sent again by itself, given its outcome and the signal
+/// of the request.
 fn needs_separate_cancel(cancel: &Outcome, signal: Signal) -> bool {
     match cancel {
         Outcome::NotSent(_) => true,
@@ -351,24 +357,26 @@ pub(crate) fn cluster_report(order: &Order, fact: Fact) -> Report {
     Report::of(order, ReportSource::Venue, fact)
 }
 
-/// Returns the names by which the exchange knows an order. An exchange that was reset gives its ids to new orders, so an id
-/// that may mean another order is left out.
+/// Returns the names by which the exchange knows an order. An exchange that was reset gives its ids to new
+/// orders, so an id that may mean another order is left out.
 pub(crate) fn order_ref(state: &State, order: &Order) -> OrderRef {
     names(state, order, !order.flags().forgotten)
 }
 
-/// Returns the names for a query. It keeps the id of a forgotten order, whose client order id an amendment may have changed:
-/// the time of creation in the answer shows whether the id still means this order.
+/// Returns the names for a query. It keeps the id of a forgotten order, whose client order id an amendment
+/// may have changed: the time of creation in the answer shows whether the id still means this order.
 pub(crate) fn queried_ref(state: &State, order: &Order) -> OrderRef {
     names(state, order, !order.flags().forgotten || order.venue.venue_ms.is_some())
 }
 
-/// Returns the ids by which a request names an order. Without `trusts_venue_id`, the exchange's id of the order is used only if it has no client order id.
+/// Returns the ids by which a request names an order. Without `trusts_venue_id`, the exchange's id of the
+/// order is used only if it has no client order id.
 fn names(state: &State, order: &Order, trusts_venue_id: bool) -> OrderRef {
     let client_order_id = state.client_order_id(order);
     let symbol = order.symbol().clone();
 
-    // Without a client order id, the exchange's id is the only name. Otherwise it is used only if it can mean no other order.
+    // Without a client order id, the exchange's id is the only name. Otherwise it is used only if it can mean
+    // no other order.
     let venue_order_id = order.venue_order_id().filter(|id| {
         let claims = state.orders().claiming(&(order.account().clone(), symbol.clone(), id.clone())).count();
         client_order_id.is_none() || (claims == 1 && trusts_venue_id)
@@ -380,7 +388,8 @@ fn names(state: &State, order: &Order, trusts_venue_id: bool) -> OrderRef {
     OrderRef { symbol, client_order_id, venue_order_id, venue_stop_id, is_stop }
 }
 
-/// Awaits the answer to an order. If it is slow, the exchange is probed at once: an order times out too late to report a silent one.
+/// Awaits the answer to an order. If it is slow, the exchange is probed at once: an order times out too late
+/// to report a silent one.
 pub(crate) async fn probe_if_slow<T>(handle: &AccountHandle, answer: impl Future<Output = T>) -> T {
     let mut answer = pin!(answer);
     if let Ok(answer) = timeout(ROUND_TRIP_MAX, &mut answer).await {

@@ -1,7 +1,7 @@
 //! One exchange, as all accounts of this node share it: its clock, its rate limit and its circuit breaker.
 //!
-//! A *probe* is the query for the exchange's time, which measures the clock. A new leader must send no other query before a probe is
-//! answered. The same holds after a pause or an outage.
+//! A *probe* is the query for the exchange's time, which measures the clock. A new leader must send no other
+//! query before a probe is answered. The same holds after a pause or an outage.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -65,7 +65,8 @@ impl SharedExchange {
         adapter.set_breaker(Arc::<CircuitBreaker>::downgrade(&self.breaker));
     }
 
-    /// Returns whether the adapter is for the market that the desk gives the venue. Otherwise its rules are those of other symbols.
+    /// Returns whether the adapter is for the market that the desk gives the venue. Otherwise its rules are
+    /// those of other symbols.
     pub(crate) fn has_market_of(&self, venue: &Venue) -> bool {
         match venue.kind.market() {
             Some(market) => market == self.adapter.market(),
@@ -87,7 +88,8 @@ impl SharedExchange {
         self.breaker.admit(purpose)
     }
 
-    /// Returns whether the exchange's clock was measured in this term. A new leader queries nothing else before.
+    /// Returns whether the exchange's clock was measured in this term. A new leader queries nothing else
+    /// before.
     pub(crate) fn is_clock_measured(&self, term: u64) -> bool {
         self.clock_term.load(Ordering::Relaxed) == term && self.adapter.now_ms().is_some()
     }
@@ -102,12 +104,14 @@ impl SharedExchange {
         self.clock_term.store(0, Ordering::Relaxed);
     }
 
-    /// Reserves the weight of queries in the rate limit; `None` if there is no room for them, or the clock is unknown.
+    /// Reserves the weight of queries in the rate limit; `None` if there is no room for them, or the clock is
+    /// unknown.
     pub(crate) fn reserve(&self, reads: &[ReadKind<'_>], priority: Priority) -> Option<Reservation<'_>> {
         self.budget.reserve(self.cost(reads), priority, self.adapter.now_ms()?, self.adapter.weight_budget())
     }
 
-    /// Reserves the weight of a read that is relayed for a strategy. `strategies` is the number of those that share the limit.
+    /// Reserves the weight of a read that is relayed for a strategy. `strategies` is the number of those that
+    /// share the limit.
     pub(crate) fn reserve_relayed(
         &self,
         cost: u32,
@@ -118,7 +122,8 @@ impl SharedExchange {
         self.budget.reserve_relayed(cost.into(), strategy, strategies, now_ms, self.adapter.weight_budget())
     }
 
-    /// Returns the shortest interval at which this many accounts can repeat these queries, and still leave room for others.
+    /// Returns the shortest interval at which this many accounts can repeat these queries, and still leave
+    /// room for others.
     pub(crate) fn shortest_interval(&self, reads: &[ReadKind<'_>], accounts: usize) -> Duration {
         let WeightBudget { weight_per_minute, window, .. } = self.adapter.weight_budget();
         let share = u64::from(weight_per_minute) * COMPARISON_LOAD_PERCENT / 100;

@@ -1,5 +1,6 @@
-//! Cancels orders and lists. The cluster repeats an authorised cancel by itself, so the port only waits for the exchange's evidence.
-//! Without that evidence a cancel never succeeds, and never reports its order as gone. The cancel of a leg cancels its whole list.
+//! Cancels orders and lists. The cluster repeats an authorised cancel by itself, so the port only waits for
+//! the exchange's evidence. Without that evidence a cancel never succeeds, and never reports its order as
+//! gone. The cancel of a leg cancels its whole list.
 //!
 //! A *group* is a single order, or both legs of an OCO list. The *view* is the port's copy of the strategy's
 //! orders, which can lag behind the log.
@@ -24,8 +25,8 @@ pub(crate) enum Canceling {
 }
 
 impl Port {
-    /// Cancels groups side by side, each given by the ids of its open orders. Returns those that are canceled. Fails if one of the
-    /// others may still be open.
+    /// Cancels groups side by side, each given by the ids of its open orders. Returns those that are
+    /// canceled. Fails if one of the others may still be open.
     pub(crate) async fn cancel_groups(
         self: &Arc<Self>,
         groups: &[Vec<u64>],
@@ -80,7 +81,8 @@ impl Port {
         }
     }
 
-    /// Waits until some orders of one group are closed, and returns the result of their cancel. After the deadline it is *unknown*.
+    /// Waits until some orders of one group are closed, and returns the result of their cancel. After the
+    /// deadline it is *unknown*.
     pub(crate) async fn await_cancel(
         self: &Arc<Self>,
         ids: &[u64],

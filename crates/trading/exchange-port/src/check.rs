@@ -1,6 +1,7 @@
 //! Test orders: the desk's own check of an order. It places nothing, and the log does not record it.
 //!
-//! The exchange is not asked. So an order that passes can still be refused there, for example for its balance.
+//! The exchange is not asked. So an order that passes can still be refused there, for example for its
+//! balance.
 //!
 //! The *desk* is the cluster's configuration of accounts, strategies and their limits.
 
@@ -20,7 +21,8 @@ impl Port {
     pub(crate) async fn test_order(&self, placement: &Placement) -> Result<(), Refusal> {
         self.require_order_options("order/test", placement.deadline).await?;
 
-        // The key is not recorded. Its own id keeps it apart from that of an order which the bot places at the same time.
+        // The key is not recorded. Its own id keeps it apart from that of an order which the bot places at
+        // the same time.
         let key = name::key(now_ms(), &random_order_id());
         let order = self.new_order(placement, key).await?;
 

@@ -1,7 +1,8 @@
-//! The port of a bot with state files: saves them before an order, and claims the unclaimed orders that a query shows.
+//! The port of a bot with state files: saves them before an order, and claims the unclaimed orders that a
+//! query shows.
 //!
-//! An order is *unclaimed* if an earlier bot has ended before its files held the order. Only an order's own grant can add it to
-//! those, so the port reads them once.
+//! An order is *unclaimed* if an earlier bot has ended before its files held the order. Only an order's own
+//! grant can add it to those, so the port reads them once.
 //!
 //! To *claim* an order is to record in the cluster that the bot knows of it. An *entry* adds to a position,
 //! and an *exit* reduces it.
@@ -52,7 +53,8 @@ impl Port {
         self.run_placement(placement, StateFiles::Saved, answer).await
     }
 
-    /// Saves the changes that the bot has committed, but waits only until the deadline. Returns the refusal for an entry otherwise.
+    /// Saves the changes that the bot has committed, but waits only until the deadline. Returns the refusal
+    /// for an entry otherwise.
     async fn save_files(&self, deadline: Instant) -> Result<(), Refusal> {
         let Some(saver) = &self.files else { return Ok(()) };
         let fault = match timeout_at(deadline, saver.save()).await {

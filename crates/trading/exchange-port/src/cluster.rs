@@ -1,7 +1,8 @@
-//! Reads of the cluster, each within the deadline of the bot's request, and the watch that keeps the view current.
+//! Reads of the cluster, each within the deadline of the bot's request, and the watch that keeps the view
+//! current.
 //!
-//! The view is the port's copy of the strategy's orders. On futures they include the external orders in its symbols. It must never get
-//! an order of another strategy or account.
+//! The view is the port's copy of the strategy's orders. On futures they include the external orders in its
+//! symbols. It must never get an order of another strategy or account.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,10 +65,11 @@ pub(crate) async fn configuration(client: &Client, deadline: Deadline) -> Result
 }
 
 impl Port {
-    /// Begins a watch of the strategy's orders, and reads the open ones into the view. Returns the watch, and the sequence number at
-    /// which it begins.
+    /// Begins a watch of the strategy's orders, and reads the open ones into the view. Returns the watch, and
+    /// the sequence number at which it begins.
     pub(crate) async fn load(self: &Arc<Self>) -> Result<(OrderWatch, u64), Error> {
-        // The watch begins before the orders are listed, so that no change falls between the two. This list serves only for its header.
+        // The watch begins before the orders are listed, so that no change falls between the two. This list
+        // serves only for its header.
         let newest = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
         let serial = self.list_page(&newest, Deadline::from_now()).await?.header.unwrap_or_default().serial;
         let request = v1::WatchOrdersRequest {
@@ -110,7 +112,8 @@ impl Port {
         }
     }
 
-    /// Passes all changes to the view, for as long as the port runs. If the cluster refuses to continue the watch, begins a new one.
+    /// Passes all changes to the view, for as long as the port runs. If the cluster refuses to continue the
+    /// watch, begins a new one.
     pub(crate) async fn follow_orders(self: Arc<Self>, mut watch: OrderWatch) {
         loop {
             match watch.message().await {
@@ -126,7 +129,8 @@ impl Port {
         }
     }
 
-    /// Brings the view up to date after a watch has ended, and returns the new watch. Retries until it succeeds.
+    /// Brings the view up to date after a watch has ended, and returns the new watch. Retries until it
+    /// succeeds.
     async fn reload(self: &Arc<Self>) -> OrderWatch {
         loop {
             match self.try_reload().await {
@@ -141,19 +145,21 @@ impl Port {
     async fn try_reload(self: &Arc<Self>) -> Result<OrderWatch, Error> {
         let (watch, _) = self.load().await?;
 
-        // An order that has closed between the two watches is in neither of them, and in no list of open orders.
+        // An order that has closed between the two watches is in neither of them, and in no list of open
+        // orders.
         for order in self.view.list(None, |order| !order.stage.is_closed()) {
             self.read_order(Which::OrderId(order.id), Deadline::from_now()).await?;
         }
         Ok(watch)
     }
 
-    /// Passes a version of an order to the view, if it is the strategy's own. Also cancels it if it is disowned, which means that
-    /// the cluster has it although the bot got a refusal, or no answer.
+    /// Passes a version of an order to the view, if it is the strategy's own. Also cancels it if it is
+    /// disowned, which means that the cluster has it although the bot got a refusal, or no answer.
     pub(crate) fn update_view(self: &Arc<Self>, order: v1::Order) {
         let Settings { account, strategy, .. } = &self.settings;
 
-        // An external order, such as a liquidation, has no strategy. On futures it counts for the owner of its symbol.
+        // An external order, such as a liquidation, has no strategy. On futures it counts for the owner of
+        // its symbol.
         let is_external_in_own_symbol =
             self.dialect.shows_external_orders && order.owner.as_ref() == Some(strategy);
         let is_own = order.account == *account && (order.strategy == *strategy || is_external_in_own_symbol);
@@ -180,8 +186,8 @@ impl Port {
         }
     }
 
-    /// Whether the log has an order as open without a pending cancel, as after a conditional replacement that has failed. False if
-    /// the cluster does not answer.
+    /// Whether the log has an order as open without a pending cancel, as after a conditional replacement that
+    /// has failed. False if the cluster does not answer.
     pub(crate) async fn is_open_without_cancel(&self, id: u64, deadline: Deadline) -> bool {
         let Ok(Some(order)) = self.get_order(Which::OrderId(id), deadline).await else { return false };
         matches!(order.status(), OrderStatus::Open | OrderStatus::PartiallyFilled)

@@ -57,7 +57,8 @@ impl Port {
         self.last_desk()
     }
 
-    /// Keeps the desk current while a bot listens to events, which show only the symbols that its strategy owns.
+    /// Keeps the desk current while a bot listens to events, which show only the symbols that its strategy
+    /// owns.
     pub(crate) async fn follow_desk(self: Arc<Self>) {
         loop {
             sleep(DESK_INTERVAL).await;

@@ -1,7 +1,8 @@
-//! A *dialect*: all that differs between the APIs of two markets. The account's market selects one when the port starts.
+//! A *dialect*: all that differs between the APIs of two markets. The account's market selects one when the
+//! port starts.
 //!
-//! Each dialect has a folder with its routes, its parameters and its JSON. Keys, the view of the log, placements, cancels and failover
-//! are common to all.
+//! Each dialect has a folder with its routes, its parameters and its JSON. Keys, the view of the log,
+//! placements, cancels and failover are common to all.
 
 use std::sync::Arc;
 
@@ -58,8 +59,8 @@ pub(crate) struct Dialect {
     pub(crate) tighten: fn(&mut Value, &Instrument),
 }
 
-/// Returns the events that lead to the newest versions of a group. It gets the version that the bot has seen of each order, if any, and
-/// the bot's id of its cancel.
+/// Returns the events that lead to the newest versions of a group. It gets the version that the bot has seen
+/// of each order, if any, and the bot's id of its cancel.
 pub(crate) type OrderEvents = fn(&Group, &[Option<Arc<Order>>], Option<&str>) -> Vec<Value>;
 
 /// The other hosts of one network of the exchange. An unknown host is assumed to serve everything.
@@ -67,7 +68,8 @@ pub(crate) struct Hosts {
     /// The end of the host of the dialect's REST API.
     pub(crate) api_suffix: &'static str,
     pub(crate) streams: &'static str,
-    /// The hosts of the other markets, each after the beginning of its paths. ccxt loads the symbols of all markets.
+    /// The hosts of the other markets, each after the beginning of its paths. ccxt loads the symbols of all
+    /// markets.
     pub(crate) markets: [(&'static str, &'static str); 2],
 }
 

@@ -1,5 +1,6 @@
-//! *Disowned* orders: the cluster may have them, although the bot does not know of them. Either their commit was unknown and the bot got
-//! no answer, or the bot got a refusal while a node that hung still has a copy of the request.
+//! *Disowned* orders: the cluster may have them, although the bot does not know of them. Either their commit
+//! was unknown and the bot got no answer, or the bot got a refusal while a node that hung still has a copy of
+//! the request.
 //!
 //! No bot manages such an order, so the port cancels it as soon as it sees it.
 
@@ -34,7 +35,8 @@ impl Disowned {
 }
 
 impl Port {
-    /// Waits until the cluster answers whether it has an order whose commit was unknown. If it has, the order is canceled.
+    /// Waits until the cluster answers whether it has an order whose commit was unknown. If it has, the order
+    /// is canceled.
     pub(crate) async fn resolve_unknown_commit(self: &Arc<Self>, placement: &Placement, key_ms: i64) {
         // Once the key is disowned, reading the order cancels it.
         self.disowned.insert(placement, key_ms);

@@ -1,8 +1,8 @@
-//! The user data stream, which is Binance's name for the events of a bot's orders and balances. Each subscription has a queue of
-//! them. The stream does not depend on the cluster, so a failover never ends it.
+//! The user data stream, which is Binance's name for the events of a bot's orders and balances. Each
+//! subscription has a queue of them. The stream does not depend on the cluster, so a failover never ends it.
 //!
-//! When the last subscription ends, its queue is *parked*: it stays and fills, and the next subscription begins with it. So a bot that
-//! reconnects gets the events that it has missed.
+//! When the last subscription ends, its queue is *parked*: it stays and fills, and the next subscription
+//! begins with it. So a bot that reconnects gets the events that it has missed.
 
 use std::sync::Arc;
 

@@ -1,6 +1,8 @@
-//! The parameter `filter` of a subscription to the user data stream: the values that an event must have in some of its fields.
+//! The parameter `filter` of a subscription to the user data stream: the values that an event must have in
+//! some of its fields.
 //!
-//! A list concerns only the events that have its field. So a list of symbols holds back no change of a balance.
+//! A list concerns only the events that have its field. So a list of symbols holds back no change of a
+//! balance.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +25,8 @@ const EXECUTION_TYPES: [&str; 7] =
 pub(crate) struct Filter(BTreeMap<String, Vec<String>>);
 
 impl Filter {
-    /// Parses the filter of a request, if it has one. Refuses one that could only be a mistake, because it would hide all fills.
+    /// Parses the filter of a request, if it has one. Refuses one that could only be a mistake, because it
+    /// would hide all fills.
     pub(crate) fn parse(params: &Params) -> Result<Self, Refusal> {
         let Some(text) = params.text("filter")? else { return Ok(Self::default()) };
         let filter = Self(serde_json::from_str(text).map_err(|_| Refusal::invalid("filter"))?);

@@ -1,7 +1,9 @@
-//! A *group*: a single order, or both legs of a list. The bot places a group, learns of it, and cancels it as a whole.
+//! A *group*: a single order, or both legs of a list. The bot places a group, learns of it, and cancels it as
+//! a whole.
 //!
-//! The only kind of list is OCO, "one cancels the other": a *stop* leg that limits a loss, and a *target* leg that takes a profit. The log
-//! has each leg as an order of its own. The id of a list is that of its stop leg.
+//! The only kind of list is OCO, "one cancels the other": a *stop* leg that limits a loss, and a *target* leg
+//! that takes a profit. The log has each leg as an order of its own. The id of a list is that of its stop
+//! leg.
 
 use std::sync::Arc;
 

@@ -1,6 +1,8 @@
-//! The API key with which the bot signs its requests, and the check of those requests, with Binance's rules and errors.
+//! The API key with which the bot signs its requests, and the check of those requests, with Binance's rules
+//! and errors.
 //!
-//! The key is random, new at each grant of the lease, and valid only at this port. It is never a key of the exchange.
+//! The key is random, new at each grant of the lease, and valid only at this port. It is never a key of the
+//! exchange.
 
 use hmac::{Hmac, KeyInit, Mac};
 use rand::distr::{Alphanumeric, SampleString};
@@ -53,7 +55,8 @@ impl Key {
         }
     }
 
-    /// Checks the API key, the timestamp and the signature of a request. Returns the milliseconds that are left of its `recvWindow`.
+    /// Checks the API key, the timestamp and the signature of a request. Returns the milliseconds that are
+    /// left of its `recvWindow`.
     pub(crate) fn check(&self, proof: &Proof<'_>, params: &Params, now_ms: i64) -> Result<u64, Refusal> {
         self.check_api_key(proof)?;
         let left_ms = window_left_ms(params, now_ms)?;
@@ -75,7 +78,8 @@ impl Key {
     }
 }
 
-/// Returns the time that is left of a request's `recvWindow`: the period after its `timestamp` in which it is valid.
+/// Returns the time that is left of a request's `recvWindow`: the period after its `timestamp` in which it is
+/// valid.
 fn window_left_ms(params: &Params, now_ms: i64) -> Result<u64, Refusal> {
     let timestamp_ms = params.time_ms("timestamp")?.ok_or_else(|| Refusal::missing("timestamp"))?;
 

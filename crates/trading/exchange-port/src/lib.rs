@@ -1,10 +1,13 @@
-//! The exchange port: serves Binance's API to one unmodified bot, and turns its orders into commands of the cluster.
+//! The exchange port: serves Binance's API to one unmodified bot, and turns its orders into commands of the
+//! cluster.
 //!
-//! A port lives for one grant of the bot's lease. Every command carries the fencing token: the cluster fences, not the port. The port
-//! stores nothing, and has no key of the exchange. `docs/exchange-port.md` is its manual.
+//! A port lives for one grant of the bot's lease. Every command carries the fencing token: the cluster
+//! fences, not the port. The port stores nothing, and has no key of the exchange. `docs/exchange-port.md` is
+//! its manual.
 //!
 //! Invariants:
-//! - An error in answer to an order means that the order is not placed. If that is not certain, the answer is `NEW`, or there is none.
+//! - An error in answer to an order means that the order is not placed. If that is not certain, the answer is
+//!   `NEW`, or there is none.
 //! - A cancel succeeds, or reports its order as gone, only on the exchange's evidence.
 //! - A request that is not in the table of routes is never forwarded.
 //!

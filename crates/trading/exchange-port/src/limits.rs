@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-/// Longest time for which a request waits for a leader or for reconciliation. A failover takes about a second.
+/// Longest time for which a request waits for a leader or for reconciliation. A failover takes about a
+/// second.
 pub(crate) const RETRY_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Time after which every request is answered, or given up. ccxt waits for 10 s.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// Time for which the cluster holds an order that it cannot authorise yet. It outlasts the last attempt, and ends before the cluster
-/// forgets the request ids of the attempts.
+/// Time for which the cluster holds an order that it cannot authorise yet. It outlasts the last attempt, and
+/// ends before the cluster forgets the request ids of the attempts.
 pub(crate) const HOLD_MS: u64 = 15_000;
 
 /// Pause before an order is repeated while its account is being reconciled.
@@ -30,7 +31,8 @@ pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time for which an exit waits for the state files to be saved. An entry waits until its retry deadline.
 pub(crate) const EXIT_SAVE_WAIT: Duration = Duration::from_millis(250);
 
-/// Time for which Freqtrade's stop waits for the proof that its position is gone. Without the proof it is placed.
+/// Time for which Freqtrade's stop waits for the proof that its position is gone. Without the proof it is
+/// placed.
 pub(crate) const POSITION_WAIT: Duration = Duration::from_secs(1);
 
 /// Time for which a read waits for the desk's present rules and settings. A failover takes about as long.
@@ -39,7 +41,8 @@ pub(crate) const DESK_WAIT: Duration = Duration::from_secs(1);
 /// Interval at which the port of a futures account reads which symbols its strategy owns.
 pub(crate) const DESK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Time to read the desk and the open orders after a grant. A holder that cannot start must let its standby try.
+/// Time to read the desk and the open orders after a grant. A holder that cannot start must let its standby
+/// try.
 pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Binance's default and maximum of `recvWindow`, and how far a timestamp may be ahead of the clock.
@@ -62,7 +65,8 @@ pub(crate) const IDLE_MAX: Duration = Duration::from_secs(600);
 /// Unanswered requests on one WebSocket connection. Further ones are not read.
 pub(crate) const SOCKET_REQUESTS_MAX: usize = 256;
 
-/// Messages of a market stream that are written to the bot at once, if so many have arrived. It saves a system call for each.
+/// Messages of a market stream that are written to the bot at once, if so many have arrived. It saves a
+/// system call for each.
 pub(crate) const MARKET_BATCH_MAX: usize = 64;
 
 /// Orders that have no answer yet; a list counts with its three ids. Binance takes 100 in 10 s.
@@ -77,7 +81,8 @@ pub(crate) const CLOSED_KEPT_MAX: usize = 10_000;
 /// The newest orders of a symbol that a list or a query by client order id searches in the log.
 pub(crate) const SEARCHED_ORDERS_MAX: usize = 10_000;
 
-/// Difference between the clocks of the exchange, the leader and this machine that a search by time allows for.
+/// Difference between the clocks of the exchange, the leader and this machine that a search by time allows
+/// for.
 pub(crate) const CLOCK_DIFFERENCE_MS_MAX: i64 = 60_000;
 
 /// Events that wait for a bot that is slow or disconnected, about 700 bytes each.
@@ -94,8 +99,8 @@ pub(crate) const QUOTED_CHARS_MAX: usize = 80;
 pub(crate) const PAUSE_DEFAULT: Duration = Duration::from_secs(60);
 pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);
 
-/// Request weight of the address at which market data pauses, of Binance's 6,000 a minute on Spot and 2,400 on futures. A node at the
-/// same address needs the rest.
+/// Request weight of the address at which market data pauses, of Binance's 6,000 a minute on Spot and 2,400
+/// on futures. A node at the same address needs the rest.
 pub(crate) const SPOT_PUBLIC_WEIGHT_MAX: u32 = 4_500;
 pub(crate) const USDM_PUBLIC_WEIGHT_MAX: u32 = 1_800;
 

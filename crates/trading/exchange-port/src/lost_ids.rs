@@ -1,7 +1,8 @@
 //! Queries and cancels an order under an id that a restore has taken from the log.
 //!
-//! The bot's records can be newer than the backup. The cluster has found such an order at the exchange, and has given it a new id.
-//! Its client order id there still contains the old one. On Spot it belongs to no strategy, so it is read from the log, not the view.
+//! The bot's records can be newer than the backup. The cluster has found such an order at the exchange, and
+//! has given it a new id. Its client order id there still contains the old one. On Spot it belongs to no
+//! strategy, so it is read from the log, not the view.
 
 use std::sync::Arc;
 
@@ -53,7 +54,8 @@ impl Port {
         Ok(forms.filter_map(Restored::from_api).find(|restored| selector.selects(&restored.order)))
     }
 
-    /// Cancels the restored order that had the selector's id, and returns it once the exchange has confirmed that.
+    /// Cancels the restored order that had the selector's id, and returns it once the exchange has confirmed
+    /// that.
     pub(crate) async fn cancel_restored(
         &self,
         selector: &Selector<'_>,

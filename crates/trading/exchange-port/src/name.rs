@@ -1,7 +1,7 @@
 //! The bot's own ids of its orders and lists, and the idempotency keys that the port makes of them.
 //!
-//! A key is a timestamp, a hyphen, and the client order id. The timestamp lets the bot use an id again, as at Binance: after its order has
-//! closed, and at once in another symbol.
+//! A key is a timestamp, a hyphen, and the client order id. The timestamp lets the bot use an id again, as at
+//! Binance: after its order has closed, and at once in another symbol.
 
 use std::collections::HashMap;
 
@@ -58,8 +58,8 @@ pub(crate) fn key(time_ms: i64, client_id: &str) -> String {
 
 /// Returns a client order id for an external order: the log does not keep the exchange's.
 ///
-/// A forced order does not get Binance's `autoclose-`: NautilusTrader 1 books such an order as a new position, and keeps the one that
-/// it has closed.
+/// A forced order does not get Binance's `autoclose-`: NautilusTrader 1 books such an order as a new
+/// position, and keeps the one that it has closed.
 pub(crate) fn of_external(id: u64, forced: ForcedCause) -> String {
     let origin = match forced {
         ForcedCause::Liquidation => "liquidation",

@@ -1,7 +1,8 @@
-//! An order of the log, as a bot can understand it. Bots have no status *unknown*, so every order that may rest at the exchange is open.
+//! An order of the log, as a bot can understand it. Bots have no status *unknown*, so every order that may
+//! rest at the exchange is open.
 //!
-//! The executed quantity is always the sum of the fills. While fills are missing the order stays open, because a bot computes its
-//! price and its fees when the order closes, and never again.
+//! The executed quantity is always the sum of the fills. While fills are missing the order stays open,
+//! because a bot computes its price and its fees when the order closes, and never again.
 //!
 //! An *external* order was placed without the cluster. A *flatten* is an operator's command that closes
 //! positions. A *version* is an order as of one change.
@@ -20,7 +21,8 @@ pub(crate) const NO_TRADE: i64 = -1;
 #[derive(Clone, Debug)]
 pub(crate) struct Order {
     pub(crate) id: u64,
-    /// The idempotency key: a timestamp, a hyphen, and the bot's client order id. An external order has a made-up id here.
+    /// The idempotency key: a timestamp, a hyphen, and the bot's client order id. An external order has a
+    /// made-up id here.
     pub(crate) key: String,
     /// The sequence number of its last change.
     pub(crate) serial: u64,
@@ -30,7 +32,8 @@ pub(crate) struct Order {
     pub(crate) stage: Stage,
     /// Whether it was placed without the cluster, by hand or by the exchange.
     pub(crate) is_external: bool,
-    /// Whether it is external only because the cluster was restored from an earlier backup. The lease covers it.
+    /// Whether it is external only because the cluster was restored from an earlier backup. The lease covers
+    /// it.
     pub(crate) is_restored: bool,
     /// Whether a flatten has placed it.
     pub(crate) is_closing: bool,
@@ -82,7 +85,8 @@ pub(crate) struct Fill {
     pub(crate) trade_id: i64,
     pub(crate) quantity: Decimal,
     pub(crate) price: Decimal,
-    /// Its value in the quote asset, as the exchange has rounded it. `None` until the exchange has reported it.
+    /// Its value in the quote asset, as the exchange has rounded it. `None` until the exchange has reported
+    /// it.
     reported_quote: Option<Decimal>,
     pub(crate) commission: Decimal,
     pub(crate) commission_asset: Option<String>,
@@ -99,8 +103,9 @@ pub(crate) struct Executed {
 }
 
 impl Order {
-    /// Converts an order of the cluster's API. Returns `None` for the abridged orders in the replies to writes, and for an external
-    /// stop before its trigger. A restored stop is the bot's own, and is shown if the log has its trigger price.
+    /// Converts an order of the cluster's API. Returns `None` for the abridged orders in the replies to
+    /// writes, and for an external stop before its trigger. A restored stop is the bot's own, and is shown if
+    /// the log has its trigger price.
     pub(crate) fn from_api(order: v1::Order) -> Option<Self> {
         if has_flag(&order, "fills_omitted") && order.fills.is_empty() {
             return None;
@@ -140,12 +145,13 @@ impl Order {
             other_id,
         });
 
-        // A stop that closes the position gets its quantity at its trigger, and the log learns it only from the fills. So its trigger
-        // and its fills show when it has closed, a moment later.
+        // A stop that closes the position gets its quantity at its trigger, and the log learns it only from
+        // the fills. So its trigger and its fills show when it has closed, a moment later.
         let is_quantity_known = !order.close_position || stage.is_closed();
         let fills = if is_quantity_known { fills(&order, stage) } else { Vec::new() };
 
-        // A stop has the id of an order only after its trigger. The order of an external stop is an external order of its own.
+        // A stop has the id of an order only after its trigger. The order of an external stop is an external
+        // order of its own.
         let has_order = order.venue_order_id.is_some() || !fills.is_empty();
         let has_triggered = terms.has_trigger() && has_order && is_quantity_known;
 
@@ -177,7 +183,8 @@ impl Order {
         name::client_id(&self.key)
     }
 
-    /// Returns the names by which the bot finds the order: its own, also as that of a stop, and for a stop leg that of its list.
+    /// Returns the names by which the bot finds the order: its own, also as that of a stop, and for a stop
+    /// leg that of its list.
     pub(crate) fn names(&self) -> Vec<Name> {
         let mut names = vec![Name::order(&self.terms.symbol, self.client_id())];
         if self.terms.has_trigger() {
@@ -196,7 +203,8 @@ impl Order {
 
     /// Returns Binance's word for the cause of an expiry, if the exchange has given one.
     pub(crate) fn expiry_reason(&self) -> Option<&str> {
-        // Only the exchange's words are in capitals. The log also keeps one of its statuses here, which is no cause.
+        // Only the exchange's words are in capitals. The log also keeps one of its statuses here, which is no
+        // cause.
         let is_word = self.reason.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_');
         let is_cause = is_word && !matches!(self.reason.as_str(), "" | "EXPIRED_IN_MATCH");
         (self.stage == Stage::Expired && is_cause).then_some(&self.reason)
@@ -207,7 +215,8 @@ impl Order {
         Executed::sum_of(&self.fills)
     }
 
-    /// Returns the fills that an earlier version lacks, each with Binance's word for the order's status after it.
+    /// Returns the fills that an earlier version lacks, each with Binance's word for the order's status after
+    /// it.
     pub(crate) fn fills_since(&self, earlier: Option<&Self>) -> Vec<(&Fill, &'static str)> {
         let earlier_fills = earlier.iter().flat_map(|earlier| &earlier.fills);
         let known_trades: HashSet<i64> = earlier_fills.map(|fill| fill.trade_id).collect();
@@ -312,13 +321,15 @@ fn fills(order: &v1::Order, stage: Stage) -> Vec<Fill> {
     let mut fills: Vec<Fill> = valid.map(|fill| Fill::from_api(fill, order.updated_at_ms)).collect();
     fills.sort_by_key(|fill| fill.trade_id);
 
-    // The last fill tells the bot that the order is filled. While an amendment is pending, the log cannot know that yet.
+    // The last fill tells the bot that the order is filled. While an amendment is pending, the log cannot
+    // know that yet.
     let is_amending = order.amendment.as_ref().is_some_and(|last| !has_outcome(last));
     if is_amending && !stage.is_closed() && Executed::sum_of(&fills).quantity >= decimal(&order.quantity) {
         fills.pop();
     }
 
-    // The bot's executed quantity is the sum of the fills. If a closed order has executed more, one made-up fill carries the rest.
+    // The bot's executed quantity is the sum of the fills. If a closed order has executed more, one made-up
+    // fill carries the rest.
     let unlisted = decimal(&order.filled_quantity) - Executed::sum_of(&fills).quantity;
     if stage.is_closed() && unlisted > Decimal::ZERO {
         let price = order.average_price.as_deref().or(order.price.as_deref());

@@ -1,5 +1,5 @@
-//! The parameters of a request, from a query string and a form, or from the JSON of the WebSocket API. A malformed one is refused
-//! with Binance's error.
+//! The parameters of a request, from a query string and a form, or from the JSON of the WebSocket API. A
+//! malformed one is refused with Binance's error.
 
 use std::collections::BTreeMap;
 
@@ -128,8 +128,8 @@ impl Params {
     }
 }
 
-/// Returns the value of a WebSocket parameter as its signature covers it. A string loses its quotes, and an object has its keys sorted
-/// and no whitespace. Numbers and lists stay as they were written.
+/// Returns the value of a WebSocket parameter as its signature covers it. A string loses its quotes, and an
+/// object has its keys sorted and no whitespace. Numbers and lists stay as they were written.
 fn signed_text(value: &RawValue) -> String {
     if let Ok(object) = serde_json::from_str::<BTreeMap<String, Value>>(value.get()) {
         return Value::from_iter(object).to_string();

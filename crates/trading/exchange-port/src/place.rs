@@ -1,5 +1,5 @@
-//! Places orders and lists. Each placement runs to its answer in a task of its own, so that a bot that disconnects does not
-//! interrupt it.
+//! Places orders and lists. Each placement runs to its answer in a task of its own, so that a bot that
+//! disconnects does not interrupt it.
 //!
 //! ```text
 //! the symbol's lock ─▶ Submit ─┬─ authorised ─▶ the exchange's answer; `NEW` after 8 s without one
@@ -9,11 +9,12 @@
 //!                              └─ unknown after 8 s ─▶ no answer; canceled if it exists
 //! ```
 //!
-//! The orders of a symbol are authorised one after the other. So they keep their order of arrival through a failover, and none
-//! follows an order whose commit is unknown.
+//! The orders of a symbol are authorised one after the other. So they keep their order of arrival through a
+//! failover, and none follows an order whose commit is unknown.
 //!
-//! The cluster *holds* an order that it cannot authorise yet, and checks it again when it is submitted again. A *disowned* order is
-//! one that the port cancels if it ever appears. The bot must never get an error for an order that may be at the exchange.
+//! The cluster *holds* an order that it cannot authorise yet, and checks it again when it is submitted again.
+//! A *disowned* order is one that the port cancels if it ever appears. The bot must never get an error for an
+//! order that may be at the exchange.
 
 use std::collections::HashMap;
 use std::iter::once;
@@ -126,17 +127,19 @@ impl Placements {
 }
 
 impl Port {
-    /// Places an order or a list, unless one of its names is in use. A request with the same terms is then a retry, and gets the earlier
-    /// answer. One with other terms is refused.
+    /// Places an order or a list, unless one of its names is in use. A request with the same terms is then a
+    /// retry, and gets the earlier answer. One with other terms is refused.
     pub(crate) async fn place(self: &Arc<Self>, placement: Placement) -> Outcome {
         let outcome = self.outcome_of(placement).await;
 
-        // The answer counts as delivered here: if the bot had disconnected, this future would have been dropped.
+        // The answer counts as delivered here: if the bot had disconnected, this future would have been
+        // dropped.
         self.note_delivered(std::slice::from_ref(&outcome)).await;
         outcome
     }
 
-    /// Notes that the bot gets these answers, all or none. The names of an order are then free as soon as that is closed.
+    /// Notes that the bot gets these answers, all or none. The names of an order are then free as soon as
+    /// that is closed.
     pub(crate) async fn note_delivered(&self, outcomes: &[Outcome]) {
         let accepted = outcomes.iter().filter_map(|outcome| match outcome {
             Outcome::Accepted(group) => Some(group),
@@ -152,7 +155,8 @@ impl Port {
         groups.into_iter().for_each(|group| self.view.note_delivered(group));
     }
 
-    /// Places an order as [`Self::place`] does, for a caller that does not know yet whether the bot gets the answer.
+    /// Places an order as [`Self::place`] does, for a caller that does not know yet whether the bot gets the
+    /// answer.
     pub(crate) async fn outcome_of(self: &Arc<Self>, placement: Placement) -> Outcome {
         let names = placement.names();
         let terms = placement.terms();
@@ -201,7 +205,8 @@ impl Port {
         Ok(running)
     }
 
-    /// Takes a placement to its outcome. An unknown outcome is also sent to `answer`, long before this function may return.
+    /// Takes a placement to its outcome. An unknown outcome is also sent to `answer`, long before this
+    /// function may return.
     pub(crate) async fn run_placement(
         self: &Arc<Self>,
         placement: &Placement,
@@ -219,7 +224,8 @@ impl Port {
         let key_ms = self.placements.key_times.next(&client_ids, now_ms());
         let key = order.key(key_ms);
 
-        // The events of a replacement must follow the cancel of the old order. Those of an order by amount need its final quantity.
+        // The events of a replacement must follow the cancel of the old order. Those of an order by amount
+        // need its final quantity.
         if placement.replaced().is_some() || order.terms.quote_quantity.is_some() {
             self.view.defer(&key);
         }
@@ -252,7 +258,8 @@ impl Port {
         outcome
     }
 
-    /// Withdraws what the attempts have left of a refused order: an error promises the bot that the order is never placed.
+    /// Withdraws what the attempts have left of a refused order: an error promises the bot that the order is
+    /// never placed.
     async fn withdraw(&self, placement: &Placement, key_ms: i64, attempts: &Attempts) {
         if let Some(id) = attempts.held {
             // A hold also expires by itself, so the cancel does not wait for a leader, and may fail.
@@ -264,7 +271,8 @@ impl Port {
         }
     }
 
-    /// Has the cluster authorise a placement. A refused buy that names an amount to spend is tried again with a quantity.
+    /// Has the cluster authorise a placement. A refused buy that names an amount to spend is tried again with
+    /// a quantity.
     async fn authorize(
         self: &Arc<Self>,
         placement: &Placement,
@@ -285,7 +293,8 @@ impl Port {
         self.submit_until_reconciled(&converted, placement, key_ms, attempts).await
     }
 
-    /// Submits an order to the cluster, and repeats that until the retry deadline while its account is being reconciled.
+    /// Submits an order to the cluster, and repeats that until the retry deadline while its account is being
+    /// reconciled.
     async fn submit_until_reconciled(
         self: &Arc<Self>,
         order: &v1::NewOrder,
@@ -331,7 +340,8 @@ impl Port {
         }
     }
 
-    /// Looks for an order whose submission got no answer. The watch of the strategy's orders may have delivered it all the same.
+    /// Looks for an order whose submission got no answer. The watch of the strategy's orders may have
+    /// delivered it all the same.
     fn commit_in_view(&self, placement: &Placement, key: &str) -> Commit {
         let order = self.view.by_key(&placement.order.name(), key);
         match order.filter(|order| self.view.group(order.id).is_some()) {
@@ -343,8 +353,8 @@ impl Port {
 
     /// Translates the refusal of a replacement for the state of the old order.
     ///
-    /// The cluster has one reason for an order that is closed, unconfirmed or being canceled. The bot may take only the first as gone,
-    /// so the order is read again.
+    /// The cluster has one reason for an order that is closed, unconfirmed or being canceled. The bot may
+    /// take only the first as gone, so the order is read again.
     async fn refusal_of_replacement(self: &Arc<Self>, placement: &Placement, error: Error) -> Refusal {
         let old = Which::OrderId(placement.replaced().unwrap_or_default());
         let _ = self.read_group(old, placement.deadline).await;
@@ -374,7 +384,8 @@ impl Port {
     ) -> Result<Submitted, Error> {
         let Placement { kind, deadline, .. } = placement;
 
-        // All nodes get the attempt under one request id. The key alone is not enough, because a denied order leaves it free.
+        // All nodes get the attempt under one request id. The key alone is not enough, because a denied order
+        // leaves it free.
         let request_id = request_id();
         let times_sent = AtomicUsize::new(0);
 
@@ -411,7 +422,8 @@ impl Port {
         answer
     }
 
-    /// Builds the order or the stop leg for the cluster: the bot's terms, under the port's names and fencing token.
+    /// Builds the order or the stop leg for the cluster: the bot's terms, under the port's names and fencing
+    /// token.
     pub(crate) async fn new_order(
         &self,
         placement: &Placement,
@@ -464,14 +476,16 @@ impl Port {
 
     /// Waits for the exchange's answer to an authorised order or list, until the deadline of the request.
     async fn await_exchange(self: &Arc<Self>, id: u64, placement: &Placement) -> Outcome {
-        // Binance answers a market, IOC or FOK order with its final status, so such an order must close first.
+        // Binance answers a market, IOC or FOK order with its final status, so such an order must close
+        // first.
         let is_answered = |order: &Arc<Order>| {
             order.stage.is_closed() || (order.stage == Stage::Open && !order.terms.is_immediate())
         };
         let limit = placement.deadline.limit;
         let group = self.wait_for(id, limit, |group| group.orders().iter().all(is_answered)).await;
 
-        // A bot that keeps its orders by client order id would take a later `CANCELED` for that of the new order.
+        // A bot that keeps its orders by client order id would take a later `CANCELED` for that of the new
+        // order.
         if let Some(old) = placement.replaced()
             && group.is_some_and(|group| group.first().stage.is_placed())
         {
@@ -480,7 +494,8 @@ impl Port {
         self.decide_outcome(id, placement)
     }
 
-    /// Decides the answer to an authorised order or list, and makes it visible to the bot unless that answer is an error.
+    /// Decides the answer to an authorised order or list, and makes it visible to the bot unless that answer
+    /// is an error.
     fn decide_outcome(&self, id: u64, placement: &Placement) -> Outcome {
         // An order that the bot has seen as `NEW` cannot fail any more: it expires.
         if let Some(group) = self.view.reveal(id, placement.terms()) {
@@ -504,8 +519,8 @@ impl Port {
     }
 }
 
-/// Whether a refused order should be tried again before the bot gets an answer. Only reconciliation is worth waiting for: it follows
-/// each failover, and ends by itself.
+/// Whether a refused order should be tried again before the bot gets an answer. Only reconciliation is worth
+/// waiting for: it follows each failover, and ends by itself.
 pub(crate) fn is_worth_waiting(denials: &[v1::Denial], deadline: Deadline) -> bool {
     let is_only_unreconciled = denials.iter().all(|denial| denial.reason == Reason::Unreconciled.name());
     !denials.is_empty()

@@ -1,10 +1,12 @@
-//! The environment variables that give a bot the address and the key of its port. A *preset* adds the variables of one known bot.
+//! The environment variables that give a bot the address and the key of its port. A *preset* adds the
+//! variables of one known bot.
 
 use std::net::SocketAddr;
 
 use crate::dialect::Dialect;
 
-/// The entries of ccxt's `urls.api` for Binance, each with its path. All of them lead to the port, which names those that it refuses.
+/// The entries of ccxt's `urls.api` for Binance, each with its path. All of them lead to the port, which
+/// names those that it refuses.
 const CCXT_URLS: [(&str, &str); 22] = [
     ("public", "api/v3"),
     ("private", "api/v3"),

@@ -1,8 +1,9 @@
 //! Market data. It goes from the bot's machine to the exchange, never through a node, and without a key.
 //!
-//! Bots do not back off, and the machine may share its address with the nodes. So nothing is sent during a ban that the log has,
-//! during a pause that the exchange has demanded of this port, or when the address has used most of its request weight.
-//! *Request weight* is the unit of Binance's rate limit, which it counts for each IP address and minute.
+//! Bots do not back off, and the machine may share its address with the nodes. So nothing is sent during a
+//! ban that the log has, during a pause that the exchange has demanded of this port, or when the address has
+//! used most of its request weight. *Request weight* is the unit of Binance's rate limit, which it counts for
+//! each IP address and minute.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -89,7 +90,8 @@ impl Exchange {
         }
     }
 
-    /// Sends a GET request unless market data is paused, and returns the exchange's answer, which may be an error.
+    /// Sends a GET request unless market data is paused, and returns the exchange's answer, which may be an
+    /// error.
     ///
     /// `accepts_gzip` allows a compressed answer: the rules of all symbols take many megabytes without it.
     pub(crate) async fn read<'a>(
@@ -153,7 +155,8 @@ impl Exchange {
         }
     }
 
-    /// Refuses a request during a pause, with the status that has begun the pause and the time that is left of it.
+    /// Refuses a request during a pause, with the status that has begun the pause and the time that is left
+    /// of it.
     fn check_not_paused(&self) -> Result<(), Refusal> {
         match self.pause.lock().filter(|(until, _)| *until > Instant::now()) {
             Some((until, status)) => {
@@ -198,7 +201,8 @@ impl Port {
         }
     }
 
-    /// Probes the exchange while this machine does not reach it. The bot sleeps after an error, and would not notice its return.
+    /// Probes the exchange while this machine does not reach it. The bot sleeps after an error, and would not
+    /// notice its return.
     pub(crate) async fn follow_route(self: Arc<Self>) {
         loop {
             sleep(BACKGROUND_PAUSE).await;
@@ -208,7 +212,8 @@ impl Port {
         }
     }
 
-    /// Reads the circuit breaker of the venue from the log, and pauses market data if it shows a ban. A failed read changes nothing.
+    /// Reads the circuit breaker of the venue from the log, and pauses market data if it shows a ban. A
+    /// failed read changes nothing.
     pub(crate) async fn read_ban(&self) {
         let Deadline { retry_deadline, limit } = Deadline::from_now();
         let read = async |node| Client::config(node).switches(v1::SwitchesRequest {}).await;
@@ -227,7 +232,8 @@ impl Port {
     }
 }
 
-/// Returns the endpoints of the market streams and of the other markets that belong to the endpoint of a dialect's API.
+/// Returns the endpoints of the market streams and of the other markets that belong to the endpoint of a
+/// dialect's API.
 fn other_hosts(dialect: &Dialect, api: &Endpoint) -> (Endpoint, Vec<(&'static str, Endpoint)>) {
     let at = |host: &str| Endpoint { host: host.to_owned(), ..api.clone() };
     match dialect.hosts.iter().find(|hosts| api.host.ends_with(hosts.api_suffix)) {

@@ -1,7 +1,8 @@
-//! Finds orders, lists and trades for queries. These show only the strategy's own, and never ask the exchange.
+//! Finds orders, lists and trades for queries. These show only the strategy's own, and never ask the
+//! exchange.
 //!
-//! Open and recent orders come from the *view*, the port's copy of them in memory, so their queries need no leader. Older ones are read
-//! from the cluster's log.
+//! Open and recent orders come from the *view*, the port's copy of them in memory, so their queries need no
+//! leader. Older ones are read from the cluster's log.
 //!
 //! A *group* is a single order, or both legs of an OCO list. A *restored* order has lost the id that the bot
 //! knows, because the cluster was restored from an earlier backup.
@@ -27,7 +28,8 @@ use crate::refusal::Refusal;
 const CLOSED: [OrderStatus; 4] =
     [OrderStatus::Filled, OrderStatus::Canceled, OrderStatus::Expired, OrderStatus::NeverPlaced];
 
-/// The ids of one order in a request, or those of one list, which selects its stop leg. At least one id is set.
+/// The ids of one order in a request, or those of one list, which selects its stop leg. At least one id is
+/// set.
 pub(crate) struct Selector<'a> {
     pub(crate) symbol: Option<&'a str>,
     pub(crate) id: Option<u64>,
@@ -113,7 +115,8 @@ impl Range {
 }
 
 impl Port {
-    /// Returns the order that a query names. A client order id that was used several times finds its newest order.
+    /// Returns the order that a query names. A client order id that was used several times finds its newest
+    /// order.
     pub(crate) async fn queried_order(
         self: &Arc<Self>,
         selector: &Selector<'_>,
@@ -145,7 +148,8 @@ impl Port {
         Ok(range.select(shown.map(|order| (order.id.cast_signed(), order.created_ms, order))).collect())
     }
 
-    /// Answers a query of trades: the fills in a range, of one order or of a whole symbol, each as `row` writes it.
+    /// Answers a query of trades: the fills in a range, of one order or of a whole symbol, each as `row`
+    /// writes it.
     pub(crate) async fn trades(
         self: &Arc<Self>,
         params: &Params,
@@ -155,7 +159,8 @@ impl Port {
         let symbol = params.required("symbol")?;
         let range = Range::parse(params, "fromId")?;
 
-        // The times of fills are the exchange's, so the range must begin well after the time from which the view is complete.
+        // The times of fills are the exchange's, so the range must begin well after the time from which the
+        // view is complete.
         let is_within_view = range
             .from_ms
             .is_some_and(|from_ms| from_ms > self.view.complete_after_ms() + CLOCK_DIFFERENCE_MS_MAX);
@@ -191,7 +196,8 @@ impl Port {
     ) -> Result<Option<Group>, Refusal> {
         let mut order = self.find(selector, deadline).await?;
 
-        // The log finds an order by its whole key, whose timestamp is unknown here. So an older order needs a search.
+        // The log finds an order by its whole key, whose timestamp is unknown here. So an older order needs a
+        // search.
         if order.is_none() && selector.id.is_none() {
             let is_found = |orders: &[Arc<Order>]| orders.iter().any(|order| selector.selects(order));
             let orders = self.search(selector.symbol, None, deadline, is_found).await?;
@@ -199,7 +205,8 @@ impl Port {
         }
         let Some(order) = order else { return Ok(None) };
 
-        // This reads whatever the view lacks of the group, so that a missing leg is never taken for a missing order.
+        // This reads whatever the view lacks of the group, so that a missing leg is never taken for a missing
+        // order.
         self.find_by_id(order.id, deadline).await?;
         Ok(self.view.group(order.id))
     }
@@ -234,8 +241,8 @@ impl Port {
     async fn find_by_name(&self, name: &Name) -> Result<Option<Arc<Order>>, Refusal> {
         let newest = || self.view.newest(name);
 
-        // An order that is being placed must not be reported as absent, so this waits for its answer. An order that is open already
-        // needs no answer to be canceled.
+        // An order that is being placed must not be reported as absent, so this waits for its answer. An
+        // order that is open already needs no answer to be canceled.
         let is_open = newest().is_some_and(|order| !order.stage.is_closed());
         if !is_open && let Some(Outcome::Unknown) = self.placements.outcome(name).await {
             return Err(Refusal::unknown("it is not known yet whether the cluster has this order"));
@@ -243,9 +250,11 @@ impl Port {
         Ok(newest())
     }
 
-    /// Returns orders of one symbol or of all, by id: all that are visible in the view, and closed ones from the log.
+    /// Returns orders of one symbol or of all, by id: all that are visible in the view, and closed ones from
+    /// the log.
     ///
-    /// The log is read from new to old, within the times of `submitted`, until the orders from it satisfy `is_enough`.
+    /// The log is read from new to old, within the times of `submitted`, until the orders from it satisfy
+    /// `is_enough`.
     pub(crate) async fn search(
         &self,
         symbol: Option<&str>,
@@ -283,7 +292,8 @@ impl Port {
             request.before = page.next_before;
         }
 
-        // The view's version of an order replaces the log's, so that no list is ahead of the user data stream.
+        // The view's version of an order replaces the log's, so that no list is ahead of the user data
+        // stream.
         let orders = closed.into_iter().chain(self.view.list(symbol, |_| true));
         Ok(orders.map(|order| (order.id, order)).collect())
     }

@@ -1,7 +1,7 @@
 //! Errors in Binance's format, and the translation of the cluster's reasons into them.
 //!
-//! Bots act on the code. Freqtrade, for example, repeats a stop order after -1008, and sells its position after -2010. Binance's own
-//! messages must stay as they are, because libraries compare them.
+//! Bots act on the code. Freqtrade, for example, repeats a stop order after -1008, and sells its position
+//! after -2010. Binance's own messages must stay as they are, because libraries compare them.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -27,7 +27,8 @@ const NO_SUCH_LIST: i64 = -2018;
 pub(crate) const SAME_MARGIN_TYPE: i64 = -4046;
 pub(crate) const SAME_POSITION_MODE: i64 = -4059;
 
-/// Reasons that can end by themselves or by an operator's switch, without a change of the order or of the limits.
+/// Reasons that can end by themselves or by an operator's switch, without a change of the order or of the
+/// limits.
 const TEMPORARY_REASONS: [Reason; 6] = [
     Reason::Unreconciled,
     Reason::BreakerOpen,
@@ -88,7 +89,8 @@ impl Refusal {
         self.code == TEMPORARY
     }
 
-    /// Whether the cluster has refused an entry because the bot's state files are not saved. Only the message differs from that of a mode.
+    /// Whether the cluster has refused an entry because the bot's state files are not saved. Only the message
+    /// differs from that of a mode.
     pub(crate) fn is_for_unsaved_state(&self) -> bool {
         self.is_temporary() && self.msg.contains("state files are not saved")
     }
@@ -102,7 +104,8 @@ impl Refusal {
         Self::new(UNSUPPORTED, format!("tenure: UNSUPPORTED: {text}"))
     }
 
-    /// Returns the answer to a cancel or a query whose result is not known. An order must never get it: some bots read it as a refusal.
+    /// Returns the answer to a cancel or a query whose result is not known. An order must never get it: some
+    /// bots read it as a refusal.
     pub(crate) fn unknown(text: impl Display) -> Self {
         Self::new(-1007, format!("tenure: OUTCOME_UNKNOWN: {text}")).with_status(408)
     }
@@ -176,7 +179,8 @@ impl Refusal {
         Self::new(NO_SUCH_LIST, "Order list does not exist.")
     }
 
-    /// Translates the cluster's reasons against an order. A broken rule gets the error that the dialect has for it.
+    /// Translates the cluster's reasons against an order. A broken rule gets the error that the dialect has
+    /// for it.
     pub(crate) fn of_order(denials: &[Denial], dialect: &Dialect) -> Self {
         Self::of_denials(denials, dialect.broken_rule)
     }
@@ -196,8 +200,8 @@ impl Refusal {
         Self::new(code, format!("tenure: {text}"))
     }
 
-    /// Translates the `reason` of an order that the exchange has refused. If it has the form `code: message`, the bot gets both as they
-    /// are. A busy exchange, and any other text, make a temporary refusal.
+    /// Translates the `reason` of an order that the exchange has refused. If it has the form `code: message`,
+    /// the bot gets both as they are. A busy exchange, and any other text, make a temporary refusal.
     pub(crate) fn of_exchange(reason: &str) -> Self {
         if let Some((code, msg)) = reason.split_once(": ")
             && let Ok(code) = code.parse()
@@ -209,7 +213,8 @@ impl Refusal {
     }
 }
 
-/// Translates the error of a read, or of a write that was certainly not executed. A write with an unknown outcome must not get here.
+/// Translates the error of a read, or of a write that was certainly not executed. A write with an unknown
+/// outcome must not get here.
 impl From<Error> for Refusal {
     fn from(error: Error) -> Self {
         let denials = error.denials();

@@ -1,5 +1,6 @@
-//! Balances, positions and fees. The port has no key of the exchange, so the leader of the cluster signs these reads and *relays* the exchange's
-//! answers. It also relays the exchange's balance events, which the port passes on to the bot's user data stream.
+//! Balances, positions and fees. The port has no key of the exchange, so the leader of the cluster signs
+//! these reads and *relays* the exchange's answers. It also relays the exchange's balance events, which the
+//! port passes on to the bot's user data stream.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -16,7 +17,8 @@ use crate::limits::{BACKGROUND_PAUSE, RETRY_TIME_MAX};
 use crate::refusal::Refusal;
 
 impl Port {
-    /// Returns the exchange's answer to a signed read. Waits for a leader, and for room in the strategy's share of the rate limit.
+    /// Returns the exchange's answer to a signed read. Waits for a leader, and for room in the strategy's
+    /// share of the rate limit.
     pub(crate) async fn relay(
         &self,
         path: &str,
@@ -93,7 +95,8 @@ impl Port {
         Ok(())
     }
 
-    /// Reads all balances, and publishes them as one event. Retries until it succeeds; later events stay queued until then.
+    /// Reads all balances, and publishes them as one event. Retries until it succeeds; later events stay
+    /// queued until then.
     pub(crate) async fn publish_balances(&self) {
         loop {
             if let Ok(answer) =

@@ -1,5 +1,5 @@
-//! The routes of REST and of the WebSocket API. Each dialect has a table of them. A route or a parameter that it does not list is
-//! refused, and never forwarded.
+//! The routes of REST and of the WebSocket API. Each dialect has a table of them. A route or a parameter that
+//! it does not list is refused, and never forwarded.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -21,11 +21,12 @@ pub(crate) type Names = &'static [&'static str];
 /// The name of a parameter that an order does not have. No route takes it.
 pub(crate) const NO_FIELD: &str = "";
 
-/// The parameters that concern only the hop from the bot to the port. Every route takes them, and none is forwarded.
+/// The parameters that concern only the hop from the bot to the port. Every route takes them, and none is
+/// forwarded.
 const OF_TRANSPORT: Names = &["apiKey", "signature", "timestamp", "recvWindow", "returnRateLimits"];
 
-/// HTTP method, path, method of the WebSocket API, handling, and parameters. A route that the WebSocket API lacks has an empty method
-/// there.
+/// HTTP method, path, method of the WebSocket API, handling, and parameters. A route that the WebSocket API
+/// lacks has an empty method there.
 pub(crate) struct Route(
     pub(crate) &'static str,
     pub(crate) &'static str,
@@ -108,7 +109,8 @@ impl Dialect {
         Err(Refusal::unsupported(format_args!("{}: {why}", quoted(&format!("{method} {path}")))))
     }
 
-    /// Returns the route of a method of the WebSocket API, or the refusal of one that the table does not list.
+    /// Returns the route of a method of the WebSocket API, or the refusal of one that the table does not
+    /// list.
     pub(crate) fn socket_route(&self, method: &str) -> Result<&'static Route, Refusal> {
         for route @ Route(_, _, socket_method, ..) in self.routes {
             if *socket_method == method && !method.is_empty() {
@@ -193,7 +195,8 @@ impl Port {
         self.exchange.read(request.path, own_parameters(request.params), request.accepts_gzip).await
     }
 
-    /// Checks the proof that a route demands. Returns the deadline of the request, which the `recvWindow` of a signed one can shorten.
+    /// Checks the proof that a route demands. Returns the deadline of the request, which the `recvWindow` of
+    /// a signed one can shorten.
     fn authenticate(
         &self,
         security: Security,
@@ -226,7 +229,8 @@ fn is_temporary_error(reply: &Result<Reply, Refusal>) -> bool {
     }
 }
 
-/// Logs a refusal, with the route or the method that the bot has named, unless it is part of ordinary trading.
+/// Logs a refusal, with the route or the method that the bot has named, unless it is part of ordinary
+/// trading.
 pub(crate) fn log(request: &str, refusal: &Refusal) {
     if !refusal.is_routine() {
         let Refusal { code, msg, cause, .. } = refusal;

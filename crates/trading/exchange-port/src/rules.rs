@@ -1,8 +1,9 @@
-//! `exchangeInfo`: the exchange's rules of each symbol, tightened by those of the desk, which is the cluster's configuration of
-//! trading. Binance calls such a rule a *filter*.
+//! `exchangeInfo`: the exchange's rules of each symbol, tightened by those of the desk, which is the
+//! cluster's configuration of trading. Binance calls such a rule a *filter*.
 //!
-//! A bot rounds prices and quantities by this answer. Its order must pass the desk and then the exchange, so the answer has the
-//! stricter of each rule. It never loosens one, and an answer that needs no change is passed on as it is.
+//! A bot rounds prices and quantities by this answer. Its order must pass the desk and then the exchange, so
+//! the answer has the stricter of each rule. It never loosens one, and an answer that needs no change is
+//! passed on as it is.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -49,7 +50,8 @@ impl Port {
     }
 }
 
-/// Returns the JSON of an answer with the desk's rules; `None` if they change nothing, or if the answer lists no symbols.
+/// Returns the JSON of an answer with the desk's rules; `None` if they change nothing, or if the answer lists
+/// no symbols.
 fn tightened_body(answer: &RawAnswer, desk: &Desk, dialect: &Dialect) -> Option<Bytes> {
     #[derive(Deserialize)]
     struct Named {
@@ -127,7 +129,8 @@ fn tighten_increment(filter: &mut Value, fields: [&str; 2], desk_increment: Deci
     }
 }
 
-/// Returns the least increment that is a multiple of both; `None` if it overflows. The exchange's is zero if it has no such rule.
+/// Returns the least increment that is a multiple of both; `None` if it overflows. The exchange's is zero if
+/// it has no such rule.
 fn least_common_multiple(exchange: Decimal, desk: Decimal) -> Option<Decimal> {
     if exchange.is_zero() {
         return Some(desk);
@@ -149,7 +152,8 @@ fn number_in(filter: &Value, field: &str) -> Decimal {
 
 /// Sets a number of a filter. If it does not change, the exchange's text stays.
 ///
-/// It keeps the exchange's digits after the point, because bots take those of the tick and the step for the symbol's precision.
+/// It keeps the exchange's digits after the point, because bots take those of the tick and the step for the
+/// symbol's precision.
 fn set_number(filter: &mut Value, field: &str, number: Decimal) {
     if number_in(filter, field) != number {
         let present = filter[field].as_str().map_or(DIGITS, |text| decimal(text).scale() as usize);

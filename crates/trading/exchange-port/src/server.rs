@@ -1,4 +1,5 @@
-//! The listener of the port: REST, and the handshakes of WebSockets. A WebSocket leads to Binance's WebSocket API, or to streams.
+//! The listener of the port: REST, and the handshakes of WebSockets. A WebSocket leads to Binance's WebSocket
+//! API, or to streams.
 
 use std::io;
 use std::sync::Arc;
@@ -129,7 +130,8 @@ fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name)?.to_str().ok()
 }
 
-/// Refuses a request for binary answers (SBE), or for times in microseconds. A WebSocket asks for them in its query.
+/// Refuses a request for binary answers (SBE), or for times in microseconds. A WebSocket asks for them in its
+/// query.
 fn check_format(headers: &HeaderMap, query: &str) -> Result<(), Refusal> {
     let accept = header(headers, "accept").unwrap_or_default();
     let time_unit = header(headers, "x-mbx-time-unit").unwrap_or_default();

@@ -1,8 +1,8 @@
-//! A connection to Binance's WebSocket API. It carries requests, and once the bot subscribes, the user data stream: the events of its
-//! orders and balances.
+//! A connection to Binance's WebSocket API. It carries requests, and once the bot subscribes, the user data
+//! stream: the events of its orders and balances.
 //!
-//! Requests run concurrently. The methods of the *session*, which are logon and subscriptions, are answered here without the cluster,
-//! so they never fail for lack of a leader.
+//! Requests run concurrently. The methods of the *session*, which are logon and subscriptions, are answered
+//! here without the cluster, so they never fail for lack of a leader.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -126,7 +126,8 @@ pub(crate) async fn serve(port: &Arc<Port>, upgraded: OnUpgrade) {
             Outgoing::Event(event) => {
                 let Ok(()) = socket.send(Message::text(event)).await else { return };
 
-                // An event leaves its queue only now. If it could not be sent, the bot's next subscription gets it.
+                // An event leaves its queue only now. If it could not be sent, the bot's next subscription
+                // gets it.
                 if let Some(subscription) = &mut session.subscription {
                     subscription.advance();
                 }
@@ -159,7 +160,8 @@ impl Request {
         Ok(Self { id, method, params: Params::of_json(params.unwrap_or_default()) })
     }
 
-    /// Returns the proof that the request is the bot's: the logon of the session, unless the request has a signature of its own.
+    /// Returns the proof that the request is the bot's: the logon of the session, unless the request has a
+    /// signature of its own.
     fn proof(&self, is_logged_on: bool) -> Proof<'_> {
         if is_logged_on && !self.params.has("signature") {
             return Proof::Logon;
@@ -172,7 +174,8 @@ impl Request {
         Proof::Signature { api_key, payload: pairs.join("&") }
     }
 
-    /// Returns a reply in the envelope of the WebSocket API, and logs a refusal. `None` if the bot must get no answer.
+    /// Returns a reply in the envelope of the WebSocket API, and logs a refusal. `None` if the bot must get
+    /// no answer.
     fn answer(&self, reply: Result<Reply, Refusal>) -> Option<String> {
         let (status, body) = match reply {
             Ok(Reply::Json(value)) => (200, value),
@@ -277,7 +280,8 @@ impl Session<'_> {
         json!({"subscriptionId": self.subscriptions - 1})
     }
 
-    /// Waits for an event that passes the filter, for ever without a subscription, and returns it in its envelope. Cancel safe.
+    /// Waits for an event that passes the filter, for ever without a subscription, and returns it in its
+    /// envelope. Cancel safe.
     async fn next_event(&mut self) -> String {
         let Some(subscription) = &mut self.subscription else { return pending().await };
         loop {

@@ -1,8 +1,8 @@
-//! Starts the port: checks its settings against the desk, finds the exchange, and reads the open orders. The *desk* is the cluster's
-//! configuration of venues, accounts and strategies.
+//! Starts the port: checks its settings against the desk, finds the exchange, and reads the open orders. The
+//! *desk* is the cluster's configuration of venues, accounts and strategies.
 //!
-//! The port has a thread and connections of its own, so that no request of the bot delays a renewal of the lease. It ends with the
-//! process.
+//! The port has a thread and connections of its own, so that no request of the bot delays a renewal of the
+//! lease. It ends with the process.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -70,7 +70,8 @@ pub enum StartError {
 }
 
 impl Settings {
-    /// Checks the settings, so that a standby learns of a mistake long before it gets the lease. Logs a warning for risky ones.
+    /// Checks the settings, so that a standby learns of a mistake long before it gets the lease. Logs a
+    /// warning for risky ones.
     pub async fn check(&self, client: &Client) -> Result<(), StartError> {
         let desk = configuration(client, Deadline::from_now()).await?;
         let account = self.account_in(&desk)?;
@@ -127,7 +128,8 @@ impl Settings {
         }
     }
 
-    /// Returns the port's account in the desk. Fails unless it is a gateway account on which the strategy trades under this lease.
+    /// Returns the port's account in the desk. Fails unless it is a gateway account on which the strategy
+    /// trades under this lease.
     fn account_in(&self, desk: &v1::Configuration) -> Result<v1::Account, StartError> {
         let Self { lease, strategy, account, .. } = self;
         let desk_strategy = desk.strategies.iter().find(|listed| listed.id == *strategy);
@@ -202,7 +204,8 @@ impl Settings {
         }
     }
 
-    /// Opens the port. Retries for [`START_TIMEOUT`] while there is no leader, or no node that knows the exchange.
+    /// Opens the port. Retries for [`START_TIMEOUT`] while there is no leader, or no node that knows the
+    /// exchange.
     async fn open(&self, address: SocketAddr, grant: &Grant) -> Result<Arc<Port>, StartError> {
         let client = Client::new(&self.endpoints, self.options.clone())?;
         let began = Instant::now();
@@ -256,7 +259,8 @@ impl Settings {
             desk: desk.into(),
         });
 
-        // The bot's first request must already find the open orders, and must not reach an exchange that has banned the address.
+        // The bot's first request must already find the open orders, and must not reach an exchange that has
+        // banned the address.
         let (watch, serial) = port.load().await?;
         port.view.begin(serial, now_ms());
         port.load_unclaimed().await?;

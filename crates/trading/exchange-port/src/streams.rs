@@ -1,7 +1,9 @@
-//! A WebSocket of the bot at `/ws` or `/stream`. It carries market streams of the exchange, the bot's user data stream, or both.
+//! A WebSocket of the bot at `/ws` or `/stream`. It carries market streams of the exchange, the bot's user
+//! data stream, or both.
 //!
-//! The bot names its streams in the URL, or later by `SUBSCRIBE`. The *listen key* is the secret name of its user data stream. The port
-//! takes it out of the URL and of every request, and never sends it to the exchange. Market data is passed on unparsed.
+//! The bot names its streams in the URL, or later by `SUBSCRIBE`. The *listen key* is the secret name of its
+//! user data stream. The port takes it out of the URL and of every request, and never sends it to the
+//! exchange. Market data is passed on unparsed.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -88,7 +90,8 @@ impl Target {
 }
 
 impl Streams {
-    /// Connects to the exchange, unless only the listen key is named. A failure thus fails the bot's handshake.
+    /// Connects to the exchange, unless only the listen key is named. A failure thus fails the bot's
+    /// handshake.
     pub(crate) async fn open(port: &Port, target: Target) -> Result<Self, Refusal> {
         if target.market.contains(&port.key.listen_key) {
             return Err(misplaced_key());
@@ -101,8 +104,8 @@ impl Streams {
         Ok(streams)
     }
 
-    /// Serves the connection until the bot or the exchange closes it. Signals `ready` when the handshake may be answered: a listen key
-    /// in the URL is then subscribed.
+    /// Serves the connection until the bot or the exchange closes it. Signals `ready` when the handshake may
+    /// be answered: a listen key in the URL is then subscribed.
     pub(crate) async fn serve(mut self, port: &Arc<Port>, upgraded: OnUpgrade, ready: oneshot::Sender<()>) {
         let mut subscription = self.target.has_events.then(|| port.view.events.subscribe());
         let _ = ready.send(());
@@ -110,7 +113,8 @@ impl Streams {
 
         loop {
             tokio::select! {
-                // Reading comes first: an event that goes to a closed connection is lost. A busy market must not delay events.
+                // Reading comes first: an event that goes to a closed connection is lost. A busy market must
+                // not delay events.
                 biased;
                 message = bot.next() => match message {
                     Some(Ok(Message::Text(text))) => match self.handle(port, &text, &mut subscription).await {
@@ -133,7 +137,8 @@ impl Streams {
                         let Ok(()) = bot.send(Message::text(event)).await else { return };
                     }
 
-                    // An event leaves its queue only now. If it could not be sent, the bot's next subscription gets it.
+                    // An event leaves its queue only now. If it could not be sent, the bot's next
+                    // subscription gets it.
                     if let Some(subscription) = &mut subscription {
                         subscription.advance();
                     }
@@ -153,8 +158,8 @@ impl Streams {
         let _ = SinkExt::close(&mut bot).await;
     }
 
-    /// Executes the part of a request that concerns the listen key, and forwards the rest. Returns the answer, unless the exchange
-    /// gives it. Fails if the exchange cannot be reached.
+    /// Executes the part of a request that concerns the listen key, and forwards the rest. Returns the
+    /// answer, unless the exchange gives it. Fails if the exchange cannot be reached.
     async fn handle<'a>(
         &mut self,
         port: &'a Port,
@@ -214,7 +219,8 @@ impl Streams {
         Ok(self.market.insert(market))
     }
 
-    /// Adds the listen key, if it is subscribed, to the exchange's answer to `LIST_SUBSCRIPTIONS`. Any other message stays as it is.
+    /// Adds the listen key, if it is subscribed, to the exchange's answer to `LIST_SUBSCRIPTIONS`. Any other
+    /// message stays as it is.
     fn with_listen_key_listed(&mut self, message: Message, listen_key: Option<&str>) -> Message {
         if self.listings.is_empty() {
             return message;
@@ -252,7 +258,8 @@ async fn next_event(subscription: &mut Option<Subscription<'_>>) -> Arc<str> {
     }
 }
 
-/// Waits for messages of the exchange, for ever without a connection. `None` once the connection has ended. Cancel safe.
+/// Waits for messages of the exchange, for ever without a connection. `None` once the connection has ended.
+/// Cancel safe.
 ///
 /// Pings are passed on too, although the port answers them: some bots reconnect if they see none.
 async fn next_messages(market: &mut Option<ReadyChunks<MarketSocket>>) -> Option<Vec<Message>> {

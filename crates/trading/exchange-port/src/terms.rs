@@ -21,7 +21,8 @@ pub(crate) struct Terms {
     /// The distance, in basis points, at which a stop follows the best price since its start.
     pub(crate) trailing_delta_bps: Option<u32>,
     pub(crate) self_trade_prevention: SelfTradePrevention,
-    /// Binance's `strategyId` and `strategyType`: labels of the bot, which have nothing to do with the desk's strategies.
+    /// Binance's `strategyId` and `strategyType`: labels of the bot, which have nothing to do with the desk's
+    /// strategies.
     pub(crate) strategy_id: Option<i64>,
     pub(crate) strategy_type: Option<i32>,
     /// `Both`, except on futures in hedge mode.
@@ -34,7 +35,8 @@ pub(crate) struct Terms {
 }
 
 impl Terms {
-    /// Returns the terms of an order of the log as a request has them: one by quote quantity names no quantity.
+    /// Returns the terms of an order of the log as a request has them: one by quote quantity names no
+    /// quantity.
     pub(crate) fn as_requested(&self) -> Self {
         let quantity = if self.quote_quantity.is_some() { Decimal::ZERO } else { self.quantity };
         Self { quantity, ..self.clone() }
@@ -96,7 +98,8 @@ pub(crate) fn self_trade_prevention(params: &Params) -> Result<SelfTradePreventi
         .ok_or(Refusal::invalid(name))
 }
 
-/// Parses a required parameter as an enum of the cluster's API, which has Binance's words behind a prefix. `None` for any other word.
+/// Parses a required parameter as an enum of the cluster's API, which has Binance's words behind a prefix.
+/// `None` for any other word.
 pub(crate) fn word<T>(
     params: &Params,
     name: &str,

@@ -1,5 +1,5 @@
-//! The bot's requests as evidence: whether it waits for the port, whether its machine reaches the exchange, and whether it knows
-//! its positions.
+//! The bot's requests as evidence: whether it waits for the port, whether its machine reaches the exchange,
+//! and whether it knows its positions.
 //!
 //! `lease exec` reads this to tell a bot that hangs from one that waits for a fault that all machines share.
 
@@ -20,14 +20,16 @@ struct Facts {
     last_temporary_error_at: Option<Instant>,
     /// The beginning of the first attempt to reach the exchange that has failed since the last success.
     cut_off_since: Option<Instant>,
-    /// The time of the first fill that has closed a position without the bot, since the bot last read its account.
+    /// The time of the first fill that has closed a position without the bot, since the bot last read its
+    /// account.
     unread_close_at: Option<Instant>,
 }
 
 /// A request that counts as pending until this is dropped.
 pub(crate) struct Pending<'a> {
     traffic: &'a Traffic,
-    /// Whether the bot will sleep and try again. It begins as true: a request that the bot gives up is dropped without a reply.
+    /// Whether the bot will sleep and try again. It begins as true: a request that the bot gives up is
+    /// dropped without a reply.
     pub(crate) is_temporary_error: bool,
 }
 
@@ -48,7 +50,8 @@ impl Traffic {
         self.0.lock().cut_off_since.map(|since| since.elapsed())
     }
 
-    /// Returns the time for which Freqtrade has not read its account, although a flatten or the exchange has closed a position.
+    /// Returns the time for which Freqtrade has not read its account, although a flatten or the exchange has
+    /// closed a position.
     pub fn unread_close_time(&self) -> Option<Duration> {
         self.0.lock().unread_close_at.map(|at| at.elapsed())
     }

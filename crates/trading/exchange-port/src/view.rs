@@ -1,10 +1,12 @@
-//! The view: the strategy's orders in memory, all open ones and those that were closed last. It is a cache of the log.
+//! The view: the strategy's orders in memory, all open ones and those that were closed last. It is a cache of
+//! the log.
 //!
-//! A *version* is an order as of one sequence number. The view notes the version that the bot's events have reached, and publishes the
-//! difference to the newest one.
+//! A *version* is an order as of one sequence number. The view notes the version that the bot's events have
+//! reached, and publishes the difference to the newest one.
 //!
-//! An order is *visible* to the bot from its `NEW` on. Until then it has no events and is in no list of the view, because the bot may
-//! still get an error for it. The legs of a list become visible together, and have no events while one of them is missing here.
+//! An order is *visible* to the bot from its `NEW` on. Until then it has no events and is in no list of the
+//! view, because the bot may still get an error for it. The legs of a list become visible together, and have
+//! no events while one of them is missing here.
 //!
 //! A *group* is a single order, or both legs of an OCO list. A *name* is an id that the bot has chosen, and a
 //! *key* is the idempotency key that the port makes of it.
@@ -36,12 +38,13 @@ struct Orders {
     by_id: BTreeMap<u64, Entry>,
     /// Pairs of name and order id. A bot may use a name again after the order has closed.
     by_name: BTreeSet<(Name, u64)>,
-    /// The keys of the orders that do not become visible by themselves, because their placements choose the moment.
+    /// The keys of the orders that do not become visible by themselves, because their placements choose the
+    /// moment.
     deferred: HashSet<String>,
     /// The ids of the closed orders, in the order of their closing.
     closed: VecDeque<u64>,
-    /// An order up to this id that is not here was placed before the port started, or was evicted: it is not new to the bot. `None`
-    /// while the port starts.
+    /// An order up to this id that is not here was placed before the port started, or was evicted: it is not
+    /// new to the bot. `None` while the port starts.
     past_id: Option<u64>,
     /// Every order that has changed after this time is here.
     complete_after_ms: i64,
@@ -101,7 +104,8 @@ impl View {
         self.changed.send_replace(());
     }
 
-    /// Publishes the changes of an order's group if it is visible, or if the exchange has shown it and it is not deferred.
+    /// Publishes the changes of an order's group if it is visible, or if the exchange has shown it and it is
+    /// not deferred.
     fn publish_if_placed(&self, orders: &mut Orders, id: u64) {
         let Some(group) = orders.group(id) else { return };
         let is_placed = group.orders().iter().any(|order| order.stage.is_placed());
@@ -144,7 +148,8 @@ impl View {
 
     /// Makes the group of an order visible if it is at the exchange, or may be. Returns it if it is visible.
     ///
-    /// Until [`Self::note_delivered`] its names then stay in use: a request that repeats `requested` gets this group, not a second one.
+    /// Until [`Self::note_delivered`] its names then stay in use: a request that repeats `requested` gets
+    /// this group, not a second one.
     pub(crate) fn reveal(&self, id: u64, requested: Vec<Terms>) -> Option<Group> {
         let mut orders = self.orders.lock();
         let group = orders.group(id)?;
@@ -195,8 +200,8 @@ impl View {
         Some(self.orders.lock().newest(name)?.order.clone())
     }
 
-    /// Returns the group that uses a name, with the terms that were requested for it. An order or a list uses its name while it is open,
-    /// and while the bot lacks its answer.
+    /// Returns the group that uses a name, with the terms that were requested for it. An order or a list uses
+    /// its name while it is open, and while the bot lacks its answer.
     pub(crate) fn user_of(&self, name: &Name) -> Option<(Group, Vec<Terms>)> {
         let orders = self.orders.lock();
         let entry = orders.newest(name)?;
@@ -228,7 +233,8 @@ impl View {
         wanted.map(|entry| entry.order.clone()).collect()
     }
 
-    /// Returns the ids of the wanted orders of a symbol that are authorised and not closed, visible or not, group by group.
+    /// Returns the ids of the wanted orders of a symbol that are authorised and not closed, visible or not,
+    /// group by group.
     pub(crate) fn open_ids(&self, symbol: &str, is_wanted: impl Fn(&Order) -> bool) -> Vec<Vec<u64>> {
         let mut groups: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for Entry { order, .. } in self.orders.lock().by_id.values() {
@@ -273,8 +279,8 @@ impl Entry {
 impl Orders {
     /// Adds an order that the view does not have yet.
     fn insert(&mut self, order: Arc<Order>) {
-        // Loading an order of the past is no change, and has no events. An earlier holder's port may have shown an order with an
-        // unknown outcome as `NEW`, so that one is visible too.
+        // Loading an order of the past is no change, and has no events. An earlier holder's port may have
+        // shown an order with an unknown outcome as `NEW`, so that one is visible too.
         let is_past = self.past_id.is_none_or(|past_id| order.group_id() <= past_id);
         let was_shown = is_past && !matches!(order.stage, Stage::Held | Stage::Denied | Stage::Rejected);
 
@@ -334,7 +340,8 @@ impl Orders {
             let other_leg = order.leg.as_ref().and_then(|leg| self.get(leg.other_id));
             let evicted: Vec<Arc<Order>> = [order].into_iter().chain(other_leg).collect();
 
-            // A list stays until both legs are closed. An order that the exchange has shown after its absence was proven is open again.
+            // A list stays until both legs are closed. An order that the exchange has shown after its absence
+            // was proven is open again.
             if evicted.iter().all(|order| order.stage.is_closed()) {
                 for order in &evicted {
                     self.remove(order);
@@ -402,7 +409,8 @@ mod tests {
         view.apply(Order::from_api(order.clone()).unwrap());
     }
 
-    /// Takes the queued events. One of an order is execution type, status and executed quantity; one of a list is its status.
+    /// Takes the queued events. One of an order is execution type, status and executed quantity; one of a
+    /// list is its status.
     fn take(subscription: &mut Subscription<'_>) -> Vec<String> {
         let next = || {
             let event: serde_json::Value =

@@ -1,10 +1,11 @@
 //! Decides whether a bot starts with the file on its machine, or with the cluster's version. Without I/O.
 //!
-//! The *head* describes the cluster's version, with the fencing token of the grant that has saved it. The *marker* lies beside the
-//! local file, with the token of the last grant on this machine. Both name a *lineage*, which all versions of one file share.
+//! The *head* describes the cluster's version, with the fencing token of the grant that has saved it. The
+//! *marker* lies beside the local file, with the token of the last grant on this machine. Both name a
+//! *lineage*, which all versions of one file share.
 //!
-//! A marker and a head of one lineage are ordered by their tokens, which grow with every grant, also across a *restore* of the
-//! cluster from a backup.
+//! A marker and a head of one lineage are ordered by their tokens, which grow with every grant, also across a
+//! *restore* of the cluster from a backup.
 
 use crate::local::Marker;
 use crate::version::Head;
@@ -27,7 +28,8 @@ pub(crate) enum Doubt {
     UnknownFile,
     /// No file exists, and a bot without one would not know its position.
     NoFile,
-    /// The cluster's version is that of a backup. Only the last holder's machine knows whether there is a newer one.
+    /// The cluster's version is that of a backup. Only the last holder's machine knows whether there is a
+    /// newer one.
     Outdated,
 }
 
@@ -55,7 +57,8 @@ pub(crate) fn choose(
         return Err(Doubt::Outdated);
     }
 
-    // The token of this machine counts only if its file and the cluster's version have one origin. `None` is below every token.
+    // The token of this machine counts only if its file and the cluster's version have one origin. `None` is
+    // below every token.
     let own_token = match (marker, head) {
         (Some(marker), Some(head)) if marker.lineage == head.lineage => Some(marker.token),
         _ => None,

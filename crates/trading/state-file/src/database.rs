@@ -1,7 +1,8 @@
-//! An SQLite database that another process writes. Only SQLite knows which of its bytes are committed, so every read goes through it.
+//! An SQLite database that another process writes. Only SQLite knows which of its bytes are committed, so
+//! every read goes through it.
 //!
-//! POSIX locks belong to a process, and the close of any descriptor drops them. So nothing else in this process may open the file
-//! while a [`Database`] exists.
+//! POSIX locks belong to a process, and the close of any descriptor drops them. So nothing else in this
+//! process may open the file while a [`Database`] exists.
 
 use std::fs::File;
 use std::io::{self, Read};

@@ -1,4 +1,5 @@
-//! All state files of a lease before its bot starts: whether this machine could start it, and the start itself.
+//! All state files of a lease before its bot starts: whether this machine could start it, and the start
+//! itself.
 //!
 //! The cluster has one *version* of each file, which a *head* describes. The *marker* beside a local file
 //! records under which grant of the lease this machine has used it. Both name a *lineage*, which all versions
@@ -73,14 +74,15 @@ impl StateFiles {
         Ok(())
     }
 
-    /// Records an operator's decision for each file. The contents that were not chosen are kept aside. No bot may run on the files.
+    /// Records an operator's decision for each file. The contents that were not chosen are kept aside. No bot
+    /// may run on the files.
     pub async fn choose(&self, client: &Client, choice: Choice) -> Result<(), Error> {
         for file in &self.files {
             let stored = Stored::download(client, &self.lease, &file.name).await?;
             let has_file = file.length()?.is_some();
 
-            // With the lineage and the token of the cluster's version, the next start takes the local file if there is one,
-            // and else that version.
+            // With the lineage and the token of the cluster's version, the next start takes the local file if
+            // there is one, and else that version.
             let (lineage, token) = match &stored.head {
                 Some(head) => (head.lineage.clone(), head.token),
                 None => (new_lineage(), 0),
@@ -172,7 +174,8 @@ impl StateFiles {
         let old = file.marker(&self.lease);
         let may_be_absent = choice == Choice::Empty && old.as_ref().is_some_and(|old| old.may_be_absent);
 
-        // If a restore has taken the file from the cluster, it keeps its own lineage, because the other machines know that one.
+        // If a restore has taken the file from the cluster, it keeps its own lineage, because the other
+        // machines know that one.
         let own_lineage =
             old.filter(|old| choice == Choice::Local && !old.lineage.is_empty()).map(|old| old.lineage);
         let lineage = head.map(|head| head.lineage.clone()).or(own_lineage).unwrap_or_else(new_lineage);

@@ -1,12 +1,15 @@
 //! State files: the files of a bot that follow its lease. `docs/state.md` is their manual.
 //!
-//! The cluster has one *version* of each file, in the state of the lease. The holder puts it in place before its bot starts, and
-//! saves each change. This crate is a client of the cluster, and the cluster knows nothing about files.
+//! The cluster has one *version* of each file, in the state of the lease. The holder puts it in place before
+//! its bot starts, and saves each change. This crate is a client of the cluster, and the cluster knows
+//! nothing about files.
 //!
 //! Invariants:
-//! - A version appears whole or not at all, and is one that the bot has completed: a committed database, or a closed file.
+//! - A version appears whole or not at all, and is one that the bot has completed: a committed database, or a
+//!   closed file.
 //! - A local file is never overwritten or deleted. It is used, or set aside.
-//! - An order is claimed only by a version that holds a change from after its answer and from before any stop signal.
+//! - An order is claimed only by a version that holds a change from after its answer and from before any stop
+//!   signal.
 //!
 //! | modules, in reading order | subject |
 //! |---|---|

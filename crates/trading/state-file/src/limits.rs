@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-/// Size of all state files of a lease. Every node keeps them in memory, and each save reads a changed file whole.
+/// Size of all state files of a lease. Every node keeps them in memory, and each save reads a changed file
+/// whole.
 pub(crate) const FILES_BYTES_MAX: usize = 64 << 20;
 
-/// Size of the parts in which a file is compared and stored. It is SQLite's page, so a changed row costs a few of them.
+/// Size of the parts in which a file is compared and stored. It is SQLite's page, so a changed row costs a
+/// few of them.
 pub(crate) const BLOCK_BYTES: usize = 4 << 10;
 
 /// Blocks in one write: 128 KiB. A holder has one write in flight, so other bots wait for at most that much.
@@ -21,7 +23,8 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The same while the last orders are in no saved version.
 pub(crate) const ORDER_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Time for which a file that was written in place waits before it is saved. The death of the bot closes it too, half-written.
+/// Time for which a file that was written in place waits before it is saved. The death of the bot closes it
+/// too, half-written.
 pub(crate) const CLOSE_WAIT: Duration = Duration::from_millis(200);
 
 /// Time for which a read waits for a file that the bot is writing, and the pause between its attempts.

@@ -1,6 +1,7 @@
 //! A state file on this machine: its marker, and the ways to replace it that destroy nothing.
 //!
-//! The *marker* is a small file beside it, `NAME.tenure`. It records under which grant this machine's bot has last run on the file.
+//! The *marker* is a small file beside it, `NAME.tenure`. It records under which grant this machine's bot has
+//! last run on the file.
 //!
 //! A *head* describes the cluster's version of the file. To *set a file aside* is to rename it to
 //! `NAME.aside-TIME`.
@@ -18,8 +19,8 @@ use serde::{Deserialize, Serialize};
 use crate::Error;
 use crate::version::{Contents, Head, checksum};
 
-/// Endings of the files that SQLite keeps beside a database. An old log beside a new database would bring old rows back, and
-/// pass every check.
+/// Endings of the files that SQLite keeps beside a database. An old log beside a new database would bring old
+/// rows back, and pass every check.
 const SIDE_FILES: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 const MARKER: &str = ".tenure";
@@ -39,11 +40,13 @@ pub(crate) struct Marker {
     pub(crate) lease: String,
     /// As in the head of the version that the file continues.
     pub(crate) lineage: String,
-    /// The fencing token of the last grant on this machine; after an operator's choice, that of the cluster's version.
+    /// The fencing token of the last grant on this machine; after an operator's choice, that of the cluster's
+    /// version.
     pub(crate) token: u64,
     /// An operator has decided that the bot may start without the file.
     pub(crate) may_be_absent: bool,
-    /// The token of the newest version that this machine has seen in the cluster. A restore can take that version away.
+    /// The token of the newest version that this machine has seen in the cluster. A restore can take that
+    /// version away.
     #[serde(default)]
     pub(crate) newest_seen: u64,
 }
@@ -125,7 +128,8 @@ impl LocalFile {
         self.rename(&new, &aside).map(|()| aside)
     }
 
-    /// Moves the file and SQLite's files beside it to names with the present time. They still open as one database there.
+    /// Moves the file and SQLite's files beside it to names with the present time. They still open as one
+    /// database there.
     pub(crate) fn set_aside(&self) -> Result<(), Error> {
         let aside = aside_ending();
         for ending in std::iter::once("").chain(SIDE_FILES) {

@@ -1,8 +1,9 @@
-//! The thread that saves state files. Each *round* reads the changed files, uploads them, and claims the orders that they follow.
+//! The thread that saves state files. Each *round* reads the changed files, uploads them, and claims the
+//! orders that they follow.
 //!
 //! To *claim* an order is to record in the cluster that the saved files can contain it. An order that stays
-//! unclaimed blocks the entries in its symbol, because the next bot may not know of it. A file is *dirty* if it may have a
-//! change that no round has read.
+//! unclaimed blocks the entries in its symbol, because the next bot may not know of it. A file is *dirty* if
+//! it may have a change that no round has read.
 
 use std::sync::Arc;
 
@@ -139,7 +140,8 @@ impl Rounds {
         let Round { changes, claimed } = round;
         self.check_size(&changes)?;
 
-        // An order must not be claimed before every file is saved. So the claims go with the last file, or alone if there is none.
+        // An order must not be claimed before every file is saved. So the claims go with the last file, or
+        // alone if there is none.
         let mut changes = changes.into_iter().peekable();
         if changes.peek().is_none() && !claimed.is_empty() {
             self.grant
@@ -159,7 +161,8 @@ impl Rounds {
     fn read(&self, dirty: &[usize]) -> Result<Round, Error> {
         let mut watched = self.shared.watched.lock();
 
-        // A poll since the beginning of the round can have found the change of another file, which this round does not save.
+        // A poll since the beginning of the round can have found the change of another file, which this round
+        // does not save.
         let claimed = if watched.is_dirty() { Vec::new() } else { watched.claimable() };
 
         let mut changes = Vec::new();
@@ -183,7 +186,8 @@ impl Rounds {
         self.shared.watched.lock().end != Some(BotEnd::Failed)
     }
 
-    /// Notes that the files of a round are whole, so that they stay in place if its upload fails and the bot is killed later.
+    /// Notes that the files of a round are whole, so that they stay in place if its upload fails and the bot
+    /// is killed later.
     fn note_survival(&self, round: &Round) -> Result<(), Error> {
         let mut watched = self.shared.watched.lock();
         for change in &round.changes {

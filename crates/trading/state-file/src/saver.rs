@@ -1,8 +1,9 @@
 //! The state files while their bot runs: which changes are saved, and which orders those changes follow.
 //!
-//! The *generation* counts the changes that polls of the files have found. An order whose answer came in an earlier generation is
-//! followed by a change, so the bot may have written the order down. The save of that change *claims* the order: it records in
-//! the cluster that the next bot can know of it. A *round* is one save of all changed files, by a thread of its own.
+//! The *generation* counts the changes that polls of the files have found. An order whose answer came in an
+//! earlier generation is followed by a change, so the bot may have written the order down. The save of that
+//! change *claims* the order: it records in the cluster that the next bot can know of it. A *round* is one
+//! save of all changed files, by a thread of its own.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -45,14 +46,16 @@ pub(crate) struct Watched {
     generation: u64,
     /// The ids of the orders that no saved version follows yet, each with the generation of its answer.
     pub(crate) answered: Vec<(u64, u64)>,
-    /// The last generation before the first stop signal. A bot that is ending can commit without its last order.
+    /// The last generation before the first stop signal. A bot that is ending can commit without its last
+    /// order.
     last_trusted: u64,
     is_stopping: Arc<AtomicBool>,
     /// `None` while the bot runs.
     pub(crate) end: Option<BotEnd>,
     /// The number of the last round that has begun.
     pub(crate) round: u64,
-    /// Whether a request of the bot waits for the next round, which proves that the bot has outlived its last write.
+    /// Whether a request of the bot waits for the next round, which proves that the bot has outlived its last
+    /// write.
     pub(crate) is_awaited: bool,
 }
 
@@ -107,12 +110,13 @@ impl Saver {
         result.await.map_err(|ended| no_thread(std::io::Error::other(ended)))?
     }
 
-    /// Waits until the cluster has every change that is complete now, and returns the fault otherwise. Without a change it returns
-    /// at once. Cancel safe.
+    /// Waits until the cluster has every change that is complete now, and returns the fault otherwise.
+    /// Without a change it returns at once. Cancel safe.
     pub async fn save(&self) -> Result<(), String> {
         let mut results = self.0.last_round.subscribe();
 
-        // A change that no round has read needs the next round. Otherwise the last one that has begun has everything.
+        // A change that no round has read needs the next round. Otherwise the last one that has begun has
+        // everything.
         let awaited_round = {
             let mut watched = self.lock_between_reads().await;
             watched.poll_files();
@@ -134,8 +138,8 @@ impl Saver {
     pub async fn note_answer(&self, orders: Vec<u64>) {
         let mut watched = self.lock_between_reads().await;
 
-        // A change from before the answer cannot contain the order, so it is counted first. A file that cannot be polled may hide
-        // such a change, so one more generation must pass then.
+        // A change from before the answer cannot contain the order, so it is counted first. A file that
+        // cannot be polled may hide such a change, so one more generation must pass then.
         let is_certain = watched.poll_files();
         let generation = watched.generation + u64::from(!is_certain);
         let is_polled_often = !watched.answered.is_empty();
@@ -145,13 +149,15 @@ impl Saver {
         let surplus = watched.answered.len().saturating_sub(CLAIMS_PER_WRITE);
         watched.answered.drain(..surplus);
 
-        // The thread shortens its pause for the first unsaved order. To wake it for each one would delay their answers.
+        // The thread shortens its pause for the first unsaved order. To wake it for each one would delay
+        // their answers.
         if !is_polled_often {
             self.0.wake.notify_one();
         }
     }
 
-    /// Returns whether a change has followed the answer to each order. That is unknown while a file is being read.
+    /// Returns whether a change has followed the answer to each order. That is unknown while a file is being
+    /// read.
     pub fn follows_all_orders(&self) -> bool {
         let Some(mut watched) = self.0.watched.try_lock() else { return false };
         watched.poll_files();
@@ -160,7 +166,8 @@ impl Saver {
 
     /// Notes that the bot is about to get a signal to stop. Later changes are saved, but claim no order.
     pub fn note_stop(&self) {
-        // The signal must not wait for the read of a file. Then the changes since the last poll count as later ones.
+        // The signal must not wait for the read of a file. Then the changes since the last poll count as
+        // later ones.
         if let Some(mut watched) = self.0.watched.try_lock() {
             watched.poll_files();
         }

@@ -1,7 +1,7 @@
 //! A state file while its bot runs: finds its completed changes, and reads their result.
 //!
-//! The change of a database is complete when it is committed. That of another file is complete when the bot has closed the file, or
-//! has renamed one into its place, which inotify reports.
+//! The change of a database is complete when it is committed. That of another file is complete when the bot
+//! has closed the file, or has renamed one into its place, which inotify reports.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -131,7 +131,8 @@ impl Source {
         }
     }
 
-    /// Sets a file aside that its killed bot may have left half-written, so that the next start takes the cluster's version.
+    /// Sets a file aside that its killed bot may have left half-written, so that the next start takes the
+    /// cluster's version.
     pub(crate) fn set_aside(&mut self) -> Result<(), Error> {
         self.file.set_aside()?;
         self.follow_events()

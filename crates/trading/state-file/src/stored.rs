@@ -1,10 +1,10 @@
 //! One file in the cluster: downloads its version, and uploads the next.
 //!
-//! A version is stored in the state of the lease: one value for each *block* of the file, and a *head*, which names the blocks that
-//! belong to it.
+//! A version is stored in the state of the lease: one value for each *block* of the file, and a *head*, which
+//! names the blocks that belong to it.
 //!
-//! Every write also sets the head, on the condition that its revision is the known one. So the writes form a chain, and one whose
-//! outcome was unknown cannot land after a later one.
+//! Every write also sets the head, on the condition that its revision is the known one. So the writes form a
+//! chain, and one whose outcome was unknown cannot land after a later one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,8 @@ pub(crate) struct Grant {
     pub(crate) token: u64,
 }
 
-/// The cluster's values of one file, as they were read or written last. After a failed write they must be read again.
+/// The cluster's values of one file, as they were read or written last. After a failed write they must be
+/// read again.
 pub(crate) struct Stored {
     name: String,
     /// Revision of the head's value; 0 if there is none.
@@ -35,7 +36,8 @@ pub(crate) struct Stored {
 }
 
 impl Grant {
-    /// Writes under the grant, and repeats that through a failover. Returns the revision of the written values.
+    /// Writes under the grant, and repeats that through a failover. Returns the revision of the written
+    /// values.
     pub(crate) async fn write(&self, request: v1::WriteStateRequest) -> Result<u64, Error> {
         let request = &v1::WriteStateRequest {
             name: self.lease.clone(),
@@ -121,7 +123,8 @@ impl Stored {
             self.write(grant, batch, Vec::new()).await?;
         }
 
-        // The last batch goes with the new head, and makes the version appear. Most changes are small, and take only this write.
+        // The last batch goes with the new head, and makes the version appear. Most changes are small, and
+        // take only this write.
         self.head = Some(head);
         self.strays = obsolete;
         last_batch.extend(self.next_deletes());
@@ -146,7 +149,8 @@ impl Stored {
         keys.map(|key| v1::StateEntry { key, value: None }).collect()
     }
 
-    /// Writes entries together with the head. Fails if another write has changed the head since this one was read or written.
+    /// Writes entries together with the head. Fails if another write has changed the head since this one was
+    /// read or written.
     async fn write(
         &mut self,
         grant: &Grant,

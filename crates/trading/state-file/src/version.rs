@@ -1,7 +1,9 @@
-//! A version of a file as values of its lease: a *head*, which describes it, and one value for each block. Without I/O.
+//! A version of a file as values of its lease: a *head*, which describes it, and one value for each block.
+//! Without I/O.
 //!
-//! Each block has two *slots*, and the head says which of them belongs to the version. A changed block goes into the other one. So
-//! an upload never touches the old version, and the new one appears with the write of its head.
+//! Each block has two *slots*, and the head says which of them belongs to the version. A changed block goes
+//! into the other one. So an upload never touches the old version, and the new one appears with the write of
+//! its head.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +13,8 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use crate::limits::{BLOCK_BYTES, FILES_BYTES_MAX};
 
-/// Beginning of the keys of all heads. They sort after all blocks, so an export that reads a changed file sees its newer head.
+/// Beginning of the keys of all heads. They sort after all blocks, so an export that reads a changed file
+/// sees its newer head.
 pub(crate) const HEADS: &str = "tenure:file:";
 
 /// Completed contents of a file.
@@ -34,7 +37,8 @@ pub(crate) struct Head {
     pub(crate) mode: u32,
     pub(crate) length: usize,
     pub(crate) checksum: String,
-    /// The slot of each block, as one bit. Each hexadecimal digit holds four blocks, the first in its lowest bit.
+    /// The slot of each block, as one bit. Each hexadecimal digit holds four blocks, the first in its lowest
+    /// bit.
     slots: String,
 }
 
@@ -122,7 +126,8 @@ impl Head {
 }
 
 impl<'a> Upload<'a> {
-    /// Plans the upload of new contents. `old` is the stored head with its bytes, which are empty if that version is damaged.
+    /// Plans the upload of new contents. `old` is the stored head with its bytes, which are empty if that
+    /// version is damaged.
     pub(crate) fn plan(
         name: &str,
         old: Option<(&Head, &[u8])>,
@@ -140,7 +145,8 @@ impl<'a> Upload<'a> {
         for (index, block) in new.bytes.chunks(BLOCK_BYTES).enumerate() {
             let is_changed = old_blocks.next() != Some(block);
 
-            // A changed block takes the other slot, and an unchanged one keeps its own. A new block begins in slot 0.
+            // A changed block takes the other slot, and an unchanged one keeps its own. A new block begins in
+            // slot 0.
             let slot = match old_slot(index) {
                 Some(old) if is_changed => !old,
                 Some(old) => old,

@@ -1,6 +1,7 @@
 //! The choice of an adapter by its `kind`, and the trait [`Venue`]: one exchange without an account.
 //!
-//! This is the only file that lists the adapters. No caller may depend on which one it has: it asks for the [`Market`] instead.
+//! This is the only file that lists the adapters. No caller may depend on which one it has: it asks for the
+//! [`Market`] instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -35,7 +36,8 @@ pub enum Adapter {
 #[error("kind {0:?} has no adapter; use {kinds}", kinds = Adapter::ALL.map(Adapter::kind).join(" or "))]
 pub struct UnknownKind(String);
 
-/// One exchange as seen from one address: the connections, the clock and the rate limit that all its accounts share.
+/// One exchange as seen from one address: the connections, the clock and the rate limit that all its accounts
+/// share.
 pub trait Venue: Send + Sync + 'static {
     /// Returns an account at this exchange. It signs with the key that is in the slot at the time.
     fn account(&self, id: AccountId, key: KeySlot) -> Arc<dyn Exchange>;
@@ -70,7 +72,8 @@ pub trait Venue: Send + Sync + 'static {
     fn requests(&self) -> &Requests;
 }
 
-/// The best prices of a symbol, and the range of prices that its filters allow now. `None`: there is no such price or limit.
+/// The best prices of a symbol, and the range of prices that its filters allow now. `None`: there is no such
+/// price or limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Quotes {
     pub bid: Option<Decimal>,
@@ -131,7 +134,8 @@ impl Adapter {
         Self::ALL.into_iter().find(|adapter| adapter.networks().iter().any(|network| network.has(host)))
     }
 
-    /// Returns a number that all hosts of one public test exchange share; `None` if the host may trade real money.
+    /// Returns a number that all hosts of one public test exchange share; `None` if the host may trade real
+    /// money.
     pub fn test_network(self, host: &str) -> Option<usize> {
         self.networks().iter().position(|network| network.is_test && network.has(host))
     }

@@ -1,7 +1,8 @@
 //! The circuit breaker, as an adapter sees it.
 //!
-//! An adapter keeps no pause of its own. It asks the breaker right before the first byte of each request, and reports each
-//! result before it sends the next one. So the state that an operator sees and resets is the state that holds.
+//! An adapter keeps no pause of its own. It asks the breaker right before the first byte of each request, and
+//! reports each result before it sends the next one. So the state that an operator sees and resets is the
+//! state that holds.
 
 use crate::exchange::{NotSentReason, Signal};
 
@@ -23,8 +24,10 @@ pub enum Purpose {
     Cancel,
     /// Any other request that changes nothing: a query, a check of the API key, a subscription to events.
     Query,
-    /// A read of the wallet, a service with rate limits of its own. Only a ban that it meets concerns other requests.
+    /// A read of the wallet, a service with rate limits of its own. Only a ban that it meets concerns other
+    /// requests.
     Wallet,
-    /// The query for the exchange's time. It shows whether the exchange answers, and is the first request after a ban.
+    /// The query for the exchange's time. It shows whether the exchange answers, and is the first request
+    /// after a ban.
     Probe,
 }

@@ -1,10 +1,12 @@
 //! The exchange's clock, estimated: this node's steady clock plus a measured offset.
 //!
-//! Orders, cancels and queries carry this time as their timestamp, and the exchange refuses one that is too far off. Without a
-//! recent measurement no signed request is sent, except cancels. The wall clock of this machine is never used.
+//! Orders, cancels and queries carry this time as their timestamp, and the exchange refuses one that is too
+//! far off. Without a recent measurement no signed request is sent, except cancels. The wall clock of this
+//! machine is never used.
 //!
-//! Example: `GET /time` leaves at 1,000 ms, and the answer "5,000,000 ms" arrives at 1,040 ms. The exchange read its clock
-//! somewhere in between, so at 1,020 ms its time was 5,000,000 ms, with an error of at most 20 ms.
+//! Example: `GET /time` leaves at 1,000 ms, and the answer "5,000,000 ms" arrives at 1,040 ms. The exchange
+//! read its clock somewhere in between, so at 1,020 ms its time was 5,000,000 ms, with an error of at most 20
+//! ms.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +27,8 @@ pub struct ExchangeClock {
 #[derive(Clone, Copy, Debug, Default)]
 struct ClockState {
     reading: Option<Reading>,
-    /// Steady time of the last answer with the exchange's time. The reading can be older, because a more exact one is kept.
+    /// Steady time of the last answer with the exchange's time. The reading can be older, because a more
+    /// exact one is kept.
     checked_ms: u64,
     /// Whether there is a reading, and the exchange has rejected no timestamp since the last answer.
     is_trusted: bool,
@@ -42,12 +45,14 @@ struct Reading {
 }
 
 impl Reading {
-    /// Returns the maximum error at `steady_ms`. It grows with age, because clocks of two machines drift apart.
+    /// Returns the maximum error at `steady_ms`. It grows with age, because clocks of two machines drift
+    /// apart.
     fn error_at(&self, steady_ms: u64) -> u64 {
         self.error_ms + steady_ms.saturating_sub(self.measured_ms) * CLOCK_DRIFT_PPM / 1_000_000
     }
 
-    /// Returns whether this new reading should replace `old`: it is at least as exact, or it contradicts `old`.
+    /// Returns whether this new reading should replace `old`: it is at least as exact, or it contradicts
+    /// `old`.
     fn supersedes(&self, old: &Self, steady_ms: u64) -> bool {
         let expected_ms = old.exchange_ms + self.measured_ms.cast_signed() - old.measured_ms.cast_signed();
         let old_error_ms = old.error_at(steady_ms);
@@ -70,7 +75,8 @@ impl ExchangeClock {
         (self.steady_ms)()
     }
 
-    /// Returns the exchange's time in milliseconds since 1970; `None` if it was never measured, or too long ago.
+    /// Returns the exchange's time in milliseconds since 1970; `None` if it was never measured, or too long
+    /// ago.
     pub fn now_ms(&self) -> Option<i64> {
         let age_ms = self.steady_ms().saturating_sub(self.state.lock().checked_ms);
         let estimate_ms = self.estimate_ms()?;
@@ -83,16 +89,18 @@ impl ExchangeClock {
         Some(exchange_ms.saturating_add_unsigned(self.steady_ms().saturating_sub(measured_ms)))
     }
 
-    /// Returns the time since the last measurement; `None` if there was none, or if the exchange has rejected a timestamp since.
+    /// Returns the time since the last measurement; `None` if there was none, or if the exchange has rejected
+    /// a timestamp since.
     pub fn age(&self) -> Option<Duration> {
         let ClockState { checked_ms, is_trusted, .. } = *self.state.lock();
         is_trusted.then(|| Duration::from_millis(self.steady_ms().saturating_sub(checked_ms)))
     }
 
-    /// Records an answer that has just arrived, with its round trip. Keeps the older reading if it is more exact, agrees with the
-    /// new one, and the exchange has not rejected a timestamp since.
+    /// Records an answer that has just arrived, with its round trip. Keeps the older reading if it is more
+    /// exact, agrees with the new one, and the exchange has not rejected a timestamp since.
     pub fn learn(&self, exchange_ms: i64, round_trip: Duration) {
-        // The exchange read its clock at some time during the round trip. The middle has the smallest worst error.
+        // The exchange read its clock at some time during the round trip. The middle has the smallest worst
+        // error.
         let steady_ms = self.steady_ms();
         let half_trip_ms = round_trip.as_millis() as u64 / 2;
         let measured_ms = steady_ms.saturating_sub(half_trip_ms);
@@ -112,8 +120,9 @@ impl ExchangeClock {
         state.is_trusted = true;
     }
 
-    /// Marks the reading as doubtful after the exchange has rejected a timestamp. The reading stays in use until the next answer
-    /// replaces it: without a timestamp not even a cancel could be sent, and a wrong timestamp is only refused.
+    /// Marks the reading as doubtful after the exchange has rejected a timestamp. The reading stays in use
+    /// until the next answer replaces it: without a timestamp not even a cancel could be sent, and a wrong
+    /// timestamp is only refused.
     pub fn mark_doubtful(&self) {
         self.state.lock().is_trusted = false;
     }
@@ -138,8 +147,8 @@ mod tests {
     }
 
     impl Bench {
-        /// Measures an exchange whose clock is `ahead_ms` ahead of the steady clock and that answers after half of
-        /// `round_trip_ms`.
+        /// Measures an exchange whose clock is `ahead_ms` ahead of the steady clock and that answers after
+        /// half of `round_trip_ms`.
         fn measure(&self, ahead_ms: i64, round_trip_ms: u64) {
             let sent_ms = self.now_ms.fetch_add(round_trip_ms, Ordering::Relaxed);
             let exchange_ms = sent_ms as i64 + round_trip_ms as i64 / 2 + ahead_ms;

@@ -1,8 +1,8 @@
-//! Connections to an exchange. This crate opens no sockets: the binary passes in a [`Connect`], and tests pass in one that leads
-//! to the simulated exchange.
+//! Connections to an exchange. This crate opens no sockets: the binary passes in a [`Connect`], and tests
+//! pass in one that leads to the simulated exchange.
 //!
-//! If no connection opens, the request was certainly not sent. An [`Endpoint`] is the configured address of an exchange. It never
-//! has a user, a path or a query.
+//! If no connection opens, the request was certainly not sent. An [`Endpoint`] is the configured address of
+//! an exchange. It never has a user, a path or a query.
 
 use std::fmt;
 use std::io;
@@ -25,8 +25,8 @@ pub trait Connect: Send + Sync + 'static {
     fn connect(&self, to: Endpoint) -> BoxFuture<'static, io::Result<Box<dyn Socket>>>;
 }
 
-/// Returns the first connection that opens. Each attempt starts when an earlier one has failed, or at the latest `delay` after
-/// the one before it. The error has the causes of all.
+/// Returns the first connection that opens. Each attempt starts when an earlier one has failed, or at the
+/// latest `delay` after the one before it. The error has the causes of all.
 pub async fn first_to_connect<T>(
     attempts: Vec<impl Future<Output = io::Result<T>>>,
     delay: Duration,

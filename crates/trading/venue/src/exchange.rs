@@ -1,11 +1,13 @@
-//! The exchange interface: one trait, [`Exchange`], with the calls that the elected node makes for one account.
+//! The exchange interface: one trait, [`Exchange`], with the calls that the elected node makes for one
+//! account.
 //!
 //! A request that changes something must never be sent twice, not even after a timeout: its outcome is then
-//! [`Outcome::Unknown`], and [`Queries::resolve`] finds out what happened to the order. A read that fails returns [`ReadError`] and
-//! has changed nothing.
+//! [`Outcome::Unknown`], and [`Queries::resolve`] finds out what happened to the order. A read that fails
+//! returns [`ReadError`] and has changed nothing.
 //!
-//! An *authorisation* is the log entry that allows an order or a cancel, and its *serial* is its sequence number. A *standby* is a
-//! node that does not lead, and a *take-over* is the work with which a new leader opens the accounts.
+//! An *authorisation* is the log entry that allows an order or a cancel, and its *serial* is its sequence
+//! number. A *standby* is a node that does not lead, and a *take-over* is the work with which a new leader
+//! opens the accounts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
@@ -31,8 +33,8 @@ use crate::settings::SettingChange;
 
 /// One account at an exchange.
 ///
-/// Calls that change something take a [`Gate`] and run it right before the first byte leaves. A call that the market does
-/// not offer returns [`Outcome::NotSent`] with the reason.
+/// Calls that change something take a [`Gate`] and run it right before the first byte leaves. A call that the
+/// market does not offer returns [`Outcome::NotSent`] with the reason.
 pub trait Exchange: Queries + Relay {
     /// Returns the market that the adapter trades.
     fn market(&self) -> Market;
@@ -40,12 +42,13 @@ pub trait Exchange: Queries + Relay {
     /// Sends a new order, at most once.
     fn place<'a>(&'a self, placement: &'a Placement, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
 
-    /// Sends an OCO list in one request, at most once. Its legs have the same symbol, side, quantity, timestamp and window. The
-    /// outcome is that of both.
+    /// Sends an OCO list in one request, at most once. Its legs have the same symbol, side, quantity,
+    /// timestamp and window. The outcome is that of both.
     fn place_oco<'a>(&'a self, legs: &'a [Placement; 2], gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
 
-    /// Sends a cancel. `attempt` is the serial of its authorisation. A cancel may be sent again under a new serial. That of a leg
-    /// cancels its whole list, and reports on every leg. That of a stop that has triggered cancels the triggered order.
+    /// Sends a cancel. `attempt` is the serial of its authorisation. A cancel may be sent again under a new
+    /// serial. That of a leg cancels its whole list, and reports on every leg. That of a stop that has
+    /// triggered cancels the triggered order.
     fn cancel<'a>(
         &'a self,
         order: &'a OrderRef,
@@ -53,8 +56,9 @@ pub trait Exchange: Queries + Relay {
         gate: &'a Gate<'a>,
     ) -> BoxFuture<'a, Answer>;
 
-    /// Cancels an order and places a new one in its stead (cancel-replace). The two orders are never open together: if the cancel
-    /// fails, the new order is not sent. An adapter that needs two requests runs the gate before each.
+    /// Cancels an order and places a new one in its stead (cancel-replace). The two orders are never open
+    /// together: if the cancel fails, the new order is not sent. An adapter that needs two requests runs the
+    /// gate before each.
     fn replace<'a>(
         &'a self,
         canceled: &'a OrderRef,
@@ -63,11 +67,12 @@ pub trait Exchange: Queries + Relay {
         gate: &'a Gate<'a>,
     ) -> BoxFuture<'a, ReplaceAnswer>;
 
-    /// Changes the quantity and the price of a limit order, at most once. An accepted amendment reports its own outcome, then the
-    /// status of the order.
+    /// Changes the quantity and the price of a limit order, at most once. An accepted amendment reports its
+    /// own outcome, then the status of the order.
     fn amend<'a>(&'a self, amendment: &'a AmendRequest, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
 
-    /// Has the exchange cancel all orders of a symbol after `span`, unless this call is repeated before. Zero ends the countdown.
+    /// Has the exchange cancel all orders of a symbol after `span`, unless this call is repeated before. Zero
+    /// ends the countdown.
     fn set_countdown<'a>(
         &'a self,
         symbol: &'a Symbol,
@@ -78,15 +83,15 @@ pub trait Exchange: Queries + Relay {
     /// Changes a setting of the account. A setting that has this value already counts as accepted.
     fn change_setting<'a>(&'a self, change: &'a SettingChange, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
 
-    /// Returns the price of each symbol that the exchange has one for: the last price on Spot, the mark price of a contract. Prices
-    /// are the same for all accounts.
+    /// Returns the price of each symbol that the exchange has one for: the last price on Spot, the mark price
+    /// of a contract. Prices are the same for all accounts.
     fn prices<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> BoxFuture<'a, Result<Prices, ReadError>>;
 
     /// Subscribes to the transfers and order events of the account, including orders that others placed.
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>>;
 
-    /// Keeps what lets [`Exchange::events`] subscribe sooner: an open connection, or a listen key. A standby calls it every few
-    /// seconds, and it reaches the exchange only every few minutes.
+    /// Keeps what lets [`Exchange::events`] subscribe sooner: an open connection, or a listen key. A standby
+    /// calls it every few seconds, and it reaches the exchange only every few minutes.
     fn stand_by(&self) -> BoxFuture<'_, ()>;
 
     /// Opens the connections for the first queries and the first order of a take-over. Sends no request.
@@ -95,16 +100,19 @@ pub trait Exchange: Queries + Relay {
     /// Returns whether this node has an API key for the account. Without one, no signed request is sent.
     fn has_key(&self) -> bool;
 
-    /// Checks that the API key may trade, and places nothing. Fails with [`Signal::Unauthorized`] if it is revoked or read-only.
+    /// Checks that the API key may trade, and places nothing. Fails with [`Signal::Unauthorized`] if it is
+    /// revoked or read-only.
     fn check_key<'a>(&'a self, symbol: &'a Symbol) -> BoxFuture<'a, Result<(), ReadError>>;
 
-    /// Puts the requests of all accounts at this exchange under a circuit breaker. Without one, every request is sent.
+    /// Puts the requests of all accounts at this exchange under a circuit breaker. Without one, every request
+    /// is sent.
     fn set_breaker(&self, breaker: Weak<dyn Breaker>);
 
     /// Returns the address to which requests go now: the exchange's URL, or a fallback.
     fn endpoint(&self) -> Endpoint;
 
-    /// Measures the offset to the exchange's clock, with one request. Regular calls also keep connections open.
+    /// Measures the offset to the exchange's clock, with one request. Regular calls also keep connections
+    /// open.
     fn measure_clock(&self) -> BoxFuture<'_, Result<(), ReadError>>;
 
     /// Returns the exchange's time in milliseconds since 1970; `None` without a recent clock measurement.
@@ -116,19 +124,21 @@ pub trait Exchange: Queries + Relay {
     /// Returns the rate limit for this address and the weight used so far.
     fn weight_budget(&self) -> WeightBudget;
 
-    /// Returns whether the first fill of an order lowers the count behind [`Signal::OrderCount`], and so ends its pause early.
+    /// Returns whether the first fill of an order lowers the count behind [`Signal::OrderCount`], and so ends
+    /// its pause early.
     fn fills_lower_order_count(&self) -> bool;
 
-    /// Returns whether the bot has caused the rejection of its order: by its terms, or by a lack of funds. Any other rejection counts
-    /// against the health of the account, so an unknown one must return false.
+    /// Returns whether the bot has caused the rejection of its order: by its terms, or by a lack of funds.
+    /// Any other rejection counts against the health of the account, so an unknown one must return false.
     fn is_fault_of_bot(&self, rejection: &Rejection) -> bool;
 
-    /// Returns the time since the last clock measurement, suspension of the machine included; `None` if the clock must be
-    /// measured now.
+    /// Returns the time since the last clock measurement, suspension of the machine included; `None` if the
+    /// clock must be measured now.
     fn clock_age(&self) -> Option<Duration>;
 }
 
-/// Events of an account, in the exchange's order, until the first error. They are an early hint only: any event may be missing.
+/// Events of an account, in the exchange's order, until the first error. They are an early hint only: any
+/// event may be missing.
 pub type Events = BoxStream<'static, Result<Event, ReadError>>;
 
 /// A change of an account, as the exchange announces it.
@@ -149,7 +159,8 @@ pub enum Event {
     MarginCall(Vec<PositionName>),
 }
 
-/// The last check before the first byte of a request leaves the process. If it fails, the request is not sent.
+/// The last check before the first byte of a request leaves the process. If it fails, the request is not
+/// sent.
 pub type Gate<'a> = dyn Fn() -> Result<(), NotSentReason> + Send + Sync + 'a;
 
 /// The reason, for people, why a request was not sent.
@@ -224,7 +235,8 @@ pub struct Prices {
     pub by_symbol: BTreeMap<Symbol, Decimal>,
 }
 
-/// The rate limit of an address: request weight per minute of the exchange's clock, in the exchange's own unit.
+/// The rate limit of an address: request weight per minute of the exchange's clock, in the exchange's own
+/// unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WeightBudget {
     pub weight_per_minute: u32,
@@ -278,10 +290,11 @@ pub enum Signal {
     Throttled(Duration),
     /// A firewall refused the request, the exchange's or one on this node's route: send none for this long.
     Blocked(Duration),
-    /// The account has reached its count of orders: send no new order of this account for this long. Also comes with an accepted
-    /// order.
+    /// The account has reached its count of orders: send no new order of this account for this long. Also
+    /// comes with an accepted order.
     OrderCount(Duration),
-    /// The exchange sheds load, and refuses orders that add exposure. Cancels and reducing orders must not be held back for it.
+    /// The exchange sheds load, and refuses orders that add exposure. Cancels and reducing orders must not be
+    /// held back for it.
     Overloaded,
     /// This address is banned: send no request at all for this long, because each one lengthens the ban.
     Banned(Duration),

@@ -1,18 +1,21 @@
 //! Connects Tenure to exchanges: one trait, [`Exchange`], and one adapter for each exchange.
 //!
-//! The controller calls an adapter, which sends what it is given and reports the exchange's answer. An adapter never decides
-//! whether an order may be sent, and never sends a request that changes something twice. If the answer is lost, the outcome is
-//! [`Outcome::Unknown`], and [`Queries::resolve`] queries the exchange for the order.
+//! The controller calls an adapter, which sends what it is given and reports the exchange's answer. An
+//! adapter never decides whether an order may be sent, and never sends a request that changes something
+//! twice. If the answer is lost, the outcome is [`Outcome::Unknown`], and [`Queries::resolve`] queries the
+//! exchange for the order.
 //!
-//! Read in this order: [`adapter`] (the choice of an adapter, and one exchange without an account), [`exchange`] (the trait and its
-//! results), [`queries`] (reads for reconciliation), [`settings`] (leverage and modes of a futures account), [`relay`] (reads
-//! for bots), [`connect`] and [`clock`] (connections, which the caller passes in, and the exchange's time), [`breaker`] (which requests
-//! may leave), [`routes`] and [`proxy`] (fallback URLs, tunnels), `pool` (connections that never resend), `binance` (Binance Spot and
+//! Read in this order: [`adapter`] (the choice of an adapter, and one exchange without an account),
+//! [`exchange`] (the trait and its results), [`queries`] (reads for reconciliation), [`settings`] (leverage
+//! and modes of a futures account), [`relay`] (reads for bots), [`connect`] and [`clock`] (connections, which
+//! the caller passes in, and the exchange's time), [`breaker`] (which requests may leave), [`routes`] and
+//! [`proxy`] (fallback URLs, tunnels), `pool` (connections that never resend), `binance` (Binance Spot and
 //! USD-M futures), [`limits`].
 //!
 //! # How other exchanges fit the trait
 //!
-//! Each of these exchanges breaks an assumption that holds for Binance. The trait leaves the solution to the adapter:
+//! Each of these exchanges breaks an assumption that holds for Binance. The trait leaves the solution to the
+//! adapter:
 //!
 //! | exchange | difference | solution in the adapter |
 //! |---|---|---|

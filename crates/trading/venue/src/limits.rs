@@ -1,7 +1,7 @@
 //! All timeouts, connection counts and size limits of this crate, with the reason for each value.
 //!
-//! None can be configured. An order or a cancel that reaches its timeout has an unknown outcome and is not sent again; queries are
-//! retried.
+//! None can be configured. An order or a cancel that reaches its timeout has an unknown outcome and is not
+//! sent again; queries are retried.
 
 use std::time::Duration;
 
@@ -17,10 +17,12 @@ pub const NEXT_URL_DELAY: Duration = Duration::from_millis(750);
 /// Maximum size of a proxy's answer to `CONNECT`: a status line and a few headers.
 pub const PROXY_REPLY_BYTES_MAX: usize = 8 << 10;
 
-/// Timeout for an order. Binance waits up to 10 s for its engine and then reports a timeout; the rest is for the network.
+/// Timeout for an order. Binance waits up to 10 s for its engine and then reports a timeout; the rest is for
+/// the network.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(11);
 
-/// Timeout for a cancel. A cancel may be sent again, so a lost one must not block its connection for as long as an order does.
+/// Timeout for a cancel. A cancel may be sent again, so a lost one must not block its connection for as long
+/// as an order does.
 pub const CANCEL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Longest silence before and within the answer to a query. It is short because callers repeat queries.
@@ -39,34 +41,37 @@ pub const READ_RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Connections for new orders. Each order occupies one until its answer arrives.
 pub const ORDER_CONNECTIONS: usize = 32;
 
-/// Connections reserved for cancels, so that orders with lost answers never block a cancel. As many as for orders,
-/// because a market maker cancels nearly all of them: 320 a second at a round trip of 100 ms.
+/// Connections reserved for cancels, so that orders with lost answers never block a cancel. As many as for
+/// orders, because a market maker cancels nearly all of them: 320 a second at a round trip of 100 ms.
 pub const CANCEL_CONNECTIONS: usize = ORDER_CONNECTIONS;
 
 /// Connections for queries.
 pub const READ_CONNECTIONS: usize = 16;
 
-/// Idle connections are not reused after this time. Servers and middleboxes close connections that were silent for about a
-/// minute, and a request on such a connection might be lost.
+/// Idle connections are not reused after this time. Servers and middleboxes close connections that were
+/// silent for about a minute, and a request on such a connection might be lost.
 pub const IDLE_MAX: Duration = Duration::from_secs(30);
 
-/// Idle time after which a connection for orders or cancels carries the next clock query, so that it stays open.
+/// Idle time after which a connection for orders or cancels carries the next clock query, so that it stays
+/// open.
 pub const KEEP_ALIVE_AFTER: Duration = Duration::from_secs(12);
 
-/// Minimum time between two event connections that a standby opens for one account. Binance allows an address 300 in 5 minutes.
-/// On futures a standby posts the listen key at this interval instead.
+/// Minimum time between two event connections that a standby opens for one account. Binance allows an address
+/// 300 in 5 minutes. On futures a standby posts the listen key at this interval instead.
 pub const STANDBY_CONNECT_INTERVAL: Duration = Duration::from_secs(120);
 
 /// Rows in a page of orders or trades: the most that Binance returns at once.
 pub const PAGE_ROWS: usize = 1_000;
 
-/// Symbols in one price query. For more, the adapter queries all prices, because a request URL is limited to some kilobytes.
+/// Symbols in one price query. For more, the adapter queries all prices, because a request URL is limited to
+/// some kilobytes.
 pub const SYMBOLS_NAMED_MAX: usize = 100;
 
 /// Pages of one list. An exchange that returns more, or repeats a page, does not follow its documentation.
 pub const PAGES_MAX: usize = 100;
 
-/// Symbols whose mark prices are queried one by one. The query of all weighs as much as ten, and is some hundred times larger.
+/// Symbols whose mark prices are queried one by one. The query of all weighs as much as ten, and is some
+/// hundred times larger.
 pub const MARK_PRICE_QUERIES_MAX: usize = 4;
 
 /// Silence after which an event connection of Binance Spot is dead: it pings every 20 s.
@@ -78,14 +83,17 @@ pub const FUTURES_EVENTS_SILENCE_MAX: Duration = Duration::from_secs(240);
 /// Interval at which a listen key is renewed: a third of its lifetime.
 pub const LISTEN_KEY_INTERVAL: Duration = Duration::from_secs(20 * 60);
 
-/// Age up to which a stream connects with a listen key before the exchange has confirmed it: two thirds of its lifetime.
+/// Age up to which a stream connects with a listen key before the exchange has confirmed it: two thirds of
+/// its lifetime.
 pub const LISTEN_KEY_AGE_MAX: Duration = Duration::from_secs(40 * 60);
 
-/// Pause before a failed renewal of a listen key is repeated, and the number of attempts. They end before the key expires.
+/// Pause before a failed renewal of a listen key is repeated, and the number of attempts. They end before the
+/// key expires.
 pub const LISTEN_KEY_RETRY_PAUSE: Duration = Duration::from_secs(60);
 pub const LISTEN_KEY_ATTEMPTS: usize = 30;
 
-/// Age from which the time in a cursor of trades is moved although there was no trade. Each new cursor is a log entry.
+/// Age from which the time in a cursor of trades is moved although there was no trade. Each new cursor is a
+/// log entry.
 pub const CURSOR_AGE_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// Maximum size of an event. An order event takes 1 KiB, an event with balances a few.
@@ -106,7 +114,8 @@ pub const ORDER_LIMIT_AGE_MAX: Duration = Duration::from_secs(3_600);
 /// Lifetime of a clock measurement, from the last answer that agreed with it. Cancels use an older one too.
 pub const CLOCK_AGE_MAX: Duration = Duration::from_secs(300);
 
-/// Latest time that an exchange can report, in milliseconds since 1970: the end of the year 9999. Sums of such times cannot overflow.
+/// Latest time that an exchange can report, in milliseconds since 1970: the end of the year 9999. Sums of
+/// such times cannot overflow.
 pub const EXCHANGE_TIME_MS_MAX: i64 = 253_402_300_799_999;
 
 /// Maximum drift between two clocks, in parts per million. Quartz clocks stay below 100.

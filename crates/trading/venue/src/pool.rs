@@ -1,11 +1,12 @@
 //! HTTP connections that carry one request at a time and never send a request twice.
 //!
-//! A [`ConnectionPool`] has a fixed number of connections. If all of them stay busy for 2 s, the request is not sent. Each
-//! connection belongs to a *route*: one of the exchange's URLs.
+//! A [`ConnectionPool`] has a fixed number of connections. If all of them stay busy for 2 s, the request is
+//! not sent. Each connection belongs to a *route*: one of the exchange's URLs.
 //!
-//! hyper's single connection has no pool, no redirect and no retry, and it returns a request of which it has not sent a byte. That
-//! separates [`Failure::NotSent`] from [`Failure::Unknown`]: after the first byte, a timeout or a reset is always unknown. A
-//! connection has no task of its own. It makes progress only while a request polls it.
+//! hyper's single connection has no pool, no redirect and no retry, and it returns a request of which it has
+//! not sent a byte. That separates [`Failure::NotSent`] from [`Failure::Unknown`]: after the first byte, a
+//! timeout or a reset is always unknown. A connection has no task of its own. It makes progress only while a
+//! request polls it.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -59,7 +60,8 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    /// Returns the health of the exchange, as this failure shows it. An answer that is too large is still an answer.
+    /// Returns the health of the exchange, as this failure shows it. An answer that is too large is still an
+    /// answer.
     pub(crate) fn signal(&self) -> Signal {
         match self {
             Self::NotSent(_) => Signal::None,
@@ -117,8 +119,8 @@ impl ConnectionPool {
         }
     }
 
-    /// Sends the request that `build` returns, once. `build` runs when a connection is open, right before the first byte. Also
-    /// returns the route of that connection, if there was one.
+    /// Sends the request that `build` returns, once. `build` runs when a connection is open, right before the
+    /// first byte. Also returns the route of that connection, if there was one.
     pub(crate) async fn send(
         &self,
         build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
@@ -142,8 +144,8 @@ impl ConnectionPool {
         }
     }
 
-    /// Opens a connection ahead of the next request, even if there is an idle one: that may have been dropped without notice. A
-    /// failure is ignored, because the next request reports it.
+    /// Opens a connection ahead of the next request, even if there is an idle one: that may have been dropped
+    /// without notice. A failure is ignored, because the next request reports it.
     pub(crate) async fn open_ahead(&self) {
         let Ok(_permit) = self.opening.try_acquire() else { return };
         let Ok(connection) = self.open_connection().await else { return };
@@ -181,12 +183,14 @@ impl ConnectionPool {
         let (reply, is_open) = drive(connection, answer).await;
         let reply = reply.flatten();
 
-        // Only a connection that has delivered a whole answer is kept. Any other is closed when this function returns.
+        // Only a connection that has delivered a whole answer is kept. Any other is closed when this function
+        // returns.
         match reply {
             Ok(_) if is_open => {
                 self.idle.lock().push(PooledConnection { idle_since: Instant::now(), ..pooled })
             }
-            // The connections that were idle all this time may be as dead, and each would cost another request.
+            // The connections that were idle all this time may be as dead, and each would cost another
+            // request.
             Err(Failure::Unknown(UnknownCause::Timeout)) => {
                 self.idle.lock().retain(|idle| idle.idle_since.elapsed() < limits.silence);
             }
@@ -195,8 +199,8 @@ impl ConnectionPool {
         reply
     }
 
-    /// Returns an idle connection on the route in use that the exchange has not closed and that is not too old. Closes
-    /// the others that it meets.
+    /// Returns an idle connection on the route in use that the exchange has not closed and that is not too
+    /// old. Closes the others that it meets.
     async fn reuse_connection(&self) -> Option<PooledConnection> {
         loop {
             let mut pooled = self.idle.lock().pop()?;
@@ -218,7 +222,8 @@ impl ConnectionPool {
     }
 }
 
-/// Runs a step of a request with a timeout. The request may have left by then, so a timeout is an unknown outcome.
+/// Runs a step of a request with a timeout. The request may have left by then, so a timeout is an unknown
+/// outcome.
 async fn within<T>(limit: Duration, work: impl Future<Output = T>) -> Result<T, Failure> {
     timeout(limit, work).await.map_err(|_| Failure::Unknown(UnknownCause::Timeout))
 }
@@ -280,7 +285,8 @@ async fn round_trip(
 }
 
 impl Reply {
-    /// Returns the time at which the request was sent, on the clock that showed `answered_ms` when the answer arrived.
+    /// Returns the time at which the request was sent, on the clock that showed `answered_ms` when the answer
+    /// arrived.
     pub(crate) fn sent_ms(&self, answered_ms: i64) -> i64 {
         answered_ms.saturating_sub_unsigned(self.took.as_millis() as u64)
     }

@@ -1,7 +1,7 @@
 //! A tunnel through an HTTP proxy, by the method `CONNECT`.
 //!
-//! TLS runs inside the tunnel, so the proxy sees neither keys nor orders. A refusal by the proxy is a failed connection, never an
-//! answer of the exchange.
+//! TLS runs inside the tunnel, so the proxy sees neither keys nor orders. A refusal by the proxy is a failed
+//! connection, never an answer of the exchange.
 
 use std::io;
 
@@ -12,7 +12,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use crate::connect::{Endpoint, Socket};
 use crate::limits::PROXY_REPLY_BYTES_MAX;
 
-/// Turns a connection to a proxy into one to the endpoint. `login` is `USER:PASSWORD`, for basic authentication.
+/// Turns a connection to a proxy into one to the endpoint. `login` is `USER:PASSWORD`, for basic
+/// authentication.
 pub async fn tunnel(proxy: &mut impl Socket, to: &Endpoint, login: Option<&str>) -> io::Result<()> {
     let login = login.map(|login| format!("Proxy-Authorization: Basic {}\r\n", STANDARD.encode(login)));
     let request = format!("CONNECT {to} HTTP/1.1\r\nHost: {to}\r\n{}\r\n", login.unwrap_or_default());
@@ -27,7 +28,8 @@ pub async fn tunnel(proxy: &mut impl Socket, to: &Endpoint, login: Option<&str>)
     }
 }
 
-/// Reads the status line and the headers of the proxy's answer. Reads byte by byte, because whatever follows belongs to the tunnel.
+/// Reads the status line and the headers of the proxy's answer. Reads byte by byte, because whatever follows
+/// belongs to the tunnel.
 async fn read_head(proxy: &mut impl Socket) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {

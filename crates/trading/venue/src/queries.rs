@@ -1,7 +1,8 @@
 //! The queries by which an account is reconciled: the trait [`Queries`] and its results.
 //!
-//! To *reconcile* is to compare the log with the exchange's orders, trades and balances. A query must never place or cancel an
-//! order, so a failed one can be repeated. Long lists come a page at a time, and the caller checks the rate limit before each page.
+//! To *reconcile* is to compare the log with the exchange's orders, trades and balances. A query must never
+//! place or cancel an order, so a failed one can be repeated. Long lists come a page at a time, and the
+//! caller checks the rate limit before each page.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -37,22 +38,23 @@ pub trait Queries: Send + Sync + 'static {
     /// Returns a page of the trades in a symbol; `None` if the exchange does not know the symbol.
     fn trades<'a>(&'a self, symbol: &'a Symbol, from: &'a TradesFrom) -> Read<'a, Option<Trades>>;
 
-    /// Looks up as many of these orders as one round trip allows, and at least one. An id can be that of a stop.
+    /// Looks up as many of these orders as one round trip allows, and at least one. An id can be that of a
+    /// stop.
     fn orders<'a>(&'a self, symbol: &'a Symbol, ids: &'a BTreeSet<VenueOrderId>) -> Read<'a, OrderLookup>;
 
-    /// Finds out whether an order with an unknown outcome exists, and its state. The adapter decides how to ask, and what proves
-    /// that the order was never placed.
+    /// Finds out whether an order with an unknown outcome exists, and its state. The adapter decides how to
+    /// ask, and what proves that the order was never placed.
     fn resolve<'a>(&'a self, query: &'a OrderQuery) -> Read<'a, Resolution>;
 
     /// Returns the rules of those symbols that the exchange lists; of all its symbols if `symbols` is empty.
     fn symbol_rules<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> Read<'a, BTreeMap<Symbol, SymbolRules>>;
 
-    /// Returns the deposits, withdrawals and other changes of balances since this time of the exchange that it keeps a history of.
-    /// Uses none of the request weight of other queries.
+    /// Returns the deposits, withdrawals and other changes of balances since this time of the exchange that
+    /// it keeps a history of. Uses none of the request weight of other queries.
     fn wallet_history(&self, since_ms: i64) -> BoxFuture<'_, WalletHistory>;
 
-    /// Returns a page of the changes of the wallet other than realised profit and fees, from this time of the exchange on. It is
-    /// empty in a market without such a list.
+    /// Returns a page of the changes of the wallet other than realised profit and fees, from this time of the
+    /// exchange on. It is empty in a market without such a list.
     fn income(&self, from_ms: i64) -> Read<'_, IncomePage>;
 
     /// Returns the settings of a futures account; `None` in a market without any.
@@ -65,7 +67,8 @@ pub trait Queries: Send + Sync + 'static {
     /// Returns the longest time by which queries lag behind the matching engine.
     fn read_lag(&self) -> Duration;
 
-    /// Returns the age from which an order can vanish from all queries at the moment when it closes; `None` if none does.
+    /// Returns the age from which an order can vanish from all queries at the moment when it closes; `None`
+    /// if none does.
     fn order_memory(&self, has_fills: bool) -> Option<Duration>;
 }
 
@@ -93,7 +96,8 @@ pub enum ReadKind<'a> {
 pub struct Holdings {
     /// The exchange's own number of the account.
     pub number: AccountNumber,
-    /// Free and locked together; for futures the wallet, without unrealised profit. A missing balance is unknown, not zero.
+    /// Free and locked together; for futures the wallet, without unrealised profit. A missing balance is
+    /// unknown, not zero.
     pub balances: BTreeMap<Asset, Decimal>,
     /// The part of each balance that new orders can use.
     pub free: BTreeMap<Asset, Decimal>,
@@ -118,8 +122,8 @@ pub struct WalletHistory {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WalletEntry {
     pub transfer: Transfer,
-    /// The history does not show whether the amount contains this fee. The balance has changed by the amount, or by the amount
-    /// minus the fee.
+    /// The history does not show whether the amount contains this fee. The balance has changed by the amount,
+    /// or by the amount minus the fee.
     pub fee: Total,
 }
 
@@ -170,15 +174,17 @@ pub struct Trade {
     pub position_side: PositionSide,
 }
 
-/// The reports on each order that was looked up, without its trades; none if the exchange does not find the order. The first
-/// report names the order. Those of a stop that has triggered include the triggered order, if a cluster placed the stop.
+/// The reports on each order that was looked up, without its trades; none if the exchange does not find the
+/// order. The first report names the order. Those of a stop that has triggered include the triggered order,
+/// if a cluster placed the stop.
 pub type OrderLookup = BTreeMap<VenueOrderId, Vec<Report>>;
 
 /// A query for an order with an unknown outcome, see [`Queries::resolve`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OrderQuery {
     pub order: OrderRef,
-    /// The exchange's time after which it no longer accepts the order; `None` if the order certainly reached the exchange.
+    /// The exchange's time after which it no longer accepts the order; `None` if the order certainly reached
+    /// the exchange.
     pub deadline_ms: Option<i64>,
     /// The exchange's time of its latest report on the order. An order that was created later is another one.
     pub seen_ms: Option<i64>,
@@ -195,9 +201,11 @@ pub enum Resolution {
     Found(Vec<Report>),
     /// The exchange never had the order, and no longer accepts it.
     Absent(AbsenceProof),
-    /// Nothing is proven yet. Ask again after `ask_after`, and pass `not_found_ms` back in the next [`OrderQuery`].
+    /// Nothing is proven yet. Ask again after `ask_after`, and pass `not_found_ms` back in the next
+    /// [`OrderQuery`].
     NotYet { ask_after: Duration, not_found_ms: Option<i64> },
-    /// The exchange no longer keeps the order: it is too old, or its symbol was removed. A person must decide.
+    /// The exchange no longer keeps the order: it is too old, or its symbol was removed. A person must
+    /// decide.
     BeyondMemory,
 }
 

@@ -1,7 +1,8 @@
 //! The routes to an exchange: its URL and the fallback URLs, of which one is in use.
 //!
-//! A route is chosen before the first byte of a request, and never after it, because the request could then be executed twice. A
-//! failed request only makes the *next* one take another route. A route stays in use until it fails.
+//! A route is chosen before the first byte of a request, and never after it, because the request could then
+//! be executed twice. A failed request only makes the *next* one take another route. A route stays in use
+//! until it fails.
 
 use std::io;
 use std::sync::Arc;
@@ -77,7 +78,8 @@ impl Routes {
         &self.endpoints[route.0]
     }
 
-    /// Opens a connection on the route in use, or else on the next that works. The error has the cause for each route.
+    /// Opens a connection on the route in use, or else on the next that works. The error has the cause for
+    /// each route.
     pub(crate) async fn open(&self) -> io::Result<(Route, Box<dyn Socket>)> {
         let first = self.in_use();
         let deadline = Instant::now() + CONNECT_TIMEOUT;

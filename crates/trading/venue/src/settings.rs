@@ -1,7 +1,7 @@
 //! The settings of a futures account at its exchange, and their differences from the desk file.
 //!
-//! A difference must never be corrected by itself: leverage and margin type move the liquidation price of an open position. Only an
-//! operator's command sends a [`SettingChange`].
+//! A difference must never be corrected by itself: leverage and margin type move the liquidation price of an
+//! open position. Only an operator's command sends a [`SettingChange`].
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -38,8 +38,8 @@ pub enum SettingChange {
 }
 
 impl Settings {
-    /// Returns the differences of the account, then those of these symbols, in an order in which they can be corrected. A symbol
-    /// that the exchange does not list has none.
+    /// Returns the differences of the account, then those of these symbols, in an order in which they can be
+    /// corrected. A symbol that the exchange does not list has none.
     pub fn differences<'a>(
         &self,
         wanted: &FuturesSettings,

@@ -28,8 +28,8 @@ pub(crate) enum Mood {
     Over,
 }
 
-/// Library with a lock. The methods only call the library; `renew` and `release` return whether the lock still belonged to this
-/// contender.
+/// Library with a lock. The methods only call the library; `renew` and `release` return whether the lock
+/// still belonged to this contender.
 pub(crate) trait Library: Sized {
     type Held;
     type Error: std::fmt::Display;

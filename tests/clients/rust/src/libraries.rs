@@ -100,8 +100,8 @@ impl Library for Fred {
     }
 }
 
-/// Does not distinguish a refusal from a fault. It releases the lock if a renewal has no answer within half a second, a limit
-/// that cannot be changed. So renewals have many retries.
+/// Does not distinguish a refusal from a fault. It releases the lock if a renewal has no answer within half a
+/// second, a limit that cannot be changed. So renewals have many retries.
 pub(crate) struct Rslock {
     asking: LockManager,
     holding: LockManager,

@@ -1,4 +1,5 @@
-//! Locks of Rust's Redis libraries, each used as in its documentation. `../../README.md` describes the output.
+//! Locks of Rust's Redis libraries, each used as in its documentation. `../../README.md` describes the
+//! output.
 //!
 //! usage: contender PORT LIBRARY…, until standard input ends
 

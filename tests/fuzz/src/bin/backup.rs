@@ -1,8 +1,9 @@
-//! Fuzz target for a repository of backups: restore points and other documents, log files, snapshots and history files.
+//! Fuzz target for a repository of backups: restore points and other documents, log files, snapshots and
+//! history files.
 //!
-//! It verifies, restores and prunes the repository. A [`FILE`] part has a path, and the parts after it are the content. The target
-//! adds the checksums of each file, and replaces `@N@` in a document by the checksum of file N. The content of a block file begins
-//! with its term, its index and eight bytes of metadata.
+//! It verifies, restores and prunes the repository. A [`FILE`] part has a path, and the parts after it are
+//! the content. The target adds the checksums of each file, and replaces `@N@` in a document by the checksum
+//! of file N. The content of a block file begins with its term, its index and eight bytes of metadata.
 
 #![no_main]
 
@@ -124,8 +125,8 @@ fn seeds() -> Vec<Vec<u8>> {
     seeds.iter().map(|parts| parts::join(parts)).collect()
 }
 
-/// Returns a repository with two restore points. The bits of `variant` add a snapshot, a gap before it, a restored cluster,
-/// and a new leader.
+/// Returns a repository with two restore points. The bits of `variant` add a snapshot, a gap before it, a
+/// restored cluster, and a new leader.
 fn repository(variant: usize, commands: &[domain::Command]) -> Vec<Part> {
     let (disk, mut node) = (FaultyDisk::new(1), Node::default());
     node.back_up(&disk).expect("the disk has space");

@@ -1,7 +1,8 @@
 //! Fuzz target for the answers, refusals and events of Binance, through the adapter's public interface.
 //!
-//! Every report must survive the encoding of the log, no call sends an order twice, and no pause outlasts the longest ban. A
-//! [`CALL`] part names a call of the adapter. The other parts are the answers of an exchange in memory, in their order.
+//! Every report must survive the encoding of the log, no call sends an order twice, and no pause outlasts the
+//! longest ban. A [`CALL`] part names a call of the adapter. The other parts are the answers of an exchange
+//! in memory, in their order.
 
 #![no_main]
 
@@ -33,7 +34,8 @@ const CALL: u8 = b'c';
 const FUTURES: u8 = b'f';
 /// Kind of an answer with a full page, in which this row is repeated.
 const PAGE: u8 = b'p';
-/// Kind of a WebSocket message. A part of any other kind is an HTTP answer: status, headers, an empty line, body.
+/// Kind of a WebSocket message. A part of any other kind is an HTTP answer: status, headers, an empty line,
+/// body.
 const MESSAGE: u8 = b'w';
 
 /// More calls only slow the target down.

@@ -1,8 +1,9 @@
 //! Fuzz target for the recovery of the write-ahead log.
 //!
-//! A refused log must be reported as damage and stay unchanged. An accepted log must return all its entries, and open again with
-//! the same content. The input describes the bytes of the segments: each part is a record, whose kind is that on disk, or one of
-//! the steps below. The target adds sector tags, record headers and checksums (`store/src/log/record.rs`).
+//! A refused log must be reported as damage and stay unchanged. An accepted log must return all its entries,
+//! and open again with the same content. The input describes the bytes of the segments: each part is a
+//! record, whose kind is that on disk, or one of the steps below. The target adds sector tags, record headers
+//! and checksums (`store/src/log/record.rs`).
 
 #![no_main]
 

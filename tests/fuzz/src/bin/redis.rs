@@ -1,11 +1,12 @@
 //! Fuzz target for the decoder of Redis requests, multibulk and inline.
 //!
-//! The result must not depend on how the bytes are split, and a decoded request must decode to itself when it is sent again.
-//! Input: one byte of flags, [`CUTS`] lengths of pieces, then the bytes of the client.
+//! The result must not depend on how the bytes are split, and a decoded request must decode to itself when it
+//! is sent again. Input: one byte of flags, [`CUTS`] lengths of pieces, then the bytes of the client.
 
 #![no_main]
 
-// The decoder is private, and its crate links openraft and Luau. So its source files are compiled into this program.
+// The decoder is private, and its crate links openraft and Luau. So its source files are compiled into this
+// program.
 #[allow(dead_code)]
 #[path = "../../../../crates/protocols/redis/src/codec/decode.rs"]
 mod decode;

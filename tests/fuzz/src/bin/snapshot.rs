@@ -1,7 +1,8 @@
 //! Fuzz target for snapshots: the block file of `store`, and the rows of `wire` that become a [`State`].
 //!
-//! An accepted state must survive another snapshot with the same digest. The input is a whole file if its first part is a
-//! [`FILE`], and otherwise the rows of one block. The target computes the checksums of the file and the digest of the state.
+//! An accepted state must survive another snapshot with the same digest. The input is a whole file if its
+//! first part is a [`FILE`], and otherwise the rows of one block. The target computes the checksums of the
+//! file and the digest of the state.
 
 #![no_main]
 
@@ -74,7 +75,8 @@ fn decode(blocks: impl IntoIterator<Item: AsRef<[u8]>>) -> Result<(Image, Digest
     decoder.finish()
 }
 
-/// Corrects the checksums as far as the lengths in the file lead to them. Lengths and counts stay as they are.
+/// Corrects the checksums as far as the lengths in the file lead to them. Lengths and counts stay as they
+/// are.
 fn correct_checksums(file: &mut [u8]) -> Option<()> {
     let u32_at =
         |bytes: &[u8], at: usize| u32::from_le_bytes([0, 1, 2, 3].map(|byte| bytes[at + byte])) as usize;

@@ -1,4 +1,5 @@
-//! All three nodes are killed at once and started again: everything acknowledged is still there, and no read goes back.
+//! All three nodes are killed at once and started again: everything acknowledged is still there, and no read
+//! goes back.
 //!
 //! A ledger is one client's record of its writes and their replies. The clients of a round also increment one
 //! shared counter.
@@ -37,7 +38,8 @@ fn data_survives_kill_of_all_nodes() {
                 cluster.signal_pid(*node, *pid, Signal::KILL)?;
             }
 
-            // Each node is queried from its first moment on, and must never return less than was read before the kill.
+            // Each node is queried from its first moment on, and must never return less than was read before
+            // the kill.
             let (one, two, three) = tokio::join!(
                 first_read(cluster.redis(1), round),
                 first_read(cluster.redis(2), round),

@@ -1,7 +1,8 @@
-//! As many clients as a node accepts, nearly all of them idle, beside a thousand that hold leases. Below the limit no client
-//! is refused, no request takes longer, no lease is lost and no election starts.
+//! As many clients as a node accepts, nearly all of them idle, beside a thousand that hold leases. Below the
+//! limit no client is refused, no request takes longer, no lease is lost and no election starts.
 //!
-//! The idle clients are all at the leader. It does the work of all nodes, so that they disturb the most clients there.
+//! The idle clients are all at the leader. It does the work of all nodes, so that they disturb the most
+//! clients there.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -33,7 +34,8 @@ const RENEWED_EVERY: Duration = Duration::from_millis(500);
 /// Number of connections beyond the limit.
 const REFUSED: usize = 100;
 
-/// More than the connections of this program, and enough for a node with as many clients, which inherits the limit.
+/// More than the connections of this program, and enough for a node with as many clients, which inherits the
+/// limit.
 const OPEN_FILES: u64 = CLIENTS_MAX as u64 + 4096;
 
 /// Time for which locks are measured, without the idle clients and with them.
@@ -45,8 +47,9 @@ const IDLE_BYTES_MAX: u64 = 8 * 1024;
 /// Maximum ratio of the median time of a lock beside idle clients to that without them, and the slack on top.
 const MEDIAN_RATIO_MAX: u32 = 2;
 const MEDIAN_SLACK: Duration = Duration::from_millis(2);
-/// Ratio and slack for the slowest lock, also while all clients connect, receive a message or disconnect at once. The limit is
-/// shorter than the leases that are held meanwhile. The clients run on this machine too, and use most of it for a second.
+/// Ratio and slack for the slowest lock, also while all clients connect, receive a message or disconnect at
+/// once. The limit is shorter than the leases that are held meanwhile. The clients run on this machine too,
+/// and use most of it for a second.
 const WORST_RATIO_MAX: u32 = 3;
 const WORST_SLACK: Duration = Duration::from_secs(2);
 
@@ -144,8 +147,8 @@ fn idle_clients_do_not_slow_locks() {
     });
 }
 
-/// Returns the bytes by which a node grows for each idle client. The cluster must have no load: the log and the deduplication
-/// entries of other clients grow with time, and would count as well.
+/// Returns the bytes by which a node grows for each idle client. The cluster must have no load: the log and
+/// the deduplication entries of other clients grow with time, and would count as well.
 async fn memory_of_idle_client(cluster: &Cluster, node: u64) -> Result<u64> {
     let pid = cluster.pid(node).await?;
     let without = process::resident_bytes(pid)?;
@@ -164,8 +167,8 @@ async fn in_time<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
     timeout(ALL_WITHIN, work).await.context("no end in time")?
 }
 
-/// Client that takes a lock and releases it, again and again. It has its own thread: in the thread of the other clients it
-/// would measure how long this program takes for ten thousand connections.
+/// Client that takes a lock and releases it, again and again. It has its own thread: in the thread of the
+/// other clients it would measure how long this program takes for ten thousand connections.
 struct Probe(TcpStream);
 
 impl Probe {
@@ -297,7 +300,8 @@ async fn hold(mut connection: Connection, number: usize, stop: Arc<AtomicBool>) 
     Ok(renewals)
 }
 
-/// Returns the token of a grant or renewal. Its remaining time is no part of the comparison: that passes while the reply is made.
+/// Returns the token of a grant or renewal. Its remaining time is no part of the comparison: that passes
+/// while the reply is made.
 fn token_of(reply: &Value) -> Result<i64> {
     match reply.array()? {
         [Value::Integer(1), Value::Integer(token), _] => Ok(*token),

@@ -1,7 +1,8 @@
-//! The console in Chromium. The tests are in `tests/console`; each file starts a cluster and a browser of its own.
+//! The console in Chromium. The tests are in `tests/console`; each file starts a cluster and a browser of its
+//! own.
 //!
-//! No other test runs beside them, because the browsers would take the CPUs from its nodes. The files run at the same time, because
-//! each mostly waits for the console's next refresh.
+//! No other test runs beside them, because the browsers would take the CPUs from its nodes. The files run at
+//! the same time, because each mostly waits for the console's next refresh.
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
-//! Twice as many idle connections as the leader has descriptors, at each of its listeners. It stays the leader, its clients go on, and
-//! new ones are served.
+//! Twice as many idle connections as the leader has descriptors, at each of its listeners. It stays the
+//! leader, its clients go on, and new ones are served.
 
 use std::path::Path;
 use std::time::Duration;
@@ -111,7 +111,8 @@ fn idle_connections_disturb_nobody() {
     });
 }
 
-/// Starts three nodes with their limits. TLS is optional, so that connections are idle before, in and after their handshake.
+/// Starts three nodes with their limits. TLS is optional, so that connections are idle before, in and after
+/// their handshake.
 async fn start(base_port: u16, directory: &Path) -> Result<Vec<Node>> {
     let binary =
         suite::wrapped_binary(directory, &format!("ulimit -n {FILES}; ulimit -v {ADDRESS_SPACE_KIB}; exec"))?;

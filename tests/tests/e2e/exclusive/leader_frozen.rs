@@ -1,5 +1,5 @@
-//! The leader is frozen (SIGSTOP) or isolated: the other nodes serve on within the same time limits, and it serves nothing
-//! stale.
+//! The leader is frozen (SIGSTOP) or isolated: the other nodes serve on within the same time limits, and it
+//! serves nothing stale.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! `kill -9` of the leader under load: nothing acknowledged is lost, nothing runs twice, and writes soon succeed again.
+//! `kill -9` of the leader under load: nothing acknowledged is lost, nothing runs twice, and writes soon
+//! succeed again.
 //!
 //! A ledger is one client's record of its writes and their replies.
 
@@ -81,13 +82,15 @@ fn acknowledged_writes_survive_leader_kills() {
     });
 }
 
-/// Returns the time from the kill to the first acknowledged write that was sent after it, at any node that lives.
+/// Returns the time from the kill to the first acknowledged write that was sent after it, at any node that
+/// lives.
 async fn next_acknowledged(probes: Vec<Connection>, round: usize, killed: Instant) -> Result<Duration> {
     let mut writes = JoinSet::new();
     for (index, mut probe) in probes.into_iter().enumerate() {
         writes.spawn(async move {
             let key = format!("probe:{round}:{index}");
-            // A node may answer that it certainly did nothing; then the request is sent again, as any client would do.
+            // A node may answer that it certainly did nothing; then the request is sent again, as any client
+            // would do.
             while probe.call(&["SET", &key, "1"]).await?.error().is_some() {}
             anyhow::Ok(killed.elapsed())
         });

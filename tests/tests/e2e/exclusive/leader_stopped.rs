@@ -1,4 +1,5 @@
-//! SIGTERM of the leader under load: clients of the other nodes notice nothing, and every client of its own gets an answer.
+//! SIGTERM of the leader under load: clients of the other nodes notice nothing, and every client of its own
+//! gets an answer.
 //!
 //! A gap is the time between two replies to one client.
 
@@ -134,7 +135,8 @@ async fn stop_the_leader(cluster: &mut Cluster, round: usize) -> Result<Stopped>
     for client in own_clients.iter().chain(&other_clients) {
         let ledger = &client.ledger;
         ensure!(ledger.refused == 0 && ledger.unknown == 0, "errors at node {}: {ledger:?}", client.home);
-        // The ledger has no unknown outcomes, so a request that ran without an answer shows up as a difference.
+        // The ledger has no unknown outcomes, so a request that ran without an answer shows up as a
+        // difference.
         ledger.verify(&mut connection).await.with_context(|| format!("a client of node {}", client.home))?;
     }
     for client in &own_clients {

@@ -1,4 +1,5 @@
-//! After a failover all clients connect to the new leader at once. It must stay the leader, and serve the others meanwhile.
+//! After a failover all clients connect to the new leader at once. It must stay the leader, and serve the
+//! others meanwhile.
 
 use std::time::{Duration, Instant};
 

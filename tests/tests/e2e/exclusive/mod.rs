@@ -1,5 +1,5 @@
-//! Tests that need the machine for themselves: they put a cluster under full load, measure times, or run a browser.
-//! Only work of the lowest priority, such as the simulation, runs beside them.
+//! Tests that need the machine for themselves: they put a cluster under full load, measure times, or run a
+//! browser. Only work of the lowest priority, such as the simulation, runs beside them.
 
 mod all_killed;
 mod connections;

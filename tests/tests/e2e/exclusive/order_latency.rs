@@ -1,7 +1,8 @@
-//! Time of an order until it reaches the exchange, and until it is known as acknowledged, in units of a lease write.
+//! Time of an order until it reaches the exchange, and until it is known as acknowledged, in units of a lease
+//! write.
 //!
-//! One client at the leader measures orders and lease writes in turns, because the speed of a machine changes from one
-//! minute to the next.
+//! One client at the leader measures orders and lease writes in turns, because the speed of a machine changes
+//! from one minute to the next.
 
 use std::time::{Duration, Instant};
 
@@ -22,8 +23,8 @@ const WARM_UP: usize = 10;
 /// Longest median time from the request to the first byte at the exchange, in lease writes.
 const FIRST_BYTE_MAX: f64 = 1.3;
 
-/// Longest median time from the request until the client knows that the exchange has the order, without the time of the
-/// exchange itself, in lease writes.
+/// Longest median time from the request until the client knows that the exchange has the order, without the
+/// time of the exchange itself, in lease writes.
 const ACKNOWLEDGED_MAX: f64 = 3.0;
 
 #[test]

@@ -1,4 +1,5 @@
-//! The exchange port under faults. It runs alone, because the port's answers depend on whether a failover ends within 5 s.
+//! The exchange port under faults. It runs alone, because the port's answers depend on whether a failover
+//! ends within 5 s.
 
 use std::time::Duration;
 
@@ -18,7 +19,8 @@ fn port_errors_mean_not_placed() {
     let classes: Vec<&str> = TESTS.lines().filter_map(class_of_faults).collect();
     assert!(!classes.is_empty(), "test_faults.py has no subclass of Faults");
 
-    // The tests mostly wait for timeouts, so all classes run side by side. A failure lets the others finish and stop their clusters.
+    // The tests mostly wait for timeouts, so all classes run side by side. A failure lets the others finish
+    // and stop their clusters.
     suite::exclusive(async {
         let runs = classes.into_iter().zip(0..).map(|(class, place)| async move {
             sleep(START_INTERVAL * place).await;

@@ -1,5 +1,5 @@
-//! Locks of all libraries, held at each node in turn, while the leader at the same node or at another one is killed: `cargo
-//! xtask clients`.
+//! Locks of all libraries, held at each node in turn, while the leader at the same node or at another one is
+//! killed: `cargo xtask clients`.
 
 use std::path::PathBuf;
 

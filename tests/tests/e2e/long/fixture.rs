@@ -36,8 +36,8 @@ const FLUSHES: usize = 4100;
 /// Number of increments. Each is an entry of its own: enough for a snapshot, and some entries after it.
 const COUNTS: usize = 400;
 
-/// Time for which a life continues to count, now and then. The state store is written and flushed in it, both of which
-/// happen every second.
+/// Time for which a life continues to count, now and then. The state store is written and flushed in it, both
+/// of which happen every second.
 const STATE_WRITTEN_WITHIN: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -50,8 +50,8 @@ const UNFINISHED: usize = 200;
 /// Lease time, longer than this format will be kept: log time continues when the directory is opened.
 const LEASE_MS: &str = "1000000000000";
 
-/// All other kinds of commands that Redis clients have. `*` is the name of the life that the command belongs to: the data of
-/// the first life is read from the snapshot later, that of the second from the log.
+/// All other kinds of commands that Redis clients have. `*` is the name of the life that the command belongs
+/// to: the data of the first life is read from the snapshot later, that of the second from the log.
 const WRITES: &str = "
     MSET a:* 1 b:* 2
     SET c:* 1 NX PX 1000000000000
@@ -101,7 +101,8 @@ const WRITES: &str = "
     EVAL return{redis.call('get',KEYS[1]),redis.call('set',KEYS[2],'2'),redis.call('hset',KEYS[3],'f','v')} 3 a:* script:* script:hash:*
 ";
 
-/// Requests whose replies are recorded, and compared whenever the directory is opened. `XX` checks that a key has an expiry.
+/// Requests whose replies are recorded, and compared whenever the directory is opened. `XX` checks that a key
+/// has an expiry.
 const QUESTIONS: &str = "
     MGET a:* b:* c:* gone:* taken:* copied:* renamed:* done:* script:*
     PEXPIRE a:* 1000000000000 XX
@@ -139,8 +140,8 @@ fn fixture_of_present_format_is_written() {
     });
 }
 
-/// Writes the directory in two lives of a node: it is killed after its snapshot, started again, and killed while it works.
-/// Returns the data directory, which is below `place`, and its contents.
+/// Writes the directory in two lives of a node: it is killed after its snapshot, started again, and killed
+/// while it works. Returns the data directory, which is below `place`, and its contents.
 async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     let log_clock = LogClock::new(place)?;
     let setup = Setup {

@@ -1,4 +1,5 @@
-//! Books of a fixture: adjusted positions, transfers, findings, mass cancels, and the records of backups and drills.
+//! Books of a fixture: adjusted positions, transfers, findings, mass cancels, and the records of backups and
+//! drills.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -6,7 +7,8 @@ use tests::gateway::ACCOUNT;
 use tests::http;
 use tests::trader::{RESTING, Trader};
 
-/// Records the books of one life of the node. It leaves a finding in `asset`, and accepts those of earlier lives.
+/// Records the books of one life of the node. It leaves a finding in `asset`, and accepts those of earlier
+/// lives.
 pub(crate) async fn keep(trader: &Trader, http_port: u16, asset: &str) -> Result<()> {
     let names = format!("--account {ACCOUNT} --strategy manual --symbol BTCUSDT");
     trader.run(&format!("position adjust {names} --by 0.5 --price 52000 --reason stock --yes")).await?;

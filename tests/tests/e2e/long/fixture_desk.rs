@@ -99,7 +99,8 @@ pub(crate) async fn set_switches(cli: &Cli) -> Result<()> {
     Ok(())
 }
 
-/// Creates the orders of one life of the node, under the lease `desk`. Returns the numbers of those that are closed.
+/// Creates the orders of one life of the node, under the lease `desk`. Returns the numbers of those that are
+/// closed.
 pub(crate) async fn trade(cli: &Cli, life: &str, token: i64) -> Result<Vec<String>> {
     let authorize_command = |key: &str, other: &str| {
         format!(
@@ -156,8 +157,8 @@ pub(crate) async fn archived(cli: &Cli, closed: &[String]) -> Result<()> {
     .await
 }
 
-/// Records the output of the build that wrote the directory, after it has opened a copy. The copy is not part of the
-/// fixture.
+/// Records the output of the build that wrote the directory, after it has opened a copy. The copy is not part
+/// of the fixture.
 pub(crate) async fn record_output(file: NodeFile, cli: &Cli, expected: &mut Expected) -> Result<()> {
     let wall_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
     let copy = file.data.with_file_name("copy");

@@ -1,4 +1,5 @@
-//! Futures accounts of a fixture: positions in both modes, stops, amendments, funding, a liquidation, and flattens.
+//! Futures accounts of a fixture: positions in both modes, stops, amendments, funding, a liquidation, and
+//! flattens.
 
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -42,8 +43,8 @@ pub(crate) fn exchange_flags() -> Vec<String> {
     ACCOUNTS.into_iter().map(flag).chain(["--accounts=4".into()]).collect()
 }
 
-/// Restarts the nodes with the keys of the futures accounts, and applies a Spot desk together with them. Each account has a strategy
-/// and a lease of its name. Returns their traders, that of [`HEDGE`] first.
+/// Restarts the nodes with the keys of the futures accounts, and applies a Spot desk together with them. Each
+/// account has a strategy and a lease of its name. Returns their traders, that of [`HEDGE`] first.
 pub(crate) async fn open(desk: &mut Desk, spot_desk: &str) -> Result<[Trader; 3]> {
     let mut settings =
         format!("[venues.usdm]\nkind = \"binance-usdm\"\nurl = \"http://{}\"\n", desk.exchange.address());

@@ -1,5 +1,5 @@
-//! Gateway account of a fixture: orders that the node sends itself, with the ledger, the market prices and the turns of the
-//! circuit breaker that it logs beside them.
+//! Gateway account of a fixture: orders that the node sends itself, with the ledger, the market prices and
+//! the turns of the circuit breaker that it logs beside them.
 
 use anyhow::{Context, Result};
 use serde_json::json;
@@ -35,7 +35,8 @@ pub(crate) async fn trade(trader: &Trader) -> Result<Vec<String>> {
     Ok(vec![filled.to_string(), canceled.to_string()])
 }
 
-/// Buys, and places a trailing stop and two OCO lists. The target of one list is filled, and the other list stays open.
+/// Buys, and places a trailing stop and two OCO lists. The target of one list is filled, and the other list
+/// stays open.
 pub(crate) async fn trade_lists(trader: &Trader) -> Result<()> {
     let stop = "--symbol BTCUSDT --side sell --type stop_loss --quantity 0.001 --stop-price 55000";
     let entry = trader.place("--symbol BTCUSDT --side buy --type market --quantity 0.02", "FILLED").await?;

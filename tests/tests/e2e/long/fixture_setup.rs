@@ -1,4 +1,5 @@
-//! Writes a set-up folder and a backup of its cluster, with which later builds must work: `cargo xtask fixture N`.
+//! Writes a set-up folder and a backup of its cluster, with which later builds must work:
+//! `cargo xtask fixture N`.
 
 use std::fs::{self, File};
 use std::time::{SystemTime, UNIX_EPOCH};

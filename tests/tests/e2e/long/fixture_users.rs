@@ -12,7 +12,8 @@ const PASSWORD: &str = "password of the fixture";
 pub(crate) const PASSWORD_HASH: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$IZin1SaIF+NORrrklzKXsQ$Lw8+4AApZXUcdjVxZPAV0EDZYTbFQbS4J/uO5Kqm2Do";
 
-/// Changes the users of one life of the node in every way. Returns their logins, also those that are no longer valid.
+/// Changes the users of one life of the node in every way. Returns their logins, also those that are no
+/// longer valid.
 pub(crate) async fn add(cli: &Cli, http_port: u16, life: &str) -> Result<Vec<Login>> {
     let [admin, bot, gone] = ["admin", "bot", "gone"].map(|name| format!("{name}-{life}"));
     run(cli, &format!("user add {admin} --role admin")).await?;

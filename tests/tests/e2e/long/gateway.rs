@@ -1,4 +1,5 @@
-//! Many orders of the gateway account, while the node that sends them crashes again and again: `cargo xtask gateway`.
+//! Many orders of the gateway account, while the node that sends them crashes again and again:
+//! `cargo xtask gateway`.
 
 use anyhow::Context;
 use tests::suite;

@@ -95,7 +95,8 @@ impl Holder {
         Ok((self, None))
     }
 
-    /// Renews at the next node, and at further ones while there is no certain answer and the lease still runs.
+    /// Renews at the next node, and at further ones while there is no certain answer and the lease still
+    /// runs.
     async fn renew(&mut self) -> Result<()> {
         let due = Instant::now();
         loop {

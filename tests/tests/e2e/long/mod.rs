@@ -1,5 +1,5 @@
-//! Tests that run only for `cargo xtask clients`, `differential`, `soak`, `power`, `orders`, `gateway`, `upgrade`,
-//! `alerts`, `notifications`, `faults`, `fixture`, `replies` or `bench goals`.
+//! Tests that run only for `cargo xtask clients`, `differential`, `soak`, `power`, `orders`, `gateway`,
+//! `upgrade`, `alerts`, `notifications`, `faults`, `fixture`, `replies` or `bench goals`.
 
 mod alerts;
 mod clients;

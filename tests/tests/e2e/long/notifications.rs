@@ -1,5 +1,5 @@
-//! Real nodes beside receivers of every kind on loopback: each fault gives one message at its start and one at its end, and planned
-//! work gives none.
+//! Real nodes beside receivers of every kind on loopback: each fault gives one message at its start and one
+//! at its end, and planned work gives none.
 
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -27,7 +27,8 @@ const STARTS_WITHIN: Duration = Duration::from_secs(30);
 /// Timeout of everything else.
 const WITHIN: Duration = Duration::from_secs(120);
 
-/// Time for which a fault goes on after its message. It exceeds the delay of the problems that follow from it.
+/// Time for which a fault goes on after its message. It exceeds the delay of the problems that follow from
+/// it.
 const FAULT_LENGTH: Duration = Duration::from_secs(70);
 
 /// Time after the end in which a further message would arrive.
@@ -79,7 +80,8 @@ fn each_fault_is_one_incident() {
     });
 }
 
-/// Makes a fault, restarts the nodes that are left in the middle of it, and repairs it. Returns the times of the messages.
+/// Makes a fault, restarts the nodes that are left in the middle of it, and repairs it. Returns the times of
+/// the messages.
 async fn run_fault(fault: Fault) -> Result<Value> {
     let mut watched = Watched::start().await?;
     let leader = watched.desk.leader().await?;

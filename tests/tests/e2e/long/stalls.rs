@@ -1,4 +1,5 @@
-//! Full load while the leader's disk stalls again and again: no lease may be lost, and the elections are reported.
+//! Full load while the leader's disk stalls again and again: no lease may be lost, and the elections are
+//! reported.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

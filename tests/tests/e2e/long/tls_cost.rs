@@ -1,5 +1,5 @@
-//! Cost of TLS for a durable write. A cluster with TLS and one without are measured in turns, because the speed of a machine changes
-//! from one minute to the next.
+//! Cost of TLS for a durable write. A cluster with TLS and one without are measured in turns, because the
+//! speed of a machine changes from one minute to the next.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::json;

@@ -1,11 +1,14 @@
 //! The cluster that a command addresses, and its login: from flags, variables and contexts.
 //!
-//! A *context* is a saved name for a cluster, with its endpoints, its CA and a login. The *variables* are those of the environment.
+//! A *context* is a saved name for a cluster, with its endpoints, its CA and a login. The *variables* are
+//! those of the environment.
 //!
-//! The first source with a value wins: a flag, the context of `--context`, a variable, the context of `TENURE_CONTEXT` or else the
-//! selected one. The token and the client certificate of a context are one value.
+//! The first source with a value wins: a flag, the context of `--context`, a variable, the context of
+//! `TENURE_CONTEXT` or else the selected one. The token and the client certificate of a context are one
+//! value.
 //!
-//! The login of a context goes only to its own endpoints, unless one command line has both `--context` and `--endpoints`.
+//! The login of a context goes only to its own endpoints, unless one command line has both `--context` and
+//! `--endpoints`.
 
 #[cfg(test)]
 mod tests;
@@ -29,14 +32,17 @@ const TLS_AUTHORITY: &str = "TENURE_TLS_AUTHORITY";
 pub const LOGIN_VARIABLES: [&str; 4] =
     ["TENURE_TOKEN", "TENURE_TOKEN_FILE", "TENURE_TLS_CERTIFICATE", "TENURE_TLS_KEY"];
 
-/// Flags that every command has. clap does not read their variables, because `--context` ranks between flags and variables.
+/// Flags that every command has. clap does not read their variables, because `--context` ranks between flags
+/// and variables.
 #[derive(clap::Args, Debug, Clone, Default)]
 pub struct TargetFlags {
-    /// Take endpoints, CA and login from this context, or from `none`. Default: TENURE_CONTEXT, else the one of `tenure context use`.
+    /// Take endpoints, CA and login from this context, or from `none`. Default: TENURE_CONTEXT, else the one
+    /// of `tenure context use`.
     #[arg(long, global = true, help_heading = GLOBAL, value_name = "NAME")]
     pub context: Option<String>,
-    /// gRPC addresses of nodes, separated by commas: HOST:PORT, or unix:PATH on the machine of a node. One that answers is enough.
-    /// Default: TENURE_ENDPOINTS, else those of the context, else the cluster of `tenure dev`.
+    /// gRPC addresses of nodes, separated by commas: HOST:PORT, or unix:PATH on the machine of a node. One
+    /// that answers is enough. Default: TENURE_ENDPOINTS, else those of the context, else the cluster of
+    /// `tenure dev`.
     #[arg(long, global = true, help_heading = GLOBAL, value_delimiter = ',')]
     pub endpoints: Vec<String>,
     #[command(flatten)]
@@ -85,7 +91,8 @@ impl TargetFlags {
         self.merge(&Variables::of_process(), &Context::default())
     }
 
-    /// Returns the flags with which another command addresses the same cluster, if a context could lead it elsewhere.
+    /// Returns the flags with which another command addresses the same cluster, if a context could lead it
+    /// elsewhere.
     pub fn for_hints(&self) -> Option<String> {
         let variable = Variables::of_process().context.filter(|name| name != NONE);
         let context = self.context.clone().or(variable);
@@ -110,7 +117,8 @@ impl TargetFlags {
         Some(Vec::from_iter(given).join(" "))
     }
 
-    /// Applies the precedence of the module's header. `read` returns the user's contexts, and is called only if one can apply.
+    /// Applies the precedence of the module's header. `read` returns the user's contexts, and is called only
+    /// if one can apply.
     fn resolve_from(
         &self,
         variables: &Variables,
@@ -139,8 +147,8 @@ impl TargetFlags {
             return Ok(Target { context: Some(name.clone()), ignored, ..self.merge(&variables, context) });
         }
 
-        // Otherwise all endpoints must belong to the context. A variable outlives the command for which it was set, so either
-        // the context or a foreign endpoint can be stale, and the user must choose.
+        // Otherwise all endpoints must belong to the context. A variable outlives the command for which it
+        // was set, so either the context or a foreign endpoint can be stale, and the user must choose.
         let target = Target { context: Some(name.clone()), ..self.merge(variables, context) };
         match target.endpoints.iter().find(|endpoint| !context.endpoints.contains(endpoint)) {
             None => Ok(target),
@@ -170,8 +178,8 @@ impl TargetFlags {
         let mut token =
             self.token_file.clone().map(Token::File).or(variables.has_token.then_some(Token::Variables));
 
-        // The context's login is taken whole or not at all. A node tries the token and then the certificate, so a mixed login
-        // could act as the context's user although another was given.
+        // The context's login is taken whole or not at all. A node tries the token and then the certificate,
+        // so a mixed login could act as the context's user although another was given.
         if token.is_none() && !tls.has_login() {
             token = context.token_file.clone().map(Token::File);
             tls.tls_certificate.clone_from(&context.tls_certificate);
@@ -197,15 +205,16 @@ impl Variables {
         }
     }
 
-    /// Returns the variables that still count beside `--context`, and the names of those whose endpoints or login it ignores.
+    /// Returns the variables that still count beside `--context`, and the names of those whose endpoints or
+    /// login it ignores.
     fn overruled_by(&self, context: &Context) -> (Self, Vec<&'static str>) {
         let mut ignored = Vec::new();
         if self.endpoints.as_ref().is_some_and(|endpoints| *endpoints != context.endpoints) {
             ignored.push(ENDPOINTS);
         }
 
-        // The user of a context without a login keeps the token elsewhere, so the login of the variables stays. But if they name
-        // other endpoints, their login is that of another cluster.
+        // The user of a context without a login keeps the token elsewhere, so the login of the variables
+        // stays. But if they name other endpoints, their login is that of another cluster.
         let context_has_login = context.token_file.is_some() || context.tls_certificate.is_some();
         if !context_has_login && ignored.is_empty() {
             let tls = TlsFlags { tls_authority: None, ..self.tls.clone() };
@@ -248,8 +257,9 @@ impl Target {
         ConnectOptions::default().with_token(&token).map_err(|_| wrong("has no access token".into()))
     }
 
-    /// Returns the variables for a program that this command starts. It uses no context, and never gets the login of one. But it must
-    /// not take its lease to another cluster, so it gets the endpoints and the CA. `None` removes a variable.
+    /// Returns the variables for a program that this command starts. It uses no context, and never gets the
+    /// login of one. But it must not take its lease to another cluster, so it gets the endpoints and the CA.
+    /// `None` removes a variable.
     pub fn variables_for_child(&self) -> Vec<(&'static str, Option<String>)> {
         let mut variables = vec![(CONTEXT, Some(NONE.to_owned()))];
         if self.context.is_some() {

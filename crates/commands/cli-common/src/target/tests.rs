@@ -10,8 +10,8 @@ struct Line {
     flags: TargetFlags,
 }
 
-/// Each row: the selected context, the variables without `TENURE_`, the flags, and the result. That is the context, the endpoints,
-/// the CA, the client certificate and the token.
+/// Each row: the selected context, the variables without `TENURE_`, the flags, and the result. That is the
+/// context, the endpoints, the CA, the client certificate and the token.
 #[rustfmt::skip]
 const PRECEDENCE: &[(&str, &str, &str, &str)] = &[
     // A context applies only if it is named or selected.
@@ -74,7 +74,8 @@ fn sources_follow_the_precedence() {
     }
 }
 
-/// A child process uses no context itself. If one applies to its parent, it gets that context's endpoints and CA as variables.
+/// A child process uses no context itself. If one applies to its parent, it gets that context's endpoints and
+/// CA as variables.
 #[test]
 fn child_gets_cluster_without_login() {
     let variables = |selected, flags| resolve(selected, "", flags).unwrap().variables_for_child();
@@ -107,8 +108,8 @@ fn hints_repeat_the_flags() {
     );
 }
 
-/// Resolves a target from the first three columns of a row of `PRECEDENCE`. The selection `damaged` stands for a file of contexts
-/// that cannot be read, and a file from a variable has the path `variable`.
+/// Resolves a target from the first three columns of a row of `PRECEDENCE`. The selection `damaged` stands
+/// for a file of contexts that cannot be read, and a file from a variable has the path `variable`.
 fn resolve(selected: &str, variables: &str, flags: &str) -> Result<Target, Failure> {
     let value = |name: &str| variables.split(' ').find_map(|variable| variable.strip_prefix(name));
     let path = |name| value(name).map(|_| PathBuf::from("variable"));
@@ -127,7 +128,8 @@ fn resolve(selected: &str, variables: &str, flags: &str) -> Result<Target, Failu
     Line::parse_from([""].into_iter().chain(flags.split_whitespace())).flags.resolve_from(&variables, read)
 }
 
-/// Formats a target as the last column of `PRECEDENCE`. `-` is a missing value, and `dev` the default endpoints.
+/// Formats a target as the last column of `PRECEDENCE`. `-` is a missing value, and `dev` the default
+/// endpoints.
 fn describe(Target { context, endpoints, tls, token, ignored }: &Target) -> String {
     let context = context.as_deref().unwrap_or("-");
     let endpoints = if *endpoints == DEFAULT_ENDPOINTS { "dev".to_owned() } else { endpoints.join(",") };

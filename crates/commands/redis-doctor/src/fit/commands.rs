@@ -1,6 +1,7 @@
 //! Finds the commands that a server has executed and that Tenure lacks.
 //!
-//! `INFO commandstats` counts since the last start or `CONFIG RESETSTAT`, and includes the commands that scripts call.
+//! `INFO commandstats` counts since the last start or `CONFIG RESETSTAT`, and includes the commands that
+//! scripts call.
 
 use std::cmp::Reverse;
 use std::io;
@@ -59,7 +60,8 @@ fn lacking(statistics: &str) -> Vec<(String, usize)> {
     commands
 }
 
-/// Whether the server flags a command as `admin`. Replicas, Sentinels and exporters send those, and do not move to Tenure.
+/// Whether the server flags a command as `admin`. Replicas, Sentinels and exporters send those, and do not
+/// move to Tenure.
 async fn is_administrative(connection: &mut Connection, name: &str) -> io::Result<bool> {
     let Value::Array(commands) = connection.call(&["COMMAND", "INFO", name]).await? else { return Ok(false) };
     let [Value::Array(description)] = commands.as_slice() else { return Ok(false) };

@@ -1,9 +1,11 @@
 //! Finds the keys and the commands of a server that would not fit into Tenure.
 //!
-//! The limits, types and commands are those of the crates `domain` and `redis`: the doctor has no list of its own. Each misfit is
-//! a warning and never a failure, because queues and caches can stay in Redis while the locks move.
+//! The limits, types and commands are those of the crates `domain` and `redis`: the doctor has no list of its
+//! own. Each misfit is a warning and never a failure, because queues and caches can stay in Redis while the
+//! locks move.
 //!
-//! Read in this order: `commands`, `scan` (the walk over the keys, with its bounds), `size` (the judgement of some keys).
+//! Read in this order: `commands`, `scan` (the walk over the keys, with its bounds), `size` (the judgement of
+//! some keys).
 
 mod commands;
 mod scan;

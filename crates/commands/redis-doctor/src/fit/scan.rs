@@ -1,7 +1,8 @@
 //! Walks over the keys of a server that may be in production.
 //!
-//! It must never block that server: it sends `SCAN` and no `KEYS`, waits for the answers of one small step before the next, and
-//! ends at its bounds. A walk that ends early is reported as such, and the other tests go on.
+//! It must never block that server: it sends `SCAN` and no `KEYS`, waits for the answers of one small step
+//! before the next, and ends at its bounds. A walk that ends early is reported as such, and the other tests
+//! go on.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -47,7 +48,8 @@ enum Gap {
 }
 
 impl Scan {
-    /// Examines the keys of these databases, given with their numbers of keys. The connection is of no use afterwards.
+    /// Examines the keys of these databases, given with their numbers of keys. The connection is of no use
+    /// afterwards.
     pub(super) async fn run(&mut self, connection: &mut Connection, databases: &BTreeMap<usize, usize>) {
         if let Err(error) = self.walk(connection, databases, Instant::now() + TIME_MAX).await {
             self.gap = Some(Gap::Broken(error));
@@ -174,7 +176,8 @@ mod tests {
     use super::*;
     use crate::resp::Login;
 
-    /// Walks over two databases of a server whose cursor never returns to 0. Returns the number of `SCAN` requests.
+    /// Walks over two databases of a server whose cursor never returns to 0. Returns the number of `SCAN`
+    /// requests.
     async fn steps_of_endless_walk(deadline: Instant) -> usize {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();

@@ -1,9 +1,9 @@
 //! Judges the names, types and sizes of some keys by Tenure's limits.
 //!
-//! Redis has no command for the bytes in a collection. So a key is judged by its memory, then by its length, and is read only if
-//! both leave the verdict open. The memory comes first, because before Redis 7.2 the length counts as a use for eviction. A
-//! string is never read. The memory of a list with `list-compress-depth` is that after compression, so such a list can be judged
-//! too small.
+//! Redis has no command for the bytes in a collection. So a key is judged by its memory, then by its length,
+//! and is read only if both leave the verdict open. The memory comes first, because before Redis 7.2 the
+//! length counts as a use for eviction. A string is never read. The memory of a list with
+//! `list-compress-depth` is that after compression, so such a list can be judged too small.
 
 use std::time::Instant;
 use std::{fmt, io};
@@ -16,16 +16,19 @@ use crate::resp::{Connection, Value};
 /// Most elements of a collection that fits: all of them are empty.
 const ELEMENTS_MAX: usize = VALUE_BYTES_MAX / ELEMENT_BYTES;
 
-/// Bytes by which an element can be longer than its memory: Redis packs integers, and a field and its value have 20 digits each.
+/// Bytes by which an element can be longer than its memory: Redis packs integers, and a field and its value
+/// have 20 digits each.
 const PACKED_BYTES_MAX: usize = 40;
 
-/// Factor by which a collection can be larger in Tenure than in Redis, which packs an integer of 6 characters into 2 bytes.
+/// Factor by which a collection can be larger in Tenure than in Redis, which packs an integer of 6 characters
+/// into 2 bytes.
 const EXPANSION_MAX: usize = (ELEMENT_BYTES + 6) / 2;
 
 /// Memory of the longest string that fits. `APPEND` doubles it, and the allocator rounds up.
 const STRING_MEMORY_MAX: usize = 3 * VALUE_BYTES_MAX;
 
-/// Memory that Redis can need for an element besides its bytes: a node of a skip list, and the slots of a table that has not shrunk.
+/// Memory that Redis can need for an element besides its bytes: a node of a skip list, and the slots of a
+/// table that has not shrunk.
 const ELEMENT_MEMORY_MAX: usize = 416;
 
 pub(super) enum Verdict {
@@ -115,7 +118,8 @@ impl<'a> Judge<'_, 'a> {
     }
 
     async fn by_memory(&mut self, keys: Vec<(&'a [u8], Kind)>) -> io::Result<Vec<Measured<'a>>> {
-        // With fewer samples, one large element could go unnoticed. With all, a long collection would block the server.
+        // With fewer samples, one large element could go unnoticed. With all, a long collection would block
+        // the server.
         let samples = ELEMENTS_MAX.to_string();
         let requests: Vec<_> = keys
             .iter()

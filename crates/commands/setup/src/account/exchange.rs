@@ -1,4 +1,5 @@
-//! The exchange of a new account: its settings for the nodes, and the questions that set-up asks it from the operator's machine.
+//! The exchange of a new account: its settings for the nodes, and the questions that set-up asks it from the
+//! operator's machine.
 //!
 //! An address alone must never make a venue live: real money needs `--exchange binance` or `binance-usdm`.
 

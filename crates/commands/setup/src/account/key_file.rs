@@ -1,7 +1,8 @@
-//! Reads an API key from the file in which a user has saved it: two lines, `NAME=value` lines, JSON, text that was copied from the
-//! exchange's page, or an Ed25519 private key in PEM beside its API key.
+//! Reads an API key from the file in which a user has saved it: two lines, `NAME=value` lines, JSON, text
+//! that was copied from the exchange's page, or an Ed25519 private key in PEM beside its API key.
 //!
-//! An error names lines by their numbers, and must never quote the file. A file with two candidates for one part is refused.
+//! An error names lines by their numbers, and must never quote the file. A file with two candidates for one
+//! part is refused.
 
 use std::io::Read;
 use std::path::Path;

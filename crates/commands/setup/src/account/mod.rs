@@ -1,7 +1,9 @@
-//! `tenure setup account`: adds an account at an exchange to the desk file, and its API key to the folder of each node.
+//! `tenure setup account`: adds an account at an exchange to the desk file, and its API key to the folder of
+//! each node.
 //!
 //! It asks no cluster. It checks everything before its first write, and never prints a key. In reading order:
-//! * `exchange`: the venue and its symbols; `futures`: the settings of a futures account; `key_file`: the key as the user has saved it;
+//! * `exchange`: the venue and its symbols; `futures`: the settings of a futures account; `key_file`: the key
+//!   as the user has saved it;
 //! * `node_files`: the tables and key files of the nodes.
 
 mod exchange;
@@ -51,7 +53,8 @@ pub struct Account {
     /// Name of the exchange in the desk. Default: the value of --exchange, else `exchange`.
     #[arg(long)]
     venue: Option<String>,
-    /// File with the API key and its secret or Ed25519 private key, or `-` for standard input. Required for a new account.
+    /// File with the API key and its secret or Ed25519 private key, or `-` for standard input. Required for a
+    /// new account.
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
     /// Symbols to add, separated by commas, such as BTCUSDT,ETHUSDT. Required for a new exchange.
@@ -62,7 +65,8 @@ pub struct Account {
     /// Replace the key that the account has. The new one must belong to the same account at the exchange.
     #[arg(long, requires = "key_file")]
     replace_key: bool,
-    /// For a cluster without a set-up folder: write the desk file and the key files to DIR, and print the lines for the nodes.
+    /// For a cluster without a set-up folder: write the desk file and the key files to DIR, and print the
+    /// lines for the nodes.
     #[arg(long)]
     desk_only: bool,
 }
@@ -155,7 +159,8 @@ fn add_to_folder(options: &Account, exchange: &Exchange) -> Result<Report> {
     let key_directories = Vec::from_iter(key_holders.iter().map(|node| folder.path(node)));
     let Plan { desk, key, notes } = plan(options, exchange, &key_directories, Some(&folder))?;
 
-    // A file comes after the files that it names, so that an interrupted run leaves a folder that can be installed.
+    // A file comes after the files that it names, so that an interrupted run leaves a folder that can be
+    // installed.
     for node in &key_holders {
         for (file, text) in key.iter().flat_map(|key| node_files::key_files(&options.name, key)) {
             folder.write(Path::new(node).join(file), &text)?;
@@ -203,7 +208,8 @@ fn add_without_folder(options: &Account, exchange: &Exchange) -> Result<Report> 
     Ok(Report { cluster: directory.display().to_string(), changed: !files.is_empty(), files, notes, next })
 }
 
-/// Checks the key and the desk file, and asks the exchange for what is new. `key_holders` are the directories that get the key.
+/// Checks the key and the desk file, and asks the exchange for what is new. `key_holders` are the directories
+/// that get the key.
 fn plan(
     options: &Account,
     exchange: &Exchange,
@@ -331,7 +337,8 @@ fn new_symbols(given: &[String], desk: &DeskFile, venue: &str) -> Result<BTreeSe
     Ok(symbols)
 }
 
-/// Returns the commands that bring the account into the cluster's desk, and its futures settings to the exchange.
+/// Returns the commands that bring the account into the cluster's desk, and its futures settings to the
+/// exchange.
 fn desk_commands(options: &Account, exchange: &Exchange) -> Vec<String> {
     let name = &options.name;
     let file = shell::path(&options.directory.join(desk_file::NAME));

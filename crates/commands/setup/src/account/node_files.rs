@@ -79,7 +79,8 @@ pub(super) fn venue_table(exchange: &Exchange) -> String {
     format!("\n[venues.{name}]\n{kind}url = {url}\n{live}")
 }
 
-/// Returns the table of an account whose key files are below `directory`, which is empty or ends with a slash.
+/// Returns the table of an account whose key files are below `directory`, which is empty or ends with a
+/// slash.
 pub(super) fn account_table(account: &str, venue: &str, directory: &str) -> String {
     let [id, secret] = file_names(account);
     format!(
@@ -104,8 +105,8 @@ fn file_names(account: &str) -> [String; 2] {
     ["key", "secret"].map(|suffix| format!("{KEYS}/{account}.{suffix}"))
 }
 
-/// Returns the key that the `holders` must have: the given one, or else the one that they have. `None` if there is no holder.
-/// `may_share` selects the accounts that may have the same key.
+/// Returns the key that the `holders` must have: the given one, or else the one that they have. `None` if
+/// there is no holder. `may_share` selects the accounts that may have the same key.
 pub(super) fn choose_key(
     account: &str,
     given: Option<Key>,

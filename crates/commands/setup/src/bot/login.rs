@@ -1,7 +1,8 @@
 //! A bot's user and its access token.
 //!
-//! The cluster must never have a token that the folder lacks. So a new token is stored as pending, then issued, and only then gets its
-//! final name. A token under that name is never issued again: if the cluster refuses it, an operator has revoked it.
+//! The cluster must never have a token that the folder lacks. So a new token is stored as pending, then
+//! issued, and only then gets its final name. A token under that name is never issued again: if the cluster
+//! refuses it, an operator has revoked it.
 
 use std::path::Path;
 use std::time::Duration;
@@ -139,7 +140,8 @@ impl<'a> Login<'a> {
     }
 }
 
-/// Returns the users, and the address of the node that has made this linearizable read. A login is checked without one.
+/// Returns the users, and the address of the node that has made this linearizable read. A login is checked
+/// without one.
 async fn list_users(client: &Client) -> Result<(String, Vec<v1::User>), Failure> {
     let mut failure = Failure::deadline();
     for (address, _) in client.channels() {

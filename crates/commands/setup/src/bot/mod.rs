@@ -1,7 +1,8 @@
-//! `tenure setup bot`: gives a bot its strategy, its user and its token in the running cluster, and writes the folder for its machines.
+//! `tenure setup bot`: gives a bot its strategy, its user and its token in the running cluster, and writes
+//! the folder for its machines.
 //!
-//! User, strategy and lease have the bot's name. It checks everything before its first change, and a repeated run completes an
-//! interrupted one. In reading order:
+//! User, strategy and lease have the bot's name. It checks everything before its first change, and a repeated
+//! run completes an interrupted one. In reading order:
 //! * `strategy`: the change of the desk; `login`: the user and the token;
 //! * `unit`: the systemd unit; `install`: the bot's files on a machine.
 
@@ -36,7 +37,8 @@ pub struct Bot {
     /// The set-up folder. Its cluster must run, and have the account.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// Name of the bot, and of its user, strategy and lease. No name may begin with another: grid-1 and grid-2, not grid and grid2.
+    /// Name of the bot, and of its user, strategy and lease. No name may begin with another: grid-1 and
+    /// grid-2, not grid and grid2.
     name: String,
     /// Account on which it trades.
     #[arg(long)]
@@ -65,7 +67,8 @@ pub struct Bot {
     /// Take the success of this shell command as the sign of life.
     #[arg(long, value_name = "COMMAND", requires = "watchdog")]
     check: Option<String>,
-    /// Make this file of the bot follow the lease. A relative path begins in the bot's own directory. Repeatable.
+    /// Make this file of the bot follow the lease. A relative path begins in the bot's own directory.
+    /// Repeatable.
     #[arg(long, value_name = "PATH")]
     state_file: Vec<String>,
     /// Program to run, with its arguments. Paths are those on the bot's machines.

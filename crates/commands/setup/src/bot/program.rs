@@ -1,6 +1,8 @@
-//! Checks at the installation that the unit's user can run the bot. A standby would find that out only at the failover.
+//! Checks at the installation that the unit's user can run the bot. A standby would find that out only at the
+//! failover.
 //!
-//! systemd makes up that user at each start. So it owns no file and is in no group, and only the permissions of others count.
+//! systemd makes up that user at each start. So it owns no file and is in no group, and only the permissions
+//! of others count.
 
 use std::fs::File;
 use std::io::Read;
@@ -34,7 +36,8 @@ pub(super) struct BotUser {
 }
 
 impl BotUser {
-    /// Refuses a command whose program this user cannot run. Returns notes about the files that it may not be able to read.
+    /// Refuses a command whose program this user cannot run. Returns notes about the files that it may not be
+    /// able to read.
     pub(super) fn check(&self, command: &[String]) -> Result<Vec<String>> {
         let (program, arguments) = command.split_first().context("the bot has no command")?;
 

@@ -1,6 +1,7 @@
 //! Adds a bot's strategy to the desk file and to the cluster's desk.
 //!
-//! It applies that strategy alone. Other edits of the file stay unapplied, and other changes of the cluster's desk stay in force.
+//! It applies that strategy alone. Other edits of the file stay unapplied, and other changes of the cluster's
+//! desk stay in force.
 
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
@@ -103,7 +104,8 @@ impl<'a> Strategy<'a> {
     }
 }
 
-/// Refuses a bot that does not fit a strategy of its name, or that could acquire the lease of another one, or the reverse.
+/// Refuses a bot that does not fit a strategy of its name, or that could acquire the lease of another one, or
+/// the reverse.
 fn check_compatible(strategy: &v1::Strategy, bot: &Bot) -> Result<()> {
     let v1::Strategy { id, lease, accounts, .. } = strategy;
     if *id == bot.name {

@@ -1,4 +1,5 @@
-//! The systemd unit of a bot. The bot runs as a user of its own, so that it cannot read the keys of a node on the same machine.
+//! The systemd unit of a bot. The bot runs as a user of its own, so that it cannot read the keys of a node on
+//! the same machine.
 //!
 //! systemd must pass each argument of the command unchanged.
 
@@ -84,7 +85,8 @@ WantedBy=multi-user.target
     )
 }
 
-/// Quotes an argument of `ExecStart=`, by "Quoting" in systemd.syntax(7) and "Command lines" in systemd.service(5).
+/// Quotes an argument of `ExecStart=`, by "Quoting" in systemd.syntax(7) and "Command lines" in
+/// systemd.service(5).
 fn quote(argument: &str) -> String {
     let is_plain = |char: char| char.is_ascii_alphanumeric() || "/._-=:,+".contains(char);
     if !argument.is_empty() && argument.chars().all(is_plain) {

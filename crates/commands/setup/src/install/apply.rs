@@ -1,7 +1,7 @@
 //! Makes the changes of an installation, and takes them back if one fails.
 //!
-//! A killed run takes nothing back. The record is therefore written first, with the hashes of the old and the new files, and the
-//! next run completes the work.
+//! A killed run takes nothing back. The record is therefore written first, with the hashes of the old and the
+//! new files, and the next run completes the work.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;

@@ -1,4 +1,5 @@
-//! The difference between an installation and its machine. Finding it changes nothing, so every refusal leaves the machine as it was.
+//! The difference between an installation and its machine. Finding it changes nothing, so every refusal
+//! leaves the machine as it was.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt;
@@ -173,7 +174,8 @@ impl<'a> Changes<'a> {
     }
 }
 
-/// Whether a file is a certificate or a key. Unlike a setting, it hardly ever gets an earlier text on purpose.
+/// Whether a file is a certificate or a key. Unlike a setting, it hardly ever gets an earlier text on
+/// purpose.
 fn is_credential(path: &Path) -> bool {
     path.extension().is_some_and(|extension| matches!(extension.to_str(), Some("crt" | "key" | "secret")))
 }
@@ -191,7 +193,8 @@ fn check_loaded(unit: &str, state: &UnitState, installation: &Installation) -> R
     }
 }
 
-/// Whether a directory must be created or given to its owner. Refuses to take one that has another user's files.
+/// Whether a directory must be created or given to its owner. Refuses to take one that has another user's
+/// files.
 fn needs_change(directory: &Directory, machine: &Machine) -> Result<bool> {
     let place = machine.path(&directory.path);
     let Ok(found) = place.metadata() else { return Ok(true) };

@@ -1,7 +1,8 @@
 //! The context that the operator's folder adds. It is never selected.
 //!
-//! Under `sudo` both the invoking user and root get it: only root can read the backups, and a restore needs the context too. The CA's
-//! certificate and the token are copied beside the contexts, so the context outlives the folder.
+//! Under `sudo` both the invoking user and root get it: only root can read the backups, and a restore needs
+//! the context too. The CA's certificate and the token are copied beside the contexts, so the context
+//! outlives the folder.
 
 use std::path::{Path, PathBuf};
 
@@ -41,7 +42,8 @@ pub(super) fn changes(source: &Source, machine: &Machine, options: &Install) -> 
     Ok(changes)
 }
 
-/// Returns the directories of the contexts as their users see them, each with its user if that is not this process's.
+/// Returns the directories of the contexts as their users see them, each with its user if that is not this
+/// process's.
 fn stores(machine: &Machine) -> Result<Vec<(PathBuf, Option<Owner>)>> {
     let own = match machine.root {
         Some(_) => Path::new("/root").join(STORE),
@@ -138,7 +140,8 @@ fn other_token(place: &Path) -> anyhow::Error {
     )
 }
 
-/// Does the work with the permissions of a user. Root must not follow the links that a user can put into their own home.
+/// Does the work with the permissions of a user. Root must not follow the links that a user can put into
+/// their own home.
 fn as_user<T: Send>(user: Option<Owner>, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
     let Some(Owner { uid, gid }) = user else { return work() };
 

@@ -1,4 +1,5 @@
-//! The files and units that a folder puts on a machine. Each kind of folder lists them after its own checks, and changes nothing itself.
+//! The files and units that a folder puts on a machine. Each kind of folder lists them after its own checks,
+//! and changes nothing itself.
 
 use std::path::PathBuf;
 

@@ -1,9 +1,10 @@
 //! `tenure setup install`: makes this machine equal to a sub-folder of the set-up folder.
 //!
-//! It checks everything before it changes anything, and rolls back if a service does not start. It never restarts a running node or
-//! bot, and never overwrites a hand edit unless it is told to. In reading order:
+//! It checks everything before it changes anything, and rolls back if a service does not start. It never
+//! restarts a running node or bot, and never overwrites a hand edit unless it is told to. In reading order:
 //! * `source`, `machine`: the folder, and where it goes;
-//! * `node`, `puller`: the checks and the [`Installation`] of each kind of folder; `context`: the operator's context;
+//! * `node`, `puller`: the checks and the [`Installation`] of each kind of folder; `context`: the operator's
+//!   context;
 //! * `changes`, `record`, `units`: the difference to the machine; `apply`: the changes and their rollback.
 
 mod apply;
@@ -53,13 +54,16 @@ pub struct Install {
     /// Run all checks and show the changes, but make none.
     #[arg(long)]
     pub dry_run: bool,
-    /// Replace files that were edited on this machine. Each is kept as FILE.edited. Also accepts an older copy of the folder.
+    /// Replace files that were edited on this machine. Each is kept as FILE.edited. Also accepts an older
+    /// copy of the folder.
     #[arg(long)]
     pub overwrite: bool,
-    /// Start a node on data that this machine has already, as after a new operating system. Never use it on a copy.
+    /// Start a node on data that this machine has already, as after a new operating system. Never use it on a
+    /// copy.
     #[arg(long)]
     pub keep_data: bool,
-    /// Directory to which this machine pulls backups. Default: the one installed before, or /var/backups/tenure/CLUSTER.
+    /// Directory to which this machine pulls backups. Default: the one installed before, or
+    /// /var/backups/tenure/CLUSTER.
     #[arg(long, value_name = "DIR")]
     pub backup_dir: Option<String>,
     /// Take only the context from the operator's folder, and pull no backups to this machine.
@@ -308,7 +312,8 @@ pub(crate) fn install_package() -> String {
     format!("apt install ./tenure_{}_*.deb", env!("CARGO_PKG_VERSION"))
 }
 
-/// Checks that a unit can write a directory, and that its path needs no quoting in a unit's file. An error continues a sentence.
+/// Checks that a unit can write a directory, and that its path needs no quoting in a unit's file. An error
+/// continues a sentence.
 fn check_service_directory(text: &str) -> Result<(), String> {
     let path = Path::new(text);
     if !path.is_absolute() || path.components().any(|part| part == Component::ParentDir) {

@@ -115,7 +115,8 @@ fn add_data_directory(
     Ok(())
 }
 
-/// Refuses a machine that holds another node, or the data of one. Returns whether the node has its data already.
+/// Refuses a machine that holds another node, or the data of one. Returns whether the node has its data
+/// already.
 fn check_occupant(
     source: &Source,
     config: &Config,
@@ -325,7 +326,8 @@ fn check_start(source: &Source, config: &Config, machine: &Machine, is_running: 
     })
 }
 
-/// Returns a warning for each file that the installed node may not be able to read, such as a key that is not in its folder.
+/// Returns a warning for each file that the installed node may not be able to read, such as a key that is not
+/// in its folder.
 pub(super) fn access_warnings(machine: &Machine) -> Vec<String> {
     let file = Path::new(CONFIG_DIRECTORY).join(NODE_FILE);
     if machine.root.is_some() {

@@ -1,6 +1,8 @@
-//! The installation of the timers that pull backups to this machine, and on the operator's also drill their restore.
+//! The installation of the timers that pull backups to this machine, and on the operator's also drill their
+//! restore.
 //!
-//! The units are templates of the package, with the cluster's name as their instance. They log in as `backup`, who is an admin.
+//! The units are templates of the package, with the cluster's name as their instance. They log in as
+//! `backup`, who is an admin.
 
 use std::path::Path;
 

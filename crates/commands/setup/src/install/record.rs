@@ -25,7 +25,8 @@ pub(crate) struct Record {
     pub files: BTreeMap<PathBuf, BTreeSet<String>>,
     /// Units that need a restart, with systemd's id of the invocation that has the old files.
     pub outdated: BTreeMap<String, String>,
-    /// The SHA-256 of the earlier texts of each certificate and key. A folder that has one of them is an older copy.
+    /// The SHA-256 of the earlier texts of each certificate and key. A folder that has one of them is an
+    /// older copy.
     #[serde(default)]
     pub replaced: BTreeMap<PathBuf, BTreeSet<String>>,
 }

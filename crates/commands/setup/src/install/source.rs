@@ -50,7 +50,8 @@ impl Source {
         })
     }
 
-    /// Closes an installed copy to other users, and returns the advice to remove it. It stays, so that the command can be repeated.
+    /// Closes an installed copy to other users, and returns the advice to remove it. It stays, so that the
+    /// command can be repeated.
     pub(crate) fn protect(&self) -> Option<String> {
         let directory = self.directory.canonicalize().ok()?;
 

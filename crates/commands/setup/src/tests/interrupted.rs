@@ -1,6 +1,7 @@
 //! Random sequences of commands, each killed at a random step and then repeated.
 //!
-//! No key may change, and the result must equal that of commands that were never killed. `SETUP_SEEDS=N` runs more seeds.
+//! No key may change, and the result must equal that of commands that were never killed. `SETUP_SEEDS=N` runs
+//! more seeds.
 
 use std::fs;
 

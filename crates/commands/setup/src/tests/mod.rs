@@ -1,4 +1,5 @@
-//! Tests of the commands on temporary folders, and on machines whose root is a temporary directory and whose systemd is a model.
+//! Tests of the commands on temporary folders, and on machines whose root is a temporary directory and whose
+//! systemd is a model.
 
 mod folder;
 mod install;
@@ -57,7 +58,8 @@ impl Desk {
         desk
     }
 
-    /// Runs a command that changes the folder. `CREATE`, `DIR`, `HOME` and `NET` stand for this test's values.
+    /// Runs a command that changes the folder. `CREATE`, `DIR`, `HOME` and `NET` stand for this test's
+    /// values.
     fn run(&self, line: &str) -> Result<Report> {
         let create = format!(
             "create DIR --node a=NET.1 --node b=NET.2 --node c=NET.3 --port {PORTS} --notify slack=HOME/url"

@@ -1,4 +1,5 @@
-//! Damage: no flipped bit and no missing file goes unnoticed, and each costs only the restore points that need it.
+//! Damage: no flipped bit and no missing file goes unnoticed, and each costs only the restore points that
+//! need it.
 
 use std::time::Duration;
 

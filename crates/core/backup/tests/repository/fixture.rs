@@ -1,4 +1,5 @@
-//! A repository of format 1 that every later build must open. Its files are in `tests/fixtures/backup/1`, and never change.
+//! A repository of format 1 that every later build must open. Its files are in `tests/fixtures/backup/1`, and
+//! never change.
 //!
 //! To add one for a new format, run this test with `TENURE_WRITE_FIXTURE=DIR`, and commit the directory.
 

@@ -1,4 +1,5 @@
-//! Counters of orders by their outcome, and of fenced requests. Their sum over all nodes is that of the cluster.
+//! Counters of orders by their outcome, and of fenced requests. Their sum over all nodes is that of the
+//! cluster.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,8 @@
-//! The log line of each activity. `docs/logs-and-traces.md` lists them; searches rely on their messages and fields.
+//! The log line of each activity. `docs/logs-and-traces.md` lists them; searches rely on their messages and
+//! fields.
 //!
-//! Lines with the target `trading` each stand for a change in the log, and are never left out. A client can cause any number of
-//! those with the target `refusals`, so `node` limits their repeats.
+//! Lines with the target `trading` each stand for a change in the log, and are never left out. A client can
+//! cause any number of those with the target `refusals`, so `node` limits their repeats.
 
 use domain::Activity;
 use domain::orders::{ClientOrderId, Intent, Order, Reason, Side, Status, explanation};

@@ -1,8 +1,8 @@
 //! Log lines, counters and traces of commands and orders.
 //!
-//! A node reports the activity only of entries that its process has proposed. So one node writes each line, and a restart or a
-//! snapshot repeats none. An entry in flight when its leader is killed gets no line: the order log is the record, not these
-//! lines.
+//! A node reports the activity only of entries that its process has proposed. So one node writes each line,
+//! and a restart or a snapshot repeats none. An entry in flight when its leader is killed gets no line: the
+//! order log is the record, not these lines.
 
 mod counters;
 mod lines;

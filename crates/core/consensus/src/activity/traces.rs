@@ -1,8 +1,8 @@
-//! The traces of pending commands and of recent orders. They are kept beside the log, in the memory of this node, and a failover loses
-//! them.
+//! The traces of pending commands and of recent orders. They are kept beside the log, in the memory of this
+//! node, and a failover loses them.
 //!
-//! The entry node notes the trace of each command under its id. The trace travels with the command, and the leader notes it in
-//! the same way. So the router and the sequencer's queue know nothing of traces.
+//! The entry node notes the trace of each command under its id. The trace travels with the command, and the
+//! leader notes it in the same way. So the router and the sequencer's queue know nothing of traces.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -28,7 +28,8 @@ use crate::types::{Contact, Member, SnapshotMeta, StoredMembership, Vote, raft_i
 /// File of the snapshot until Raft has copied it to its own files. A start removes files with this ending.
 const TEMPORARY_SNAPSHOT: &str = "snap/restored.tmp";
 
-/// A node that never exists. The installed snapshot needs a leader that has sent it, and no founder may believe that it leads.
+/// A node that never exists. The installed snapshot needs a leader that has sent it, and no founder may
+/// believe that it leads.
 const NOBODY: u64 = 0;
 
 /// The first state of a group, and the log position that it stands for.

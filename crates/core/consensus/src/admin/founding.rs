@@ -26,8 +26,9 @@ use crate::types::{Contact, Member};
 const FIRST_POSITION: LogId = LogId { term: 1, index: 1 };
 
 impl Admin {
-    /// Bootstraps the group, once: every founder is adopted, this node writes the first membership, and the feature
-    /// level is raised to the newest that all founders can read. All tokens are greater than `tokens_above`.
+    /// Bootstraps the group, once: every founder is adopted, this node writes the first membership, and the
+    /// feature level is raised to the newest that all founders can read. All tokens are greater than
+    /// `tokens_above`.
     pub(crate) async fn init(
         &self,
         founders: &[Member],
@@ -37,7 +38,8 @@ impl Admin {
             return self.init_without_admins(founders, tokens_above).await;
         }
 
-        // A task of its own keeps the lock to the end, also if the operator interrupts the command and repeats it.
+        // A task of its own keeps the lock to the end, also if the operator interrupts the command and
+        // repeats it.
         let (sender, result) = oneshot::channel();
         let admin = self.clone();
         let founders = founders.to_vec();
@@ -245,8 +247,8 @@ impl Admin {
         }
     }
 
-    /// Makes this node a member of the cluster that asks, unless it belongs to another. The identity is durable before
-    /// the answer.
+    /// Makes this node a member of the cluster that asks, unless it belongs to another. The identity is
+    /// durable before the answer.
     pub(crate) fn adopt(&self, route: &peer::Route) -> Result<(), Status> {
         let node = self.shared.node;
         let refuse = |why: String| Err(Status::failed_precondition(why));

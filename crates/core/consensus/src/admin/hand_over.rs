@@ -1,10 +1,11 @@
-//! Hands leadership to another node: because an operator requests it, or to drain this node. A hand-over also happens before a
-//! planned stop, and when the leader is slow, its disk is low or hangs, or its state is wrong.
+//! Hands leadership to another node: because an operator requests it, or to drain this node. A hand-over also
+//! happens before a planned stop, and when the leader is slow, its disk is low or hangs, or its state is
+//! wrong.
 //!
-//! A hand-over that is refused changes nothing, and the operator gets the reason of each follower. openraft cannot
-//! withdraw an offer: a leader that has offered leadership proposes no more entries, whether anybody takes it or not.
-//! So a follower is first asked whether it would lead. If it fails after that, this node steps down and the group
-//! elects anew.
+//! A hand-over that is refused changes nothing, and the operator gets the reason of each follower. openraft
+//! cannot withdraw an offer: a leader that has offered leadership proposes no more entries, whether anybody
+//! takes it or not. So a follower is first asked whether it would lead. If it fails after that, this node
+//! steps down and the group elects anew.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -61,7 +62,8 @@ impl Admin {
         Ok(self.shared.node)
     }
 
-    /// Drains this node without a quorum: it stands for no election and trades no more. The audit record follows later.
+    /// Drains this node without a quorum: it stands for no election and trades no more. The audit record
+    /// follows later.
     pub(super) fn drain_alone(&self, audit: &Audit, stop: TradingStop) {
         self.shared.set_draining(true);
 
@@ -76,8 +78,9 @@ impl Admin {
         });
     }
 
-    /// Stands for election although this node is drained, when its log is longer than that of a candidate. The candidate may need
-    /// its vote, and can never get it. As the leader this node replicates its log, and hands over at once.
+    /// Stands for election although this node is drained, when its log is longer than that of a candidate.
+    /// The candidate may need its vote, and can never get it. As the leader this node replicates its log, and
+    /// hands over at once.
     pub(crate) async fn pass_on_longer_log(self) {
         let mut leadership = self.shared.leadership.subscribe();
         let mut is_candidate = false;
@@ -113,8 +116,8 @@ impl Admin {
         heard > voters.len() / 2
     }
 
-    /// Ends the drain, so that this node can lead again. Works also if the group has no leader because all of its nodes
-    /// were drained.
+    /// Ends the drain, so that this node can lead again. Works also if the group has no leader because all of
+    /// its nodes were drained.
     pub(super) async fn end_drain(&self, audit: &Audit) -> Result<NodeId, AdminError> {
         self.shared.set_draining(false);
         if let Err(error) = self.record(Action::Audit(Box::new(audit.clone()))).await {
@@ -162,8 +165,8 @@ impl Admin {
         }
     }
 
-    /// Returns whether this node leads, and may resign for a faster one. A node that was handed leadership keeps it for the
-    /// cooldown, so that faults that come and go do not pass it around.
+    /// Returns whether this node leads, and may resign for a faster one. A node that was handed leadership
+    /// keeps it for the cooldown, so that faults that come and go do not pass it around.
     pub(crate) fn may_resign(&self) -> bool {
         let Some(tenure) = self.shared.state.read().tenure().cloned() else { return false };
 
@@ -202,7 +205,8 @@ impl Admin {
                 // New orders are held back until this function returns.
                 order_hold.get_or_insert_with(|| self.shared.as_leader.order_hold.hold_all());
 
-                // Once this entry is committed, the controller has every order that was proposed before the hold.
+                // Once this entry is committed, the controller has every order that was proposed before the
+                // hold.
                 self.record(Action::Audit(Box::new(audit.clone()))).await?;
                 let _ = timeout(HAND_OVER_ANSWER_WAIT, self.shared.as_leader.orders.all_answered()).await;
             }
@@ -240,8 +244,9 @@ impl Admin {
         Ok(targets)
     }
 
-    /// Returns the next follower to which leadership is offered: one that can trade every account, or else the one that lacks the
-    /// fewest. They are asked in turn, so that a silent follower delays nothing while a likelier one will do.
+    /// Returns the next follower to which leadership is offered: one that can trade every account, or else
+    /// the one that lacks the fewest. They are asked in turn, so that a silent follower delays nothing while
+    /// a likelier one will do.
     async fn next_candidate(&self, candidates: &mut Candidates) -> Option<Member> {
         while let Some(member) = candidates.unasked.pop_front() {
             match self.examine_successor(&member).await {
@@ -255,7 +260,8 @@ impl Admin {
         candidates.limited.pop_first().map(|(_, member)| member)
     }
 
-    /// Returns the number of accounts that a follower cannot trade, or the reason why leadership is not offered to it.
+    /// Returns the number of accounts that a follower cannot trade, or the reason why leadership is not
+    /// offered to it.
     async fn examine_successor(&self, member: &Member) -> Result<usize, String> {
         let readiness = self.ask_readiness(member).await.ok_or("does not answer")?;
         if let Some(unfit) = readiness.unfit {

@@ -56,7 +56,8 @@ impl Admin {
         others.filter_map(line).collect()
     }
 
-    /// Refuses a learner whose promotion would lower the capacity to the size of the state, and so stop new data.
+    /// Refuses a learner whose promotion would lower the capacity to the size of the state, and so stop new
+    /// data.
     pub(super) async fn check_memory_of(&self, learner: &Member) -> Result<(), AdminError> {
         let Some(limit) = self.ask_readiness(learner).await.and_then(|answer| answer.memory_limit_bytes)
         else {

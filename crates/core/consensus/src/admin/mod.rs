@@ -381,8 +381,8 @@ impl Admin {
     }
 }
 
-/// Returns the members of the latest membership applied here. During a change of voters it returns the voters before
-/// the change: they are still needed, and a new voter cannot be relied on yet.
+/// Returns the members of the latest membership applied here. During a change of voters it returns the voters
+/// before the change: they are still needed, and a new voter cannot be relied on yet.
 pub(crate) fn members(shared: &Shared) -> Vec<Member> {
     let membership = shared.membership.read();
     let overrides = shared.moved.read();

@@ -1,8 +1,8 @@
 //! Changes the addresses of members.
 //!
-//! Addresses that operators have set at stopped nodes are written to the log by a task that runs every 0.5 s. The operator gets
-//! the reason of a refusal, for example that the member does not answer at its new address. Addresses that cannot be written to
-//! the log yet are tried again.
+//! Addresses that operators have set at stopped nodes are written to the log by a task that runs every 0.5 s.
+//! The operator gets the reason of a refusal, for example that the member does not answer at its new address.
+//! Addresses that cannot be written to the log yet are tried again.
 
 use std::collections::BTreeMap;
 
@@ -48,8 +48,8 @@ impl Admin {
         self.await_commit(self.raft.change_membership(ChangeMembers::SetNodes(contacts), true)).await
     }
 
-    /// Writes the addresses that an operator has set at stopped nodes to the log, if this node leads. Removes them once
-    /// the log has a later membership.
+    /// Writes the addresses that an operator has set at stopped nodes to the log, if this node leads. Removes
+    /// them once the log has a later membership.
     pub(super) async fn settle_moved(&self) {
         let AddressOverrides { index, contacts } = self.shared.moved.read().clone();
         if contacts.is_empty() {

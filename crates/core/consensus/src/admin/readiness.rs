@@ -1,9 +1,9 @@
-//! Asks members about themselves: whether they can be relied on, before a change of the group that would need them; how
-//! full their disks are; whether they can trade; and how far their clocks differ (clock skew).
+//! Asks members about themselves: whether they can be relied on, before a change of the group that would need
+//! them; how full their disks are; whether they can trade; and how far their clocks differ (clock skew).
 //!
-//! The checks precede the promotion or removal of a voter, a change of address, and an offer of leadership. Disks and clocks are
-//! surveyed every 5 s. A member that does not answer within 1 s counts as silent. If a change would leave no majority, the
-//! operator gets a refusal that names the silent members.
+//! The checks precede the promotion or removal of a voter, a change of address, and an offer of leadership.
+//! Disks and clocks are surveyed every 5 s. A member that does not answer within 1 s counts as silent. If a
+//! change would leave no majority, the operator gets a refusal that names the silent members.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -76,8 +76,8 @@ impl Admin {
         }
     }
 
-    /// Returns the term and the last index up to which another node's log is durable and the same as this leader's; 0
-    /// if this node does not lead.
+    /// Returns the term and the last index up to which another node's log is durable and the same as this
+    /// leader's; 0 if this node does not lead.
     pub(crate) fn matching(&self, node: NodeId) -> (u64, u64) {
         let receiver = self.raft.metrics();
         let metrics = receiver.borrow_watched();
@@ -86,8 +86,8 @@ impl Admin {
         (metrics.current_term, matching.map_or(0, |id| id.index))
     }
 
-    /// Returns whether this node leads and another was removed from the group. The answer is also true for an id that
-    /// was only just reserved: its node does not run yet, and does not ask.
+    /// Returns whether this node leads and another was removed from the group. The answer is also true for an
+    /// id that was only just reserved: its node does not run yet, and does not ask.
     pub(crate) fn has_removed(&self, node: NodeId) -> bool {
         let receiver = self.raft.metrics();
         let metrics = receiver.borrow_watched();
@@ -227,8 +227,8 @@ impl Admin {
         self.members().into_iter().filter(|member| member.voter).map(|member| member.id).collect()
     }
 
-    /// Rejects a change after which these members would be the voters, unless a majority of them answers now. Raft
-    /// itself accepts any change, and then waits for a majority that may never come.
+    /// Rejects a change after which these members would be the voters, unless a majority of them answers now.
+    /// Raft itself accepts any change, and then waits for a majority that may never come.
     pub(super) async fn check_majority(&self, will_vote: impl Fn(&Member) -> bool) -> Result<(), AdminError> {
         let voters: Vec<Member> = self.members().into_iter().filter(will_vote).collect();
         let name_if_silent = async |member: &Member| {
@@ -250,15 +250,16 @@ impl Admin {
     }
 }
 
-/// Returns by how much a member's clock is ahead, assuming that it answered half way between request and reply. `None` after a slow
-/// round trip: a delay in one direction would look like a wrong clock.
+/// Returns by how much a member's clock is ahead, assuming that it answered half way between request and
+/// reply. `None` after a slow round trip: a delay in one direction would look like a wrong clock.
 fn clock_ahead_ms(asked_ms: i64, member_ms: i64, answered_ms: i64) -> Option<i64> {
     (asked_ms.abs_diff(answered_ms) <= CLOCK_DIFFERENCE_MAX_MS)
         .then(|| member_ms - (asked_ms + answered_ms) / 2)
 }
 
-/// Returns by how much the clocks of a majority of the voters are ahead of this node's: 0 if it belongs to that majority, and
-/// `None` if no majority agrees. `others` has the differences of the other voters that have answered.
+/// Returns by how much the clocks of a majority of the voters are ahead of this node's: 0 if it belongs to
+/// that majority, and `None` if no majority agrees. `others` has the differences of the other voters that
+/// have answered.
 fn majority_ahead_ms(others: Vec<i64>, voters: usize) -> Option<i64> {
     // This node's own clock comes first, so that it is chosen whenever a majority agrees with it.
     let clocks = [vec![0], others].concat();

@@ -1,9 +1,10 @@
 //! Restores a backup: initialises a cluster whose first state is that of the backup.
 //!
-//! The first state stands one entry after the restored point, and `first_state.rs` installs it. The members in the backup are
-//! ignored.
+//! The first state stands one entry after the restored point, and `first_state.rs` installs it. The members
+//! in the backup are ignored.
 //!
-//! All that protects against the lost cluster is in the snapshot itself, so no moment exists at which the group works without it:
+//! All that protects against the lost cluster is in the snapshot itself, so no moment exists at which the
+//! group works without it:
 //! * a new epoch: every new fencing token is greater than every old one, and holders of old ones are fenced;
 //! * every lease is blocked for its whole time;
 //! * the kill switch of all is engaged, until an operator releases it, and no mass cancel or flatten
@@ -124,13 +125,15 @@ impl Admin {
         Ok(Restored { leader, serial, history_files_missing, first_admins_added, rights_enforced })
     }
 
-    /// Returns the tokens of first admins that the history of a state names, or `None` if a part of it cannot be read.
+    /// Returns the tokens of first admins that the history of a state names, or `None` if a part of it cannot
+    /// be read.
     async fn remembered_first_admins(
         &self,
         sealed: &HistoryFiles,
         state: &State,
     ) -> Option<BTreeSet<String>> {
-        // The search reads every history file. A cluster without an admin has never had one, and a valid token needs no search.
+        // The search reads every history file. A cluster without an admin has never had one, and a valid
+        // token needs no search.
         let access = state.access();
         let has_admin = access.users.values().any(|user| user.rights.role == Role::Admin);
         if !has_admin || !self.shared.options.first_admins.are_missing_in(access) {

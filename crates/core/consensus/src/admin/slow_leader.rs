@@ -1,8 +1,8 @@
 //! Hands leadership over when this leader commits much more slowly than a follower would.
 //!
-//! In each survey a node measures the round trip to every voter, and learns how long their syncs take. From these it computes the
-//! time that a commit takes under it, and reports that to the others. A slow leader that stays is named in
-//! the status.
+//! In each survey a node measures the round trip to every voter, and learns how long their syncs take. From
+//! these it computes the time that a commit takes under it, and reports that to the others. A slow leader
+//! that stays is named in the status.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ use super::readiness::Readiness;
 use crate::limits::{SLOW_COMMIT_HEARTBEATS, SLOW_FACTOR};
 
 impl Admin {
-    /// Computes this node's commit time from the answers of the other voters, and resigns if one of them is much faster.
+    /// Computes this node's commit time from the answers of the other voters, and resigns if one of them is
+    /// much faster.
     pub(super) async fn judge_commit_time(&self, answers: &[(NodeId, &Readiness)]) {
         // An entry is durable at a follower after a round trip and its sync, and here after this node's own
         // sync.
@@ -49,7 +50,8 @@ impl Admin {
     }
 }
 
-/// Returns the time after which a majority of the voters has an entry, given the time for each one that answers.
+/// Returns the time after which a majority of the voters has an entry, given the time for each one that
+/// answers.
 fn majority_time(mut times: Vec<Duration>, voters: usize) -> Option<Duration> {
     times.sort();
     times.get(voters / 2).copied()

@@ -1,8 +1,9 @@
-//! The one test of whether a node can trade, by which every hand-over chooses a successor that no operator has named.
+//! The one test of whether a node can trade, by which every hand-over chooses a successor that no operator
+//! has named.
 //!
-//! An account is *tradable* at a node if that reaches the account's exchange, has a key that works, and has the same kind of venue as
-//! the desk. Only gateway accounts count. A node before 0.5.0 reports only its exchanges, so its keys are taken to work, but not to
-//! be better than the leader's.
+//! An account is *tradable* at a node if that reaches the account's exchange, has a key that works, and has
+//! the same kind of venue as the desk. Only gateway accounts count. A node before 0.5.0 reports only its
+//! exchanges, so its keys are taken to work, but not to be better than the leader's.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -59,8 +60,8 @@ impl Admin {
         }
     }
 
-    /// Returns this node's answer for a leader before 0.5.0. That hands over to any node that names an exchange, so the answer leaves
-    /// out each exchange with an unusable account.
+    /// Returns this node's answer for a leader before 0.5.0. That hands over to any node that names an
+    /// exchange, so the answer leaves out each exchange with an unusable account.
     pub(crate) fn access_by_exchanges(&self) -> ExchangeAccess {
         let mut access = self.own_access();
         for (account, venue) in self.gateway_accounts() {
@@ -92,7 +93,8 @@ impl Admin {
         let mut possible_gains = self.gateway_accounts();
         possible_gains.retain(|(account, _)| untradable_here.contains(account));
 
-        // An older answer proves nothing: the exchange may have failed for all nodes, and this one has noticed first.
+        // An older answer proves nothing: the exchange may have failed for all nodes, and this one has
+        // noticed first.
         self.find_replacement(&untradable_here, |Readiness { access, .. }| {
             possible_gains.iter().any(|(account, venue)| {
                 // A node before 0.5.0 reports no keys. Its key is taken to work only if this node's does.

@@ -1,8 +1,9 @@
-//! Begins the desk's trading day, which resets its daily limits. A day that has begun never begins again, so one wrong clock
-//! must never begin one.
+//! Begins the desk's trading day, which resets its daily limits. A day that has begun never begins again, so
+//! one wrong clock must never begin one.
 //!
-//! The leader therefore asks the voters for their wall clocks right before it proposes a day. The last survey is not enough: a
-//! clock can step between two of them. A proposal that fails, or that no majority confirms, is repeated after 250 ms.
+//! The leader therefore asks the voters for their wall clocks right before it proposes a day. The last survey
+//! is not enough: a clock can step between two of them. A proposal that fails, or that no majority confirms,
+//! is repeated after 250 ms.
 
 use domain::trading::Day;
 use domain::trading::command::TradingAction;
@@ -17,7 +18,8 @@ use crate::types::Member;
 use crate::write::sequencer::Sequencer;
 
 impl Admin {
-    /// Proposes each trading day once it has come by the clocks of a majority of the voters, while this node leads.
+    /// Proposes each trading day once it has come by the clocks of a majority of the voters, while this node
+    /// leads.
     pub(crate) async fn roll_day(self, sequencer: Sequencer) {
         let mut leadership = self.shared.leadership.subscribe();
         loop {
@@ -36,8 +38,8 @@ impl Admin {
         }
     }
 
-    /// Returns whether it is time to ask the voters. The last survey counts too, so that a leader whose own clock is behind
-    /// does not delay the day.
+    /// Returns whether it is time to ask the voters. The last survey counts too, so that a leader whose own
+    /// clock is behind does not delay the day.
     fn expects_new_day(&self) -> bool {
         let voters = self.voters();
         let surveyed = self.shared.as_leader.clocks.borrow().clone();
@@ -50,7 +52,8 @@ impl Admin {
         self.new_day_at(self.shared.environment.clock.wall_ms().saturating_add(behind_ms)).is_some()
     }
 
-    /// Returns a new day that has come for a majority of the voters. It does not wait for a silent voter once it has one.
+    /// Returns a new day that has come for a majority of the voters. It does not wait for a silent voter once
+    /// it has one.
     async fn confirmed_new_day(&self) -> Option<Day> {
         let voters: Vec<Member> = self.members().into_iter().filter(|member| member.voter).collect();
         let mut answers: FuturesUnordered<_> = voters.iter().map(|voter| self.wall_ms_of(voter)).collect();
@@ -85,7 +88,8 @@ impl Admin {
     }
 }
 
-/// Returns the latest time that the clocks of a majority of the voters have reached; `None` if too few have answered.
+/// Returns the latest time that the clocks of a majority of the voters have reached; `None` if too few have
+/// answered.
 ///
 /// The clocks need not agree with each other. A cluster without a time service must begin its days too.
 fn reached_by_majority(clocks_ms: &[i64], voters: usize) -> Option<i64> {

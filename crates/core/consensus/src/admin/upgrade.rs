@@ -1,7 +1,8 @@
-//! The feature level of the group: asks each member which build it runs, and raises the level at the end of an upgrade.
+//! The feature level of the group: asks each member which build it runs, and raises the level at the end of
+//! an upgrade.
 //!
-//! A level is never raised while a member cannot read it, or does not answer. A member that does not support the
-//! request runs the release before levels.
+//! A level is never raised while a member cannot read it, or does not answer. A member that does not support
+//! the request runs the release before levels.
 //!
 //! If a member blocks the upgrade, the operator gets its name and the next step.
 
@@ -27,8 +28,8 @@ pub struct Build {
 }
 
 impl Admin {
-    /// Raises the feature level to the newest that all members can read. Returns the level of the group after that.
-    /// Nothing to raise is no error.
+    /// Raises the feature level to the newest that all members can read. Returns the level of the group after
+    /// that. Nothing to raise is no error.
     pub(crate) async fn finish_upgrade(
         &self,
         actor: String,
@@ -45,8 +46,8 @@ impl Admin {
         }
     }
 
-    /// Starts a new group at the newest level that all founders can read. If that fails the group works, and an operator can
-    /// raise its level later.
+    /// Starts a new group at the newest level that all founders can read. If that fails the group works, and
+    /// an operator can raise its level later.
     pub(super) async fn raise_founded(&self, founders: &[Member]) {
         let level = self.level_of(founders).await;
 

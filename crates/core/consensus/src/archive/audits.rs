@@ -113,7 +113,8 @@ impl Archive {
         Ok(query.page(found, next))
     }
 
-    /// Returns how many of the files up to `sealed` begin before a serial. Reads no file if the state lists the last of them.
+    /// Returns how many of the files up to `sealed` begin before a serial. Reads no file if the state lists
+    /// the last of them.
     fn files_before(&self, serial: Serial, sealed: u64) -> Result<u64, store::Error> {
         // The result is in `low..=high`. The files that the state lists narrow that range without a read.
         let mut low = 0;

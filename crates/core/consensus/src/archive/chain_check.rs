@@ -1,7 +1,7 @@
 //! Check of the history files of this node against the hash chain in the replicated state.
 //!
-//! Each hash covers all records before it, and all nodes agree on it, so a record that was changed or removed on one disk is
-//! found. A file that cannot be read is an error.
+//! Each hash covers all records before it, and all nodes agree on it, so a record that was changed or removed
+//! on one disk is found. A file that cannot be read is an error.
 
 use std::sync::Arc;
 

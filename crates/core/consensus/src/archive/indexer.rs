@@ -1,11 +1,12 @@
 //! Keeps the index over the history up to date: adds every file that the state names, one after the other.
 //!
-//! It begins only when the state has caught up with the group. The index loses the files that the state does not
-//! have, and it must not lose them because it is ahead of a state that is still being restored. While it works,
-//! the orders of the last files that were sealed here are kept in memory. If the index is damaged, it is built again.
+//! It begins only when the state has caught up with the group. The index loses the files that the state does
+//! not have, and it must not lose them because it is ahead of a state that is still being restored. While it
+//! works, the orders of the last files that were sealed here are kept in memory. If the index is damaged, it
+//! is built again.
 //!
-//! A file that cannot be read is tried again after 5 s. A query that needs a file which is not indexed yet can fail with
-//! [`ArchiveError::Indexing`].
+//! A file that cannot be read is tried again after 5 s. A query that needs a file which is not indexed yet
+//! can fail with [`ArchiveError::Indexing`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -110,8 +111,8 @@ impl Progress {
 }
 
 impl Archive {
-    /// Keeps the orders of files that were just sealed. Must be called under the same lock of the state that sealed
-    /// them: from then on they are history that must be found.
+    /// Keeps the orders of files that were just sealed. Must be called under the same lock of the state that
+    /// sealed them: from then on they are history that must be found.
     pub(crate) fn note(&self, sealed: &[(SealedHistory, Vec<HistoryRecord>)]) {
         if sealed.is_empty() || self.index.is_none() {
             return;

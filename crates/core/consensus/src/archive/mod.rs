@@ -1,14 +1,14 @@
 //! The archive: finds the closed orders in the history.
 //!
-//! At any moment an order is in one of four places, and moves from one to the next: in memory, in the open tail of the
-//! history, in a file that is sealed and not yet indexed, in the index over the files. So a caller takes a [`HistoryExtent`]
-//! under the same lock of the state under which it searches the memory. It gets exactly what was history at that
-//! moment: files that were sealed later are left out. Orders that the index does not have yet come from the last sealed
-//! files, whose orders stay in memory until it has them. If these do not reach back far enough, the archive returns an
-//! error instead of an incomplete answer.
+//! At any moment an order is in one of four places, and moves from one to the next: in memory, in the open
+//! tail of the history, in a file that is sealed and not yet indexed, in the index over the files. So a
+//! caller takes a [`HistoryExtent`] under the same lock of the state under which it searches the memory. It
+//! gets exactly what was history at that moment: files that were sealed later are left out. Orders that the
+//! index does not have yet come from the last sealed files, whose orders stay in memory until it has them. If
+//! these do not reach back far enough, the archive returns an error instead of an incomplete answer.
 //!
-//! Modules in reading order: this one (queries); `terms` (what an order can be found by); `indexer` (keeps the index up
-//! to date); `audits` (operators' actions, which have no index).
+//! Modules in reading order: this one (queries); `terms` (what an order can be found by); `indexer` (keeps
+//! the index up to date); `audits` (operators' actions, which have no index).
 //!
 //! Invariant: an answer holds everything that was history in its extent, or is an error.
 
@@ -107,8 +107,8 @@ impl HistoryExtent {
         Self { sealed, sealed_to: sealed_to(state), tail, serial: state.serial() }
     }
 
-    /// Returns whether an order of the history may have changed after a serial. An order goes to the history at a later
-    /// serial than that of its last change.
+    /// Returns whether an order of the history may have changed after a serial. An order goes to the history
+    /// at a later serial than that of its last change.
     pub fn may_have_changed(state: &State, after: Serial) -> bool {
         let newer_in_tail = state.history_tail().iter().rev().take_while(|record| record.serial > after);
         sealed_to(state) > after || newer_in_tail.into_iter().any(|record| changed_after(record, after))
@@ -200,8 +200,8 @@ impl Archive {
         .await
     }
 
-    /// Returns the order of the history for an idempotency key: the one that was accepted under it, or else the last
-    /// that was denied.
+    /// Returns the order of the history for an idempotency key: the one that was accepted under it, or else
+    /// the last that was denied.
     pub async fn by_key(
         self: &Arc<Self>,
         extent: &HistoryExtent,
@@ -229,8 +229,8 @@ impl Archive {
         .await
     }
 
-    /// Returns the orders of the history that changed after a serial, in the order of their last changes. They are few,
-    /// unless the serial is old.
+    /// Returns the orders of the history that changed after a serial, in the order of their last changes.
+    /// They are few, unless the serial is old.
     pub async fn changed_after(
         self: &Arc<Self>,
         extent: &HistoryExtent,

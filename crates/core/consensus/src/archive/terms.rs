@@ -1,10 +1,10 @@
 //! Search terms of the orders in the history: account, strategy, symbol, status and key.
 //!
-//! Orders that enter the index and queries both get their terms here. A record that cannot be decoded is an error: the indexer
-//! tries the file again after 5 s, and a query fails.
+//! Orders that enter the index and queries both get their terms here. A record that cannot be decoded is an
+//! error: the indexer tries the file again after 5 s, and a query fails.
 //!
-//! An index that was built with other terms does not find what it should. When you change the terms, change the version
-//! of the index's segments, too, so that the index is built again.
+//! An index that was built with other terms does not find what it should. When you change the terms, change
+//! the version of the index's segments, too, so that the index is built again.
 
 use bytes::Bytes;
 use domain::orders::filter::Filter;

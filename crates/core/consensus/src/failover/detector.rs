@@ -1,9 +1,11 @@
-//! The failure detector of a follower. It suspects the leader if its process is gone, or after six heartbeats of silence. It
-//! then asks the other voters, and stands for election if their answers make this node the *successor*: the fit node with the
-//! longest log, if it and a majority suspect the leader. A node is *fit* if it would stand for election.
+//! The failure detector of a follower. It suspects the leader if its process is gone, or after six heartbeats
+//! of silence. It then asks the other voters, and stands for election if their answers make this node the
+//! *successor*: the fit node with the longest log, if it and a majority suspect the leader. A node is *fit*
+//! if it would stand for election.
 //!
-//! A voter that does not answer, or whose build does not know the request, counts as one that trusts the leader. The detector
-//! only starts an election early. It never decides one, so a false suspicion cannot harm safety.
+//! A voter that does not answer, or whose build does not know the request, counts as one that trusts the
+//! leader. The detector only starts an election early. It never decides one, so a false suspicion cannot harm
+//! safety.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -56,7 +58,8 @@ impl Detector {
         }
     }
 
-    /// Watches one leader. Returns when this node has stood for election against it, which it does once in a term.
+    /// Watches one leader. Returns when this node has stood for election against it, which it does once in a
+    /// term.
     async fn watch(&self, leader: NodeId, term: u64) {
         let signs = &self.admin.shared.signs;
         loop {
@@ -78,8 +81,8 @@ impl Detector {
         }
     }
 
-    /// Returns when a stream from the leader has ended, and its port refuses connections or its process no longer leads. An ended
-    /// stream alone is no evidence.
+    /// Returns when a stream from the leader has ended, and its port refuses connections or its process no
+    /// longer leads. An ended stream alone is no evidence.
     async fn wait_until_gone(&self, leader: NodeId, term: u64) {
         let signs = &self.admin.shared.signs;
         let mut pause = PROBE_PAUSE_MIN;
@@ -102,8 +105,8 @@ impl Detector {
         }
     }
 
-    /// Returns when the leader has been silent for [`SILENT_HEARTBEATS_MAX`]. A pause of this process counts for two heartbeats at
-    /// most: the leader's messages may be waiting in its sockets.
+    /// Returns when the leader has been silent for [`SILENT_HEARTBEATS_MAX`]. A pause of this process counts
+    /// for two heartbeats at most: the leader's messages may be waiting in its sockets.
     async fn wait_for_silence(&self) {
         let shared = &self.admin.shared;
         let heartbeat = shared.options.timeouts.heartbeat;
@@ -125,8 +128,8 @@ impl Detector {
         }
     }
 
-    /// Returns when the answers of the voters make this node the successor. It asks them until Raft's own election is due, and
-    /// never returns after that.
+    /// Returns when the answers of the voters make this node the successor. It asks them until Raft's own
+    /// election is due, and never returns after that.
     async fn wait_until_successor(&self, leader: NodeId, term: u64) {
         let shared = &self.admin.shared;
 
@@ -151,8 +154,8 @@ impl Detector {
         std::future::pending().await
     }
 
-    /// Starts an election as if the leader had handed over to this node. Only then do voters grant their vote before their
-    /// timeout. openraft ignores the call if this node has left the term.
+    /// Starts an election as if the leader had handed over to this node. Only then do voters grant their vote
+    /// before their timeout. openraft ignores the call if this node has left the term.
     async fn stand_for_election(&self, leader: NodeId, term: u64) {
         tracing::info!(peer = %leader, term, "a majority suspects the leader: this node stands for election");
         let leader_vote = Vote::new_committed(term, leader.0);
@@ -181,7 +184,8 @@ impl Detector {
 
     /// Answers another node's request whether this node suspects the leader of `term`.
     ///
-    /// The voters see a failure at almost the same time, so a *no* is delayed for one interval, in which it may become a *yes*.
+    /// The voters see a failure at almost the same time, so a *no* is delayed for one interval, in which it
+    /// may become a *yes*.
     pub(crate) async fn answer(&self, term: u64) -> SuspectResponse {
         let suspected = self.admin.shared.signs.wait_for(|signs| signs.suspected == Some(term));
         if !self.has_resigned(term) {
@@ -190,7 +194,8 @@ impl Detector {
         self.own_answer(term)
     }
 
-    /// Returns whether this node suspects the leader of `term`, how long its log is, and whether it is fit to succeed.
+    /// Returns whether this node suspects the leader of `term`, how long its log is, and whether it is fit to
+    /// succeed.
     fn own_answer(&self, term: u64) -> SuspectResponse {
         let shared = &self.admin.shared;
         let log = self.wal.log_state();
@@ -213,7 +218,8 @@ impl Detector {
         self.admin.raft.metrics().borrow_watched().membership_config.voter_ids().any(|id| id == node)
     }
 
-    /// Whether this node voted for itself in `term`, knows of no later term, and does not lead: it was restarted.
+    /// Whether this node voted for itself in `term`, knows of no later term, and does not lead: it was
+    /// restarted.
     fn has_resigned(&self, term: u64) -> bool {
         let node = self.admin.shared.node.0;
         let is_own_term =
@@ -222,7 +228,8 @@ impl Detector {
     }
 }
 
-/// Returns whether the peer's port refused the connection. Unlike a timeout, that shows that no process listens there.
+/// Returns whether the peer's port refused the connection. Unlike a timeout, that shows that no process
+/// listens there.
 fn is_connection_refused(status: &Status) -> bool {
     let mut next = status.source();
     while let Some(cause) = next {

@@ -1,7 +1,8 @@
 //! The last signs of life of a leader, as this node saw them.
 //!
-//! A follower suspects its leader by them, and the duration of a failover is measured from them. The end of this node's own
-//! leadership counts as a sign too. A message of a deposed leader must never end the suspicion of its successor.
+//! A follower suspects its leader by them, and the duration of a failover is measured from them. The end of
+//! this node's own leadership counts as a sign too. A message of a deposed leader must never end the
+//! suspicion of its successor.
 
 use domain::NodeId;
 use tokio::sync::watch;
@@ -19,7 +20,8 @@ pub(crate) struct LastSigns {
     pub(crate) heard_ns: u64,
     /// Whether a stream from the leader has ended since.
     pub(crate) broken: bool,
-    /// The term whose leader this node has suspected since. A leader suspects itself after a hand-over that no node took.
+    /// The term whose leader this node has suspected since. A leader suspects itself after a hand-over that
+    /// no node took.
     pub(crate) suspected: Option<u64>,
     /// When the leader asked this node to take over. It may go on for a moment and be heard after that.
     pub(crate) handed_over_ns: Option<u64>,
@@ -45,7 +47,8 @@ impl Signs {
         });
     }
 
-    /// Records that a stream from `leader` has ended. It counts only if that is the leader that was last heard.
+    /// Records that a stream from `leader` has ended. It counts only if that is the leader that was last
+    /// heard.
     pub(crate) fn broken(&self, leader: NodeId) {
         self.0.send_modify(|signs| signs.broken |= signs.leader == Some(leader));
     }

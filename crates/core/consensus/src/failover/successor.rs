@@ -1,6 +1,7 @@
-//! Chooses the successor of a suspected leader from the answers of the voters. All voters with the same answers choose the same
-//! node, so the vote does not split. A node is *fit* if it would stand for election. During a change of members there are two
-//! *configurations* of voters, and a candidate needs a majority of each.
+//! Chooses the successor of a suspected leader from the answers of the voters. All voters with the same
+//! answers choose the same node, so the vote does not split. A node is *fit* if it would stand for election.
+//! During a change of members there are two *configurations* of voters, and a candidate needs a majority of
+//! each.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,8 +10,8 @@ use wire::peer::SuspectResponse;
 
 use crate::types::is_majority;
 
-/// Returns the fit node with the longest log, then the lowest id, if it can win: it and a majority of each configuration suspect
-/// the leader, and no log of that majority is longer.
+/// Returns the fit node with the longest log, then the lowest id, if it can win: it and a majority of each
+/// configuration suspect the leader, and no log of that majority is longer.
 pub(super) fn successor(configs: &[BTreeSet<u64>], answers: &BTreeMap<u64, SuspectResponse>) -> Option<u64> {
     // Logs compare as in Raft's elections: by the term of the last entry, then by its index.
     let log_end = |answer: &SuspectResponse| answer.last_log.as_ref().map(|id| (id.term, id.index));

@@ -1,7 +1,7 @@
 //! Switches openraft's election timer, the fallback for the failovers that the detector does not start.
 //!
-//! The timer would count a pause of this process as silence of the leader. So it runs only while this node knows no leader or suspects
-//! it, and never at a node that must not lead.
+//! The timer would count a pause of this process as silence of the leader. So it runs only while this node
+//! knows no leader or suspects it, and never at a node that must not lead.
 
 use std::sync::Arc;
 

@@ -1,8 +1,10 @@
-//! The room for exits while the memory is full, and its division among the desk's bots, each known by its lease.
+//! The room for exits while the memory is full, and its division among the desk's bots, each known by its
+//! lease.
 //!
-//! A bot can take as much as it leaves free. So a runaway bot gets half of the reserve, and the others always find room, however many
-//! the desk has. Its state can take more, so that it can record a stop. Its stops can take the most, so that a bot that has
-//! canceled its stop can place the next one, even after it has saved until it was refused.
+//! A bot can take as much as it leaves free. So a runaway bot gets half of the reserve, and the others always
+//! find room, however many the desk has. Its state can take more, so that it can record a stop. Its stops can
+//! take the most, so that a bot that has canceled its stop can place the next one, even after it has saved
+//! until it was refused.
 
 use std::collections::BTreeMap;
 

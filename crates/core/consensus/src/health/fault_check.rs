@@ -1,8 +1,9 @@
-//! Asks the other members for faults that a node cannot find by itself: that its log was longer once, that it was
-//! removed, or that its cluster was recovered without it.
+//! Asks the other members for faults that a node cannot find by itself: that its log was longer once, that it
+//! was removed, or that its cluster was recovered without it.
 //!
-//! A voter asks before it gives its first vote, and repeats the question every 5 s: the member that knows may have been down. It
-//! skips a member that gives no answer within 1 s. Such a fault takes the node out of service for good.
+//! A voter asks before it gives its first vote, and repeats the question every 5 s: the member that knows may
+//! have been down. It skips a member that gives no answer within 1 s. Such a fault takes the node out of
+//! service for good.
 
 use futures_util::future::join_all;
 use store::Wal;

@@ -1,8 +1,9 @@
-//! Keeps the state within what the voter with the least memory can hold. Each node checks the commands that enter there, before it
-//! proposes them.
+//! Keeps the state within what the voter with the least memory can hold. Each node checks the commands that
+//! enter there, before it proposes them.
 //!
-//! The *capacity* is the size of the state from which new data is refused. A node needs several times as much memory: it holds two
-//! states while it installs a snapshot, and three things can go beyond the capacity, each by a share of it.
+//! The *capacity* is the size of the state from which new data is refused. A node needs several times as much
+//! memory: it holds two states while it installs a snapshot, and three things can go beyond the capacity,
+//! each by a share of it.
 //!
 //! | beyond the capacity | why |
 //! |---|---|
@@ -40,7 +41,8 @@ pub(crate) struct MemoryGuard {
 }
 
 struct Limits {
-    /// The last known limit of each node. One that is down still counts, because it must be able to start again.
+    /// The last known limit of each node. One that is down still counts, because it must be able to start
+    /// again.
     of_nodes: BTreeMap<NodeId, usize>,
     smallest: NodeId,
     voter_count: usize,
@@ -128,7 +130,8 @@ impl MemoryGuard {
 }
 
 impl Limits {
-    /// Opens the reserve for exits when the state reaches its capacity, and drops it when there is room again.
+    /// Opens the reserve for exits when the state reaches its capacity, and drops it when there is room
+    /// again.
     fn note_size(&mut self, state: &State) {
         if state.size() < self.capacity() {
             self.exit_reserve = None;
@@ -137,21 +140,25 @@ impl Limits {
         }
     }
 
-    /// Returns whether a command is accepted although the memory is full: it adds no data, or it protects a position and its bot has
-    /// not used up its part of the reserve. A bot without room for an exit cannot cancel a stop that its position needs.
+    /// Returns whether a command is accepted although the memory is full: it adds no data, or it protects a
+    /// position and its bot has not used up its part of the reserve. A bot without room for an exit cannot
+    /// cancel a stop that its position needs.
     fn passes_while_full(&self, state: &State, action: &Action) -> bool {
-        // No part limits a command that comes from no bot of the desk, or while only commands in flight fill the memory.
+        // No part limits a command that comes from no bot of the desk, or while only commands in flight fill
+        // the memory.
         let room = match self.exit_reserve.as_ref().zip(state.desk_lease_behind(action)) {
             Some((reserve, lease)) => reserve.room_of(state, lease, self.capacity() / EXIT_PARTS),
             None => Room::ForExits,
         };
 
         if !state.grows_by(action) {
-            // A bot cancels its stop before it places the next one or its sale, so it must keep a stop if either would be refused.
+            // A bot cancels its stop before it places the next one or its sale, so it must keep a stop if
+            // either would be refused.
             return room == Room::ForExits || !state.uncovers_position(action);
         }
 
-        // State counts as protection: a successor that starts from an older state than the stop would move the stop back.
+        // State counts as protection: a successor that starts from an older state than the stop would move
+        // the stop back.
         let keeps_cover = || state.submits_stop(action) || state.saves_bot_state(action);
         match room {
             Room::ForExits => keeps_cover() || state.submits_exit(action),

@@ -1,4 +1,5 @@
-//! Checks whether this node and the other voters can be relied on, and the faults that take a node out of service.
+//! Checks whether this node and the other voters can be relied on, and the faults that take a node out of
+//! service.
 
 pub(crate) mod commit_time;
 mod exit_reserve;

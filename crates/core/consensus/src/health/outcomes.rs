@@ -42,8 +42,8 @@ impl Outcomes {
         self.observed.notify_waiters();
     }
 
-    /// Waits for at most [`PROGRESS_INTERVAL`]. Periodic checks share this one timer, because wake-ups are most of what an idle node
-    /// costs.
+    /// Waits for at most [`PROGRESS_INTERVAL`]. Periodic checks share this one timer, because wake-ups are
+    /// most of what an idle node costs.
     pub(crate) async fn next_observation(&self) {
         self.observed.notified().await;
     }
@@ -57,7 +57,8 @@ impl Outcomes {
         Some(self.writes.lock().time).filter(|time| *time >= DISK_STALL_MAX)
     }
 
-    /// Returns for how long the entry `applied` has been the last one, if that is longer than a working cluster pauses.
+    /// Returns for how long the entry `applied` has been the last one, if that is longer than a working
+    /// cluster pauses.
     pub(crate) fn commit_pause(&self, applied: u64) -> Option<Duration> {
         // The last sample can be older than `applied`, and then its standstill has ended.
         let Standstill { count, time } = *self.applied.lock();

@@ -1,7 +1,9 @@
-//! Watches the two outcomes on which every request depends: the log writer finishes its writes, and entries are applied.
+//! Watches the two outcomes on which every request depends: the log writer finishes its writes, and entries
+//! are applied.
 //!
-//! It adds no writes: an idle leader commits a tick every second. Only time in which this process ran counts, so a pause of the
-//! machine is no fault. A leader whose disk hangs hands over, and after a minute any such node ends its process.
+//! It adds no writes: an idle leader commits a tick every second. Only time in which this process ran counts,
+//! so a pause of the machine is no fault. A leader whose disk hangs hands over, and after a minute any such
+//! node ends its process.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

@@ -1,9 +1,10 @@
-//! Notices that this node is cut off: none of its quorum rounds has succeeded for [`LEADER_WAIT`], or it gets none of the entries
-//! that the others commit.
+//! Notices that this node is cut off: none of its quorum rounds has succeeded for [`LEADER_WAIT`], or it gets
+//! none of the entries that the others commit.
 //!
-//! Such a node refuses new requests at once, so that clients move on to another node, and it disconnects its subscribers, who would
-//! wait for messages in vain. Any read is a proof of the quorum, so a busy node makes no extra round. The rounds of a node that its
-//! peers cannot reach still succeed, because it opens their connections itself.
+//! Such a node refuses new requests at once, so that clients move on to another node, and it disconnects its
+//! subscribers, who would wait for messages in vain. Any read is a proof of the quorum, so a busy node makes
+//! no extra round. The rounds of a node that its peers cannot reach still succeed, because it opens their
+//! connections itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +61,8 @@ fn is_stalled(shared: &Shared) -> bool {
     shared.outcomes.commit_pause(applied).is_some()
 }
 
-/// Declares this node cut off when the probe has had its time. Each new leader gets that time anew. Never returns.
+/// Declares this node cut off when the probe has had its time. Each new leader gets that time anew. Never
+/// returns.
 async fn declare_cut_off(shared: &Shared) {
     let mut leadership = shared.leadership.subscribe();
     loop {

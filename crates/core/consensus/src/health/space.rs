@@ -1,8 +1,8 @@
-//! Free space on the disks of the voters. New data needs a majority of voters with free space, whichever node is asked.
-//! Without one, only commands that free or renew something are accepted.
+//! Free space on the disks of the voters. New data needs a majority of voters with free space, whichever node
+//! is asked. Without one, only commands that free or renew something are accepted.
 //!
-//! The disk of this node is reported every 2 s, and those of the others every 5 s. Each proposal is checked, and new data is
-//! refused as *disk low* while space is short.
+//! The disk of this node is reported every 2 s, and those of the others every 5 s. Each proposal is checked,
+//! and new data is refused as *disk low* while space is short.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -44,8 +44,8 @@ impl VoterSpace {
     }
 }
 
-/// Returns whether new data must be rejected. Example: of three voters one is low and one is down. What they accept now
-/// must be durable on the low disk, so new data is rejected.
+/// Returns whether new data must be rejected. Example: of three voters one is low and one is down. What they
+/// accept now must be durable on the low disk, so new data is rejected.
 fn is_short(voters: &BTreeSet<NodeId>, low: &BTreeMap<NodeId, bool>) -> bool {
     let count = |is_low| voters.iter().filter(|voter| low.get(voter) == Some(&is_low)).count();
     let low_voters = count(true);

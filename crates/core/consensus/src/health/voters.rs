@@ -1,8 +1,8 @@
-//! Detects which voters are up, as their leader sees it. The failure tolerance and the health of the cluster follow
-//! from it.
+//! Detects which voters are up, as their leader sees it. The failure tolerance and the health of the cluster
+//! follow from it.
 //!
-//! A voter is up if it has durably acknowledged an entry of the last 3 s: that needs its process, its network and its
-//! disk. An idle leader proposes an entry every second.
+//! A voter is up if it has durably acknowledged an entry of the last 3 s: that needs its process, its network
+//! and its disk. An idle leader proposes an entry every second.
 //!
 //! A leader checks every 100 ms. A new leader reports nothing for its first 0.5 s.
 
@@ -60,10 +60,11 @@ struct RecentLog {
 }
 
 impl RecentLog {
-    /// Returns the nodes that have acknowledged an entry younger than [`VOTER_SILENT_MAX`]; `None` for a new leader.
+    /// Returns the nodes that have acknowledged an entry younger than [`VOTER_SILENT_MAX`]; `None` for a new
+    /// leader.
     ///
-    /// Example: the log had 70 entries three seconds ago and has 73 now. A voter that has acknowledged entry 71 is up,
-    /// one that stands at 70 is not.
+    /// Example: the log had 70 entries three seconds ago and has 73 now. A voter that has acknowledged entry
+    /// 71 is up, one that stands at 70 is not.
     fn up(
         &mut self,
         term: u64,

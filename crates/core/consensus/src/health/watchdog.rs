@@ -1,9 +1,10 @@
 //! Ends the process when apply is stuck: entries are committed, and none is applied for 10 s.
 //!
-//! openraft does not report that the task of its state machine hangs, and a node that votes but does not apply is worse
-//! than none. A snapshot that replaces the state may take up to 120 s.
+//! openraft does not report that the task of its state machine hangs, and a node that votes but does not
+//! apply is worse than none. A snapshot that replaces the state may take up to 120 s.
 //!
-//! The check runs every second. A program must call `abort_on_panic` first of all, so that a panic ends the process, too.
+//! The check runs every second. A program must call `abort_on_panic` first of all, so that a panic ends the
+//! process, too.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,7 +19,8 @@ use crate::storage::raft::Raft;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Makes a panic in any task end the process. A node that lost a task would go on voting with a broken state machine.
+/// Makes a panic in any task end the process. A node that lost a task would go on voting with a broken state
+/// machine.
 pub fn abort_on_panic() {
     let print_panic = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -32,8 +34,8 @@ pub(crate) async fn watch_apply(shared: Arc<Shared>, raft: Raft) {
     let metrics = raft.metrics();
     let mut checks = interval(CHECK_INTERVAL);
 
-    // A process that was paused has missed checks, and these are not made up for: only time counts in which it could
-    // have applied something.
+    // A process that was paused has missed checks, and these are not made up for: only time counts in which
+    // it could have applied something.
     checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
     let mut progress = Progress::default();

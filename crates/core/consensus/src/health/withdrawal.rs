@@ -1,7 +1,8 @@
 //! Faults that take a node out of service, whichever node leads.
 //!
-//! Permanent faults are stored in the data directory, and read at every start. A wrong state is found at a checkpoint. A node
-//! with a fault serves no clients and never leads. If the stored fault cannot be read, the node does not start.
+//! Permanent faults are stored in the data directory, and read at every start. A wrong state is found at a
+//! checkpoint. A node with a fault serves no clients and never leads. If the stored fault cannot be read, the
+//! node does not start.
 
 use std::fmt;
 
@@ -23,14 +24,14 @@ pub enum Fault {
 impl Fault {
     const PERMANENT: [Self; 3] = [Self::Replaced, Self::WentBack, Self::Removed];
 
-    /// Whether the fault remains after a restart. The node then takes no part in the group, because its votes cannot be
-    /// relied on.
+    /// Whether the fault remains after a restart. The node then takes no part in the group, because its votes
+    /// cannot be relied on.
     pub(crate) fn is_for_good(self) -> bool {
         Self::PERMANENT.contains(&self)
     }
 
-    /// Finds the fault by its message in the data directory: a changed message of a permanent fault is not recognized
-    /// there.
+    /// Finds the fault by its message in the data directory: a changed message of a permanent fault is not
+    /// recognized there.
     pub(crate) fn read(disk: &dyn Disk) -> Result<Option<Self>, Error> {
         let Some(text) = Note::Withdrawn.read(disk)? else { return Ok(None) };
         Ok(Self::PERMANENT.into_iter().find(|fault| text.trim() == fault.to_string()))

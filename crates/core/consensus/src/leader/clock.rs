@@ -1,9 +1,10 @@
 //! The leader's clock, which gives log time to new entries.
 //!
-//! The clock starts in each term in which this node leads, and stops after it. Each entry and each read takes a timestamp. A node
-//! that does not lead gets none.
+//! The clock starts in each term in which this node leads, and stops after it. Each entry and each read takes
+//! a timestamp. A node that does not lead gets none.
 //!
-//! Example: a term begins when the log time is 100 s. An entry proposed 2.5 s later gets the log time 102.5 s.
+//! Example: a term begins when the log time is 100 s. An entry proposed 2.5 s later gets the log time 102.5
+//! s.
 
 use std::sync::Arc;
 
@@ -13,12 +14,12 @@ use planted::Bug;
 
 use crate::environment::Clock;
 
-/// Log time as the leader of one term measures it: the log time at which the term began, plus a stopwatch that no time
-/// daemon adjusts.
+/// Log time as the leader of one term measures it: the log time at which the term began, plus a stopwatch
+/// that no time daemon adjusts.
 ///
-/// Invariant: the base is read from `State` after this term's blank entry was applied and before the stopwatch starts.
-/// So no timestamp of this term is earlier than any before it, and the clock never runs ahead of real time since a
-/// lease was granted.
+/// Invariant: the base is read from `State` after this term's blank entry was applied and before the
+/// stopwatch starts. So no timestamp of this term is earlier than any before it, and the clock never runs
+/// ahead of real time since a lease was granted.
 #[derive(Clone)]
 pub(crate) struct LogClock {
     source: Arc<dyn Clock>,
@@ -59,8 +60,8 @@ impl LogClock {
         }
     }
 
-    /// Returns the timestamp for an entry proposed now, and the term in which it is valid; `None` while this node does
-    /// not lead.
+    /// Returns the timestamp for an entry proposed now, and the term in which it is valid; `None` while this
+    /// node does not lead.
     pub(crate) fn stamp(&self) -> Option<Stamp> {
         let Running { term, base, started_ns } = (*self.running.lock())?;
         let elapsed_ns = self.stopwatch_ns().saturating_sub(started_ns);

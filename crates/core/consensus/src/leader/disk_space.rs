@@ -1,5 +1,5 @@
-//! Keeps in the log whether a majority of the voters lacks disk space. Orders are then refused before they reach the log, so nothing
-//! else would record that stop of trading.
+//! Keeps in the log whether a majority of the voters lacks disk space. Orders are then refused before they
+//! reach the log, so nothing else would record that stop of trading.
 
 use std::sync::Arc;
 

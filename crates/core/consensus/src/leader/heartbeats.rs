@@ -1,10 +1,11 @@
-//! The leader's heartbeats. Entries are signs of life too, so a heartbeat is sent only when some follower has had no message for
-//! one interval.
+//! The leader's heartbeats. Entries are signs of life too, so a heartbeat is sent only when some follower has
+//! had no message for one interval.
 //!
 //! It replaces openraft's timer for heartbeats, which does not count entries.
 //!
-//! A leader that no majority answers falls silent for a while, so that followers who still hear it can elect another. openraft has
-//! that rule too, but counts a pause of this process as lack of answers, which would end every pause of all nodes in an election.
+//! A leader that no majority answers falls silent for a while, so that followers who still hear it can elect
+//! another. openraft has that rule too, but counts a pause of this process as lack of answers, which would
+//! end every pause of all nodes in an election.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -20,12 +20,14 @@ pub(crate) struct LeaderState {
     pub(crate) order_hold: OrderHold,
     /// The highest index for which a client at a follower waits.
     pub(crate) awaited: watch::Sender<u64>,
-    /// The last entry that each follower has acknowledged. It decides only how soon the follower gets the next.
+    /// The last entry that each follower has acknowledged. It decides only how soon the follower gets the
+    /// next.
     pub(crate) acknowledged: Mutex<BTreeMap<u64, LogId>>,
     pub(crate) long_pauses: LongPauses,
     /// The voters and learners that are up, as this node sees it while it leads.
     pub(crate) voters_up: watch::Sender<Option<BTreeSet<NodeId>>>,
-    /// Milliseconds by which the wall clocks of other members are ahead of this node's; empty unless it leads.
+    /// Milliseconds by which the wall clocks of other members are ahead of this node's; empty unless it
+    /// leads.
     pub(crate) clocks: watch::Sender<BTreeMap<NodeId, i64>>,
     /// The node that last refused to take over from this one, or gave no answer.
     pub(crate) transfer_refused: watch::Sender<Option<NodeId>>,

@@ -1,8 +1,8 @@
-//! The leader's own commands: ticks, which make leases and keys expire through the log, and checkpoints. Also the digest that
-//! each node reports at a checkpoint.
+//! The leader's own commands: ticks, which make leases and keys expire through the log, and checkpoints. Also
+//! the digest that each node reports at a checkpoint.
 //!
-//! Ticks and checkpoints wait until this node leads. A tick that fails is repeated after 20 ms. A checkpoint or report that fails
-//! is not repeated, because the next one comes soon.
+//! Ticks and checkpoints wait until this node leads. A tick that fails is repeated after 20 ms. A checkpoint
+//! or report that fails is not repeated, because the next one comes soon.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +20,8 @@ use crate::write::verdict::Verdict;
 /// Pause between two checks whether a checkpoint is due.
 const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Commits a tick every second, every 200 ms while there are keys with an expiry or held orders, and when the next of
-/// them is due.
+/// Commits a tick every second, every 200 ms while there are keys with an expiry or held orders, and when the
+/// next of them is due.
 pub(crate) async fn tick(shared: Arc<Shared>, sequencer: Sequencer) {
     let mut leadership = shared.leadership.subscribe();
     let mut next_end = shared.next_end.subscribe();

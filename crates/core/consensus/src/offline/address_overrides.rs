@@ -1,8 +1,9 @@
-//! New addresses of members that moved while no leader could be found. An operator sets them at each stopped node.
+//! New addresses of members that moved while no leader could be found. An operator sets them at each stopped
+//! node.
 //!
-//! `tenure member update --config` stores them, and the node reads them at every start. The first leader writes them to the log.
-//! Until then they override the addresses in the log. If the file cannot be read, the node does not start. A malformed line is
-//! ignored.
+//! `tenure member update --config` stores them, and the node reads them at every start. The first leader
+//! writes them to the log. Until then they override the addresses in the log. If the file cannot be read, the
+//! node does not start. A malformed line is ignored.
 
 use std::collections::BTreeMap;
 

@@ -1,12 +1,13 @@
-//! Disaster recovery: makes one survivor a cluster of its own when a majority is lost for good. `tenure recover` runs
-//! it offline, on the data directory of a stopped node.
+//! Disaster recovery: makes one survivor a cluster of its own when a majority is lost for good.
+//! `tenure recover` runs it offline, on the data directory of a stopped node.
 //!
-//! No entry of this node's log is removed, not even one that was never known to be committed. Entries that only the
-//! lost nodes had are lost. Therefore tokens begin a new epoch, leases are blocked for their whole time, and nothing is
-//! traded until an operator releases the kill switch.
+//! No entry of this node's log is removed, not even one that was never known to be committed. Entries that
+//! only the lost nodes had are lost. Therefore tokens begin a new epoch, leases are blocked for their whole
+//! time, and nothing is traded until an operator releases the kill switch.
 //!
-//! The new cluster id is written first. After a crash or an error at any point the node can be recovered again; the
-//! operator sees the error. Until that is done, it does not lead, and members of the old cluster do not accept it.
+//! The new cluster id is written first. After a crash or an error at any point the node can be recovered
+//! again; the operator sees the error. Until that is done, it does not lead, and members of the old cluster
+//! do not accept it.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +27,8 @@ use crate::storage::snapshot_repair;
 use crate::types::{Contact, encode_membership};
 
 impl StoppedNode {
-    /// Makes this node a cluster of its own, which begins when the node is started. Returns the new cluster id.
+    /// Makes this node a cluster of its own, which begins when the node is started. Returns the new cluster
+    /// id.
     pub async fn recover(self, contact: Contact, audit: Audit) -> Result<[u8; 16], AdminError> {
         let failed = |error: &dyn std::error::Error| AdminError::Refused(error.to_string());
         let node = self.identity.node_id;

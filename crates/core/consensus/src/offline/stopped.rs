@@ -1,7 +1,7 @@
 //! Offline access to the data directory of a stopped node: for recovery, and for new addresses of members.
 //!
-//! It serves `tenure recover`, `tenure member update --config` and `tenure dev`. An error ends the command, and its message says
-//! what is wrong. The lock of the directory keeps out a running node.
+//! It serves `tenure recover`, `tenure member update --config` and `tenure dev`. An error ends the command,
+//! and its message says what is wrong. The lock of the directory keeps out a running node.
 
 use std::sync::Arc;
 

@@ -1,9 +1,9 @@
-//! Connections to peers. Each peer has one for each purpose. It is opened at the first use; tonic keeps it and reopens
-//! it.
+//! Connections to peers. Each peer has one for each purpose. It is opened at the first use; tonic keeps it
+//! and reopens it.
 //!
-//! Every file that sends a request to another node gets its client here. If a connection is not open within 1 s, the
-//! request fails as unavailable, and its sender decides whether to retry. A peer that answers no ping for 2 s counts as
-//! frozen, and its connection is closed.
+//! Every file that sends a request to another node gets its client here. If a connection is not open within 1
+//! s, the request fails as unavailable, and its sender decides whether to retry. A peer that answers no ping
+//! for 2 s counts as frozen, and its connection is closed.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,8 +20,8 @@ use crate::limits::{CONNECT_TIMEOUT, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, PEER
 
 pub(crate) type PeerClient = PeerServiceClient<Channel>;
 
-/// The purpose of a connection. Entries, votes and snapshots must not wait for one another: a heartbeat behind a
-/// snapshot block would look like a dead leader.
+/// The purpose of a connection. Entries, votes and snapshots must not wait for one another: a heartbeat
+/// behind a snapshot block would look like a dead leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ConnectionPurpose {
     Entries,

@@ -110,7 +110,8 @@ impl Connection {
         is_new.then(|| self.shared.has_majority_with(has_entry))
     }
 
-    /// Sends one heartbeat. The stream is kept only after a success, so that no answer is taken for that of a later heartbeat.
+    /// Sends one heartbeat. The stream is kept only after a success, so that no answer is taken for that of a
+    /// later heartbeat.
     async fn heartbeat(&mut self, request: peer::AppendRequest) -> Appended {
         let (requests, mut responses) = match self.heartbeats.take() {
             Some((requests, responses)) => {
@@ -342,8 +343,8 @@ impl NetBackoff<TypeConfig> for Connection {
     }
 }
 
-/// Encodes a snapshot as a stream of messages. A damaged block ends the stream before its end message, so the receiver
-/// knows that the snapshot is not whole.
+/// Encodes a snapshot as a stream of messages. A damaged block ends the stream before its end message, so the
+/// receiver knows that the snapshot is not whole.
 fn chunks(
     head: peer::SnapshotHead,
     snapshot: &store::Snapshot,
@@ -377,8 +378,8 @@ fn unanswered(what: &str) -> RPCError<TypeConfig> {
     Unreachable::new(&AnyError::error(format!("no answer to {what}"))).into()
 }
 
-/// Reports a peer as unreachable, so that openraft retries after a pause. Logs the status if the peer answered with an
-/// error.
+/// Reports a peer as unreachable, so that openraft retries after a pause. Logs the status if the peer
+/// answered with an error.
 fn rpc_error(status: Status) -> RPCError<TypeConfig> {
     // These codes mostly mean that the peer is down or the connection broke, which would flood the log.
     let is_outage =

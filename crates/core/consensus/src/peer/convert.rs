@@ -1,6 +1,7 @@
 //! Conversion of openraft's messages to our wire format, and back.
 //!
-//! A damaged or incomplete message is an error that names the fault. The receiver then refuses it, and openraft sends it again.
+//! A damaged or incomplete message is an error that names the fault. The receiver then refuses it, and
+//! openraft sends it again.
 
 use bytes::Bytes;
 use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest};

@@ -1,6 +1,7 @@
 //! Adapter that passes accepted connections to tonic.
 //!
-//! It wraps each connection, of a peer or of a client. An I/O error goes to tonic, which closes that connection only.
+//! It wraps each connection, of a peer or of a client. An I/O error goes to tonic, which closes that
+//! connection only.
 
 use std::io;
 use std::pin::Pin;

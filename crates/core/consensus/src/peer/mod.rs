@@ -1,5 +1,5 @@
-//! Network between the nodes of one group: the client side, which openraft and the forwarding of commands use, and the
-//! server side.
+//! Network between the nodes of one group: the client side, which openraft and the forwarding of commands
+//! use, and the server side.
 //!
 //! The sender uses `channels` (connections), `client` (openraft's messages), `pacing` and `gossip`. The
 //! receiver uses `incoming`, `server`, `route_check`, `appends`, `snapshot` and `refusals`. `convert` maps

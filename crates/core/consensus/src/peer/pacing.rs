@@ -1,13 +1,15 @@
 //! Paces the stream of entries to a follower, so that a busy leader sends fewer and larger messages.
 //!
-//! * A follower whose last acknowledgement came after those of a majority is *spare*. After each message to it, the stream pauses
-//!   for 2 ms, and the next message has all entries of that time. If the faster follower stalls, the spare one overtakes it, and
-//!   their roles change. That ends its pause: the other one pauses now, and a majority must always be served.
-//! * A message without entries only carries the commit index. It waits up to 1 ms for the next entries, and is dropped when they
-//!   come.
+//! * A follower whose last acknowledgement came after those of a majority is *spare*. After each message to
+//!   it, the stream pauses for 2 ms, and the next message has all entries of that time. If the faster
+//!   follower stalls, the spare one overtakes it, and their roles change. That ends its pause: the other one
+//!   pauses now, and a majority must always be served.
+//! * A message without entries only carries the commit index. It waits up to 1 ms for the next entries, and
+//!   is dropped when they come.
 //!
-//! A [long pause](crate::leader::long_pause) follows either if the follower is *unwatched*: no client there would notice it. Nothing is
-//! delayed while a client at a follower waits: for a read, or for the result of its command.
+//! A [long pause](crate::leader::long_pause) follows either if the follower is *unwatched*: no client there
+//! would notice it. Nothing is delayed while a client at a follower waits: for a read, or for the result of
+//! its command.
 
 use std::pin::{Pin, pin};
 use std::time::Duration;
@@ -39,8 +41,8 @@ struct Pace {
     lags: bool,
 }
 
-/// Returns the requests without those that only carry a commit index which the next request carries as well. openraft
-/// counts answers by log id, so the answer to the next request also covers the dropped ones.
+/// Returns the requests without those that only carry a commit index which the next request carries as well.
+/// openraft counts answers by log id, so the answer to the next request also covers the dropped ones.
 pub(super) fn paced(
     requests: impl Stream<Item = AppendRequest> + Send + 'static,
     follower: watch::Receiver<Follower>,
@@ -152,7 +154,8 @@ mod tests {
 
     const UNWATCHED_SPARE: Follower = Follower { is_spare: true, is_unwatched: true };
 
-    /// The requests from openraft, the last answer, the index that a read waits for, and the stream that goes to the follower.
+    /// The requests from openraft, the last answer, the index that a read waits for, and the stream that goes
+    /// to the follower.
     struct Bench {
         requests: mpsc::UnboundedSender<AppendRequest>,
         follower: watch::Sender<Follower>,
@@ -198,8 +201,8 @@ mod tests {
             begun.elapsed()
         }
 
-        /// Returns the commit index and the number of entries of the request that goes out now, without any time
-        /// passing.
+        /// Returns the commit index and the number of entries of the request that goes out now, without any
+        /// time passing.
         fn now(&mut self) -> Option<(u64, usize)> {
             let request = self.out.next().now_or_never()?.expect("it has not ended");
             Some((commit_index(&request), request.entries.len()))

@@ -1,5 +1,5 @@
-//! Checks the route of a peer's request: the cluster, the sender and the receiver. A wrong request is refused with the reason, and
-//! counted.
+//! Checks the route of a peer's request: the cluster, the sender and the receiver. A wrong request is refused
+//! with the reason, and counted.
 
 use domain::NodeId;
 use tokio::time::Instant;
@@ -12,8 +12,8 @@ use crate::health::fault_check;
 use crate::shared::Shared;
 
 impl Shared {
-    /// Rejects a request that is meant for another cluster or node, or sent under the id of another node. Returns the
-    /// sender of a valid one.
+    /// Rejects a request that is meant for another cluster or node, or sent under the id of another node.
+    /// Returns the sender of a valid one.
     pub(super) fn check(&self, remote: &Remote, route: Option<&peer::Route>) -> Result<u64, Status> {
         let route = route.ok_or_else(|| convert::missing("route"))?;
         self.check_sender(remote, route)?;

@@ -1,8 +1,9 @@
-//! The server side of the peer network: Raft messages, forwarded commands, reads, changes of the group, and history
-//! files. Every request is checked for the cluster and the node that it is meant for.
+//! The server side of the peer network: Raft messages, forwarded commands, reads, changes of the group, and
+//! history files. Every request is checked for the cluster and the node that it is meant for.
 //!
-//! After a start, votes, entries, snapshots and quorum rounds wait until this node has asked the other members
-//! whether it has lost data (`wait_looked_back`). A node that has forgotten its promises must not make new ones.
+//! After a start, votes, entries, snapshots and quorum rounds wait until this node has asked the other
+//! members whether it has lost data (`wait_looked_back`). A node that has forgotten its promises must not
+//! make new ones.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -449,7 +450,8 @@ impl PeerService for Peer {
         let route = route.ok_or_else(|| convert::missing("route"))?;
         self.shared.check_sender(&remote, &route)?;
 
-        // A member that is out of service still sends notifications. A removed node must learn nothing about trading.
+        // A member that is out of service still sends notifications. A removed node must learn nothing about
+        // trading.
         if !self.is_own_cluster(&route) || self.shared.peer_address(NodeId(route.from)).is_none() {
             return Err(Status::failed_precondition("the sender is no member of this cluster"));
         }
@@ -497,7 +499,8 @@ fn expedite_commit(shared: &Shared, verdict: &Verdict) {
     }
 }
 
-/// Returns the part of a status that a node outside the cluster may see. Such a node still accepts logins that were revoked since.
+/// Returns the part of a status that a node outside the cluster may see. Such a node still accepts logins
+/// that were revoked since.
 fn without_trading(status: v1::StatusResponse) -> v1::StatusResponse {
     let v1::StatusResponse { header, node, members, proven_leader, proven_active, proven_term, .. } = status;
     v1::StatusResponse {

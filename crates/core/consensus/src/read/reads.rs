@@ -1,14 +1,15 @@
 //! Linearizable reads: each waits for a quorum round, which many reads share.
 //!
-//! In a *quorum round* the leader notes its commit index, the *read index*, and has a majority confirm that it still leads.
-//! A follower asks the leader for such a round. A node that has applied the read index has every write that was acknowledged
-//! before the read arrived.
+//! In a *quorum round* the leader notes its commit index, the *read index*, and has a majority confirm that
+//! it still leads. A follower asks the leader for such a round. A node that has applied the read index has
+//! every write that was acknowledged before the read arrived.
 //!
-//! A read joins only a round whose first message leaves the leader after the read arrived at the node that serves it.
-//! So a round serves every read that waits when it begins, and none that comes later. There are no lease reads: the age
-//! of an acknowledgement proves nothing.
+//! A read joins only a round whose first message leaves the leader after the read arrived at the node that
+//! serves it. So a round serves every read that waits when it begins, and none that comes later. There are no
+//! lease reads: the age of an acknowledgement proves nothing.
 //!
-//! A read fails if no round succeeds within 3 s, or if too many wait. It never returns an older state instead.
+//! A read fails if no round succeeds within 3 s, or if too many wait. It never returns an older state
+//! instead.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -29,8 +30,8 @@ use crate::peer::ConnectionPurpose;
 use crate::read::rounds::Rounds;
 use crate::shared::{Applied, Leadership, Shared};
 
-/// Result of a quorum round: at some moment after the read was requested, `leader` led in `term`, and every entry up to
-/// `index` was committed.
+/// Result of a quorum round: at some moment after the read was requested, `leader` led in `term`, and every
+/// entry up to `index` was committed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReadProof {
     pub(crate) leader: NodeId,
@@ -75,15 +76,18 @@ impl Reading {
         self.shared.state.read()
     }
 
-    /// Returns the log time from which remaining times in `state` are computed. `state` can be newer than the round.
+    /// Returns the log time from which remaining times in `state` are computed. `state` can be newer than the
+    /// round.
     ///
-    /// A later term continues from the last timestamp in the log, which can be earlier than the clock of the round.
+    /// A later term continues from the last timestamp in the log, which can be earlier than the clock of the
+    /// round.
     pub fn now(&self, state: &State) -> LogTime {
         let is_later_term = self.shared.applied.borrow().term > self.term;
         if is_later_term { state.now() } else { self.clock.max(state.now()) }
     }
 
-    /// Returns the node that has tenure: the leader of this term, once it has recorded that it finished taking over.
+    /// Returns the node that has tenure: the leader of this term, once it has recorded that it finished
+    /// taking over.
     pub fn active(&self) -> Option<NodeId> {
         let state = self.state();
         state.tenure().filter(|tenure| tenure.term == self.term).map(|tenure| tenure.node)
@@ -97,7 +101,8 @@ pub(crate) struct Reads {
 }
 
 struct QueuedRead {
-    /// Requested by a peer for its own reads. Only a round that this node leads serves it, and it is not retried here.
+    /// Requested by a peer for its own reads. Only a round that this node leads serves it, and it is not
+    /// retried here.
     for_peer: bool,
     answer: oneshot::Sender<Result<ReadProof, ReadError>>,
 }
@@ -110,8 +115,8 @@ impl Reads {
         Self { queue }
     }
 
-    /// Waits for a quorum round that begins after this call. The caller must then wait until the proof's index is applied.
-    /// `for_peer` marks the request of another node, which only a leader serves.
+    /// Waits for a quorum round that begins after this call. The caller must then wait until the proof's
+    /// index is applied. `for_peer` marks the request of another node, which only a leader serves.
     pub(crate) async fn round(&self, for_peer: bool) -> Result<ReadProof, ReadError> {
         let (answer, receiver) = oneshot::channel();
         self.queue.try_send(QueuedRead { for_peer, answer }).map_err(|_| ReadError::Overloaded)?;
@@ -144,7 +149,8 @@ async fn run(shared: Arc<Shared>, rounds: Arc<Rounds>, mut queue: mpsc::Receiver
         let has_room = in_flight.len() < rounds_max;
         let first = tokio::select! {
             biased;
-            // A round answers its own reads. Only the planted bug also gives its result to reads that came later.
+            // A round answers its own reads. Only the planted bug also gives its result to reads that came
+            // later.
             Some(result) = in_flight.next() => {
                 if planted::is_active(Bug::ReadJoinsOlderRound) {
                     answer(std::iter::from_fn(|| queue.try_recv().ok()).collect(), result);
@@ -155,7 +161,8 @@ async fn run(shared: Arc<Shared>, rounds: Arc<Rounds>, mut queue: mpsc::Receiver
         };
         let Some(first) = first else { return };
 
-        // The reads of a round are fixed before it begins. A later read could miss a write that was acknowledged in between.
+        // The reads of a round are fixed before it begins. A later read could miss a write that was
+        // acknowledged in between.
         let mut reads = vec![first];
         while let Ok(read) = queue.try_recv() {
             reads.push(read);
@@ -238,15 +245,16 @@ async fn lead_round(shared: &Shared, rounds: &Rounds) -> Option<ReadProof> {
     // Planted bug: the index is taken before the wait below.
     let planted_index = planted::is_active(Bug::IndexBeforeOwnEntry).then(|| shared.applied.borrow().index);
 
-    // A new leader does not know yet what is committed. The clock of its term starts (`clock_runs`) once its first entry is
-    // applied here, and with it everything of the earlier terms.
+    // A new leader does not know yet what is committed. The clock of its term starts (`clock_runs`) once its
+    // first entry is applied here, and with it everything of the earlier terms.
     let clock_or_deposed = leadership.wait_for(|seen| !leads(seen) || seen.clock_runs);
     let Leadership { term, clock_runs, .. } = *timeout(LEADER_WAIT, clock_or_deposed).await.ok()?.ok()?;
     if !clock_runs {
         return None;
     }
 
-    // A client that knows of a committed command learned of it from this leader or in an earlier term. `known` covers both.
+    // A client that knows of a committed command learned of it from this leader or in an earlier term.
+    // `known` covers both.
     let index = planted_index.unwrap_or_else(|| shared.known.load(Ordering::Acquire));
 
     // A later leader could have committed more than this index. The round proves that there was none.
@@ -269,7 +277,8 @@ fn wall_zero(shared: &Shared, now: LogTime) -> WallClockOffset {
     WallClockOffset::new(shared.environment.clock.wall_ns(), now)
 }
 
-/// Asks the leader to run a round. Returns `None` if it cannot be reached, is replaced, or cannot prove that it leads.
+/// Asks the leader to run a round. Returns `None` if it cannot be reached, is replaced, or cannot prove that
+/// it leads.
 async fn ask_leader(shared: &Shared, leader: NodeId) -> Option<ReadProof> {
     let address = shared.peer_address(leader)?;
     let mut client = shared.channels.client(leader, &address, ConnectionPurpose::Commands).ok()?;

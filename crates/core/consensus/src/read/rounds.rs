@@ -1,16 +1,17 @@
-//! Quorum rounds: the proof that this node still leads. Every linearizable read needs one. A deposed leader must never get
-//! such a proof, so it answers no read: there is no split brain.
+//! Quorum rounds: the proof that this node still leads. Every linearizable read needs one. A deposed leader
+//! must never get such a proof, so it answers no read: there is no split brain.
 //!
-//! A round asks every other voter whether it has promised its vote to a later leader. If a majority has not, there was
-//! no later leader when the round began: it would need a vote of that majority, and no vote leaves a node before the
-//! node's own log has it. Of three voters, the leader and one other are enough. A round without a majority never ends
-//! by itself: the caller gives it up after an election timeout, and tries again for up to 3 s. Rounds are numbered, and
-//! an answer to one also answers all before it. A voter whose answer was not needed is asked again only after 2 ms and a
-//! [long pause](crate::leader::long_pause).
+//! A round asks every other voter whether it has promised its vote to a later leader. If a majority has not,
+//! there was no later leader when the round began: it would need a vote of that majority, and no vote leaves
+//! a node before the node's own log has it. Of three voters, the leader and one other are enough. A round
+//! without a majority never ends by itself: the caller gives it up after an election timeout, and tries again
+//! for up to 3 s. Rounds are numbered, and an answer to one also answers all before it. A voter whose answer
+//! was not needed is asked again only after 2 ms and a [long pause](crate::leader::long_pause).
 //!
-//! openraft's own acknowledgements are no such proof: openraft dates one by the last request in flight that ends at the
-//! same entry. So an old answer that was delayed in the network may prove leadership at a moment when no voter was asked.
-//! openraft also uses these dates to notice that a leader has no majority, which is not a matter of safety.
+//! openraft's own acknowledgements are no such proof: openraft dates one by the last request in flight that
+//! ends at the same entry. So an old answer that was delayed in the network may prove leadership at a moment
+//! when no voter was asked. openraft also uses these dates to notice that a leader has no majority, which is
+//! not a matter of safety.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -71,8 +72,8 @@ impl Rounds {
         }
     }
 
-    /// Waits for the proof that, at some moment after this call, no node led in a later term than `term`, in which this
-    /// node was elected. The proof may never come.
+    /// Waits for the proof that, at some moment after this call, no node led in a later term than `term`, in
+    /// which this node was elected. The proof may never come.
     pub(crate) async fn confirm_leadership(&self, term: u64) {
         let node = self.shared.node.0;
 
@@ -146,8 +147,8 @@ struct Asker {
 }
 
 impl Asker {
-    /// Opens a stream when there is something to ask, and a new one after each end, until the node is no voter any
-    /// more.
+    /// Opens a stream when there is something to ask, and a new one after each end, until the node is no
+    /// voter any more.
     async fn run(self, mut newest: watch::Receiver<Round>) {
         // Set by each answer and cleared by each failure, so that an outage is logged once.
         let mut was_reachable = true;
@@ -169,8 +170,8 @@ impl Asker {
         }
     }
 
-    /// Runs one stream to its end: sends the newest round whenever there is one, and records the answers. A voter that does not
-    /// answer gets no further requests. Each answer sets `was_reachable`.
+    /// Runs one stream to its end: sends the newest round whenever there is one, and records the answers. A
+    /// voter that does not answer gets no further requests. Each answer sets `was_reachable`.
     async fn stream(
         &self,
         newest: &mut watch::Receiver<Round>,

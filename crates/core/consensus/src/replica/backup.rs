@@ -1,8 +1,9 @@
-//! The part of [`Replica`] for backups: the position of this node, and its snapshot, log and history as streams.
+//! The part of [`Replica`] for backups: the position of this node, and its snapshot, log and history as
+//! streams.
 //!
-//! Everything is read from files in the background, one piece at a time, and only as fast as the client takes it. The state is
-//! locked only while its digest is computed, as for a checkpoint. If something is missing here or cannot be read, the client asks
-//! another node.
+//! Everything is read from files in the background, one piece at a time, and only as fast as the client takes
+//! it. The state is locked only while its digest is computed, as for a checkpoint. If something is missing
+//! here or cannot be read, the client asks another node.
 
 use std::time::Duration;
 
@@ -47,8 +48,9 @@ impl From<store::Error> for BackupError {
 }
 
 impl Replica {
-    /// Returns the last applied position and the leader's wall-clock time in milliseconds since 1970 there. Without a
-    /// quorum that time may be too early. `None` before anything is applied, and while the process stops.
+    /// Returns the last applied position and the leader's wall-clock time in milliseconds since 1970 there.
+    /// Without a quorum that time may be too early. `None` before anything is applied, and while the process
+    /// stops.
     pub async fn backup_point(&self) -> Option<(BackupPoint, i64)> {
         // A backup must also work without a quorum, so a failed read is no error.
         let reading = timeout(ROUND_WAIT, self.read()).await.ok().and_then(Result::ok);

@@ -1,9 +1,9 @@
 //! The part of [`Replica`] for operators: initialising the cluster, changing its members, and raising its
 //! feature level.
 //!
-//! It serves `tenure init`, `tenure member`, `tenure leader`, `tenure drain` and `tenure upgrade`. The operator gets an
-//! [`AdminError`]: the reason of a refusal, or that the outcome is unknown. Each proposal must pass `check_level`; otherwise the
-//! client gets the refusal.
+//! It serves `tenure init`, `tenure member`, `tenure leader`, `tenure drain` and `tenure upgrade`. The
+//! operator gets an [`AdminError`]: the reason of a refusal, or that the outcome is unknown. Each proposal
+//! must pass `check_level`; otherwise the client gets the refusal.
 
 use domain::Audit;
 use domain::{Action, FeatureLevel, NodeId, Token};
@@ -18,14 +18,15 @@ impl Replica {
         self.admin.init(founders, None).await
     }
 
-    /// Bootstraps the group after a cluster was lost. All new tokens are greater than `token`, the greatest of the lost
-    /// cluster.
+    /// Bootstraps the group after a cluster was lost. All new tokens are greater than `token`, the greatest
+    /// of the lost cluster.
     pub async fn init_above(&self, founders: &[Member], token: Token) -> Result<(), AdminError> {
         self.admin.init(founders, Some(token)).await
     }
 
-    /// Makes an operator's change at the node that has to make it. Returns the node concerned: the new member, or the
-    /// new leader. Goes on if the caller stops waiting: a client that gives up must not leave a node half drained.
+    /// Makes an operator's change at the node that has to make it. Returns the node concerned: the new
+    /// member, or the new leader. Goes on if the caller stops waiting: a client that gives up must not leave
+    /// a node half drained.
     pub async fn change(&self, change: Change, audit: Audit) -> Result<NodeId, AdminError> {
         let admin = self.admin.clone();
         let changed = self.finish(async move { admin.change(change, audit).await }).await;
@@ -37,8 +38,8 @@ impl Replica {
         self.admin.upgrade(self.members()).await
     }
 
-    /// Raises the feature level to the newest that all members can read, and returns it. After that, nodes of an older
-    /// build cannot open their data.
+    /// Raises the feature level to the newest that all members can read, and returns it. After that, nodes of
+    /// an older build cannot open their data.
     pub async fn finish_upgrade(&self, actor: String, reason: String) -> Result<FeatureLevel, AdminError> {
         self.admin.finish_upgrade(actor, reason).await
     }

@@ -1,7 +1,8 @@
 //! The part of [`Replica`] for the controller: authorised orders, and the term in which this node leads.
 //!
-//! The controller registers itself once, at the start of the node; a second registration panics. The controller asks for the term
-//! before each request to an exchange, and gets none while this node does not lead.
+//! The controller registers itself once, at the start of the node; a second registration panics. The
+//! controller asks for the term before each request to an exchange, and gets none while this node does not
+//! lead.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,14 +18,14 @@ use crate::shared::{ExchangeAnswer, TradingCheck};
 use crate::write::authorized::{Authorized, ExchangeTime};
 
 impl Replica {
-    /// Registers the controller, which sends the orders that this node authorises as the leader. Returns the channel on
-    /// which it receives them.
+    /// Registers the controller, which sends the orders that this node authorises as the leader. Returns the
+    /// channel on which it receives them.
     pub fn act(&self, exchange_time: ExchangeTime) -> mpsc::Receiver<Authorized> {
         self.shared.as_leader.orders.register(exchange_time)
     }
 
-    /// Returns the term in which this node leads, and the log time. This is a belief without a quorum round. `None`
-    /// while this node does not lead, or before its clock runs.
+    /// Returns the term in which this node leads, and the log time. This is a belief without a quorum round.
+    /// `None` while this node does not lead, or before its clock runs.
     pub fn stamp(&self) -> Option<Stamp> {
         self.shared.as_leader.clock.stamp()
     }
@@ -55,18 +56,20 @@ impl Replica {
         };
     }
 
-    /// Returns the gateway accounts that this node cannot trade, because of its route, its key or its kind of venue.
+    /// Returns the gateway accounts that this node cannot trade, because of its route, its key or its kind of
+    /// venue.
     pub fn untradable_accounts(&self) -> BTreeSet<AccountId> {
         self.admin.untradable(&self.admin.own_access())
     }
 
-    /// Returns another voter that can trade all that this node can, and an account more, whose exchange has answered it after `since`.
+    /// Returns another voter that can trade all that this node can, and an account more, whose exchange has
+    /// answered it after `since`.
     pub async fn voter_trading_more(&self, since: Instant) -> Option<NodeId> {
         self.admin.voter_trading_more(since).await
     }
 
-    /// Returns another voter that can trade all that this node can, and that `venue` has answered after `since`, within
-    /// `round_trip_max`.
+    /// Returns another voter that can trade all that this node can, and that `venue` has answered after
+    /// `since`, within `round_trip_max`.
     pub async fn voter_answered_faster(
         &self,
         venue: &VenueId,

@@ -1,11 +1,13 @@
 //! [`Replica`]: the interface of a Raft node to the rest of the process.
 //!
-//! The crate `node` starts it, and exits with the [`Error`](crate::Error) if that fails. The edges, the controller and the
-//! binary use it to propose commands, read the state, watch for changes, and change the group. A refused proposal was
-//! certainly not executed; [`ProposeError::Unknown`] means that it may have been.
+//! The crate `node` starts it, and exits with the [`Error`](crate::Error) if that fails. The edges, the
+//! controller and the binary use it to propose commands, read the state, watch for changes, and change the
+//! group. A refused proposal was certainly not executed; [`ProposeError::Unknown`] means that it may have
+//! been.
 //!
-//! A *command* is an action with the id that makes it run only once. In a *quorum round* the leader confirms with a majority
-//! that it still leads. A node is *out of service* if it was removed, or its state or its data has proved faulty.
+//! A *command* is an action with the id that makes it run only once. In a *quorum round* the leader confirms
+//! with a majority that it still leads. A node is *out of service* if it was removed, or its state or its
+//! data has proved faulty.
 
 pub(crate) mod backup;
 mod changes;
@@ -52,8 +54,8 @@ const COMMAND_FIXED_BYTES: usize = 64;
 /// Interval at which a stopping node checks whether all its commands are answered.
 const ANSWERS_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The memory that is reserved for one action until this is dropped, or its refusal. `None`: the action has run already, and
-/// needs none.
+/// The memory that is reserved for one action until this is dropped, or its refusal. `None`: the action has
+/// run already, and needs none.
 type Reservation<'a> = Result<Option<InFlight<'a>>, ProposeError>;
 
 /// A node of the group. Cheap to clone; may be used from any runtime.
@@ -77,14 +79,15 @@ pub struct Replica {
 
 // Proposing and reading.
 impl Replica {
-    /// Proposes the actions, in this order, to the leader and returns the outcome of each, in the same order. Waits for
-    /// a leader for at most [`LEADER_WAIT`](crate::limits::LEADER_WAIT).
+    /// Proposes the actions, in this order, to the leader and returns the outcome of each, in the same order.
+    /// Waits for a leader for at most [`LEADER_WAIT`](crate::limits::LEADER_WAIT).
     pub async fn propose(&self, actions: Vec<Action>) -> Vec<Result<Outcome, ProposeError>> {
         if let Err(error) = self.admit(&actions) {
             return vec![Err(error); actions.len()];
         }
 
-        // Memory is reserved for each action by itself. When it is full, a delete must pass even in a batch with new data.
+        // Memory is reserved for each action by itself. When it is full, a delete must pass even in a batch
+        // with new data.
         let reservations = match self.reserve_memory(&actions, None).await {
             Ok(reservations) => reservations,
             Err(error) => return vec![Err(error); actions.len()],
@@ -104,7 +107,8 @@ impl Replica {
         reservations.into_iter().map(result_of).collect()
     }
 
-    /// Gives each action a new id, sends the commands to the leader, and returns their results in the same order.
+    /// Gives each action a new id, sends the commands to the leader, and returns their results in the same
+    /// order.
     async fn send(&self, actions: Vec<Action>) -> Vec<Result<Outcome, ProposeError>> {
         if actions.is_empty() {
             return Vec::new();
@@ -113,7 +117,8 @@ impl Replica {
         let commands: Vec<_> =
             actions.into_iter().map(|action| self.naming.name(&self.shared, action)).collect();
 
-        // A trace never enters the log. These guards keep it under each command's id until the command is answered.
+        // A trace never enters the log. These guards keep it under each command's id until the command is
+        // answered.
         let trace = Trace::current();
         let _traced: Vec<_> =
             commands.iter().filter_map(|command| self.shared.traces.follow(command, trace)).collect();
@@ -122,7 +127,8 @@ impl Replica {
             return self.router.send(commands).await;
         }
 
-        // More commands than one log entry takes go in parts. Each part waits for the one before, which keeps their order.
+        // More commands than one log entry takes go in parts. Each part waits for the one before, which keeps
+        // their order.
         let mut results = Vec::with_capacity(commands.len());
         for part in commands.chunks(BATCH_COMMANDS_MAX) {
             results.extend(self.router.send(part.to_vec()).await);
@@ -130,8 +136,8 @@ impl Replica {
         results
     }
 
-    /// Proposes one action under an id that the client chose. If the client repeats it within 30 s, it still runs once.
-    /// Another request under that id is refused.
+    /// Proposes one action under an id that the client chose. If the client repeats it within 30 s, it still
+    /// runs once. Another request under that id is refused.
     pub async fn propose_as(&self, request: ClientRequest, action: Action) -> Result<Outcome, ProposeError> {
         let actions = std::slice::from_ref(&action);
         self.admit(actions)?;
@@ -143,10 +149,11 @@ impl Replica {
         self.router.send(vec![command]).await.pop().unwrap_or(Err(ProposeError::Unknown))
     }
 
-    /// Reserves the memory that each action can add to the state. `id` is the request id, if the client chose one.
+    /// Reserves the memory that each action can add to the state. `id` is the request id, if the client chose
+    /// one.
     ///
-    /// A retry of an action that has run must get its outcome, even if the memory is full now. The whole call fails if this node
-    /// cannot find out whether a refused action is such a retry.
+    /// A retry of an action that has run must get its outcome, even if the memory is full now. The whole call
+    /// fails if this node cannot find out whether a refused action is such a retry.
     async fn reserve_memory(
         &self,
         actions: &[Action],
@@ -170,14 +177,15 @@ impl Replica {
             return Ok(reservations);
         }
 
-        // This node may not have applied the first attempt yet. After a linearizable read it has, so the second try is final.
+        // This node may not have applied the first attempt yet. After a linearizable read it has, so the
+        // second try is final.
         drop(reservations);
         self.read().await.map_err(|_| ProposeError::NoQuorum)?;
         Ok(reserve_all())
     }
 
-    /// Refuses the whole batch if this node cannot propose it now. These checks cannot be part of `apply`, which must compute the
-    /// same result on every node.
+    /// Refuses the whole batch if this node cannot propose it now. These checks cannot be part of `apply`,
+    /// which must compute the same result on every node.
     fn admit(&self, actions: &[Action]) -> Result<(), ProposeError> {
         let variable_bytes: usize = actions.iter().map(Action::bytes).sum();
         if variable_bytes + COMMAND_FIXED_BYTES * actions.len() > BATCH_BYTES_MAX {
@@ -196,8 +204,8 @@ impl Replica {
         }
         self.check_level(actions)?;
 
-        // A node that reaches no leader refuses at once. Only commands that stop trading wait for one, if this node has a
-        // cluster to wait for.
+        // A node that reaches no leader refuses at once. Only commands that stop trading wait for one, if
+        // this node has a cluster to wait for.
         let is_worth_waiting = self.is_member() && actions.iter().all(Action::stops_trading);
         if self.is_cut_off() && !is_worth_waiting {
             self.shared.metrics.proposals_refused.add(actions.len() as u64);
@@ -206,8 +214,8 @@ impl Replica {
         Ok(())
     }
 
-    /// Returns a linearizable read of the state. It waits for a quorum round that began after this call, and until this
-    /// node has applied everything up to the round's read index.
+    /// Returns a linearizable read of the state. It waits for a quorum round that began after this call, and
+    /// until this node has applied everything up to the round's read index.
     pub async fn read(&self) -> Result<Reading, ReadError> {
         if self.shared.out_of_service() {
             return Err(ReadError::OutOfService);
@@ -220,7 +228,8 @@ impl Replica {
         let for_peer = false;
         let round = self.reads.round(for_peer).await?;
 
-        // The state here can lag behind the leader's, so the read waits for the entries that the round has covered.
+        // The state here can lag behind the leader's, so the read waits for the entries that the round has
+        // covered.
         let index = if planted::is_active(Bug::ReadBeforeApplied) { 0 } else { round.index };
         if self.shared.applied.borrow().index < index {
             let mut withdrawal = self.shared.withdrawal.subscribe();
@@ -260,7 +269,8 @@ impl Replica {
         self.shared.node
     }
 
-    /// Returns the random id that the group got when it was initialised; `None` before this node belongs to one.
+    /// Returns the random id that the group got when it was initialised; `None` before this node belongs to
+    /// one.
     pub fn cluster_id(&self) -> Option<[u8; 16]> {
         self.shared.cluster_id.get().copied()
     }
@@ -279,8 +289,8 @@ impl Replica {
         Watch::new(&self.shared)
     }
 
-    /// Sets which events [`Replica::next_events`] reports; an empty interest ends it. Events of entries applied after the
-    /// returned index are certainly reported, those of earlier entries perhaps.
+    /// Sets which events [`Replica::next_events`] reports; an empty interest ends it. Events of entries
+    /// applied after the returned index are certainly reported, those of earlier entries perhaps.
     pub fn set_event_interest(&self, interest: Interest) -> u64 {
         let mut state = self.shared.state.write();
         state.listen(interest);
@@ -288,7 +298,8 @@ impl Replica {
         self.shared.applied.borrow().index
     }
 
-    /// Waits for events and returns all since the last call. For one caller, which loses no event if it stops waiting.
+    /// Waits for events and returns all since the last call. For one caller, which loses no event if it stops
+    /// waiting.
     pub async fn next_events(&self) -> EventBatch {
         self.shared.journal.take().await
     }
@@ -298,14 +309,14 @@ impl Replica {
         self.shared.access.subscribe()
     }
 
-    /// Returns when all scripts were last flushed, as far as this node has applied the log. Callers check their own
-    /// caches of scripts against it.
+    /// Returns when all scripts were last flushed, as far as this node has applied the log. Callers check
+    /// their own caches of scripts against it.
     pub fn scripts_flushed(&self) -> Serial {
         Serial(self.shared.scripts_flushed.load(Ordering::Acquire))
     }
 
-    /// Returns a watch that wakes when the leader changed, when this node began or stopped draining or being cut off,
-    /// and when it went out of service.
+    /// Returns a watch that wakes when the leader changed, when this node began or stopped draining or being
+    /// cut off, and when it went out of service.
     pub fn watch_role(&self) -> RoleWatch {
         RoleWatch::new(&self.shared)
     }
@@ -315,8 +326,8 @@ impl Replica {
         self.shared.is_draining()
     }
 
-    /// Returns whether this node refuses requests at once, because it belongs to no cluster, is out of service, or has reached no leader
-    /// for 3 s.
+    /// Returns whether this node refuses requests at once, because it belongs to no cluster, is out of
+    /// service, or has reached no leader for 3 s.
     pub fn is_cut_off(&self) -> bool {
         self.shared.is_cut_off() || self.shared.out_of_service()
     }
@@ -345,8 +356,8 @@ impl Replica {
 
 // Stopping.
 impl Replica {
-    /// First half of a planned stop: keeps this node out of elections and hands leadership over. Commands that entered
-    /// here go on and are answered, through the new leader.
+    /// First half of a planned stop: keeps this node out of elections and hands leadership over. Commands
+    /// that entered here go on and are answered, through the new leader.
     pub async fn drain(&self) {
         self.shared.set_draining(true);
 
@@ -370,8 +381,8 @@ impl Replica {
         let _ = self.raft.shutdown().await;
     }
 
-    /// Second half of a planned stop: waits until everything that entered here is answered, then stops Raft and closes
-    /// the log.
+    /// Second half of a planned stop: waits until everything that entered here is answered, then stops Raft
+    /// and closes the log.
     pub async fn shutdown(&self) {
         // A hand-over that was under way when this node began to drain may have made it the leader.
         if self.leads_other_voters() {

@@ -1,4 +1,5 @@
-//! Asks the other members for their status and their incidents, over the peer port: a node has no login at their ports for clients.
+//! Asks the other members for their status and their incidents, over the peer port: a node has no login at
+//! their ports for clients.
 //!
 //! A member that does not answer in time is left out.
 
@@ -27,7 +28,8 @@ pub enum PeerStatus {
 }
 
 impl Replica {
-    /// Sets the source of the answers to other nodes, for as long as the caller keeps it. The first call wins.
+    /// Sets the source of the answers to other nodes, for as long as the caller keeps it. The first call
+    /// wins.
     pub fn answer_status(&self, source: &Arc<dyn StatusSource>) {
         let _ = self.shared.status_source.set(Arc::downgrade(source));
     }
@@ -41,12 +43,14 @@ impl Replica {
         in_time.flatten().collect()
     }
 
-    /// Sets the receiver of other members' incidents, for as long as the caller keeps it. The first call wins.
+    /// Sets the receiver of other members' incidents, for as long as the caller keeps it. The first call
+    /// wins.
     pub fn answer_incidents(&self, source: &Arc<dyn IncidentSource>) {
         let _ = self.shared.incident_source.set(Arc::downgrade(source));
     }
 
-    /// Sends this node's incidents to all other members at once, and returns the answers that arrive within `wait`.
+    /// Sends this node's incidents to all other members at once, and returns the answers that arrive within
+    /// `wait`.
     pub async fn share_incidents(&self, incidents: &[u8], wait: Duration) -> Vec<Vec<u8>> {
         let others = self.members().into_iter().filter(|member| member.id != self.shared.node);
         let ask = |member| timeout(wait, self.incidents_at(member, incidents.to_vec()));

@@ -1,5 +1,5 @@
-//! The part of [`Replica`] for restoring a backup. The history files come first, then the state. The operator gets an
-//! [`AdminError`], and can repeat the command.
+//! The part of [`Replica`] for restoring a backup. The history files come first, then the state. The operator
+//! gets an [`AdminError`], and can repeat the command.
 
 use bytes::Bytes;
 use domain::{Digest, Image};

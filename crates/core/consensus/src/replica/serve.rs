@@ -12,8 +12,8 @@ use crate::peer::Peer;
 use crate::peer::incoming::Incoming;
 
 impl Replica {
-    /// Serves peers until `stop` completes, then closes their streams after the requests in progress. Call it on the
-    /// runtime that Raft runs on.
+    /// Serves peers until `stop` completes, then closes their streams after the requests in progress. Call it
+    /// on the runtime that Raft runs on.
     pub async fn serve_peers(
         &self,
         incoming: impl Stream<Item = std::io::Result<Accepted>> + Send,
@@ -22,8 +22,8 @@ impl Replica {
         self.serve_boxed(Box::pin(incoming), Box::pin(stop)).await
     }
 
-    /// Serves peers without type parameters, so that the service is compiled once, here, and not again in every program
-    /// with a replica.
+    /// Serves peers without type parameters, so that the service is compiled once, here, and not again in
+    /// every program with a replica.
     fn serve_boxed<'a>(
         &'a self,
         incoming: BoxStream<'a, std::io::Result<Accepted>>,
@@ -64,8 +64,8 @@ impl Replica {
         tonic::transport::Server::builder()
             .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
             .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
-            // The sender resets heartbeats that a busy node answers too late. That is no attack, but the default limit
-            // would treat it as one.
+            // The sender resets heartbeats that a busy node answers too late. That is no attack, but the
+            // default limit would treat it as one.
             .http2_max_pending_accept_reset_streams(Some(RESET_STREAMS_MAX))
             .initial_stream_window_size(1024 * 1024)
             .initial_connection_window_size(4 * 1024 * 1024)

@@ -1,4 +1,5 @@
-//! The start of a [`Replica`]: opens the data directory, recovers the state, and starts Raft and the tasks of the node.
+//! The start of a [`Replica`]: opens the data directory, recovers the state, and starts Raft and the tasks of
+//! the node.
 
 use std::sync::Arc;
 
@@ -52,10 +53,11 @@ pub struct Start {
 }
 
 impl Replica {
-    /// Opens the data directory, recovers, and joins the group. Call it on the runtime that Raft is to run on. A node
-    /// without a cluster waits until it is initialised or added to one.
+    /// Opens the data directory, recovers, and joins the group. Call it on the runtime that Raft is to run
+    /// on. A node without a cluster waits until it is initialised or added to one.
     ///
-    /// Boxed, so that all of Raft is compiled once, here, and not again in every program that starts a replica.
+    /// Boxed, so that all of Raft is compiled once, here, and not again in every program that starts a
+    /// replica.
     pub fn start(start: Start) -> BoxFuture<'static, Result<Self, Error>> {
         Box::pin(Self::open(start))
     }

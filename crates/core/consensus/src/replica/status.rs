@@ -1,7 +1,7 @@
 //! The status of a node, collected from Raft, the log and the shared state.
 //!
-//! No other node is asked. Other threads call this, so it must never take a lock while it holds one: a second read of a lock waits
-//! behind a queued writer, which waits for the first.
+//! No other node is asked. Other threads call this, so it must never take a lock while it holds one: a second
+//! read of a lock waits behind a queued writer, which waits for the first.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -29,7 +29,8 @@ impl Replica {
         let clocks = self.shared.as_leader.clocks.borrow().clone();
         let metrics = self.raft.metrics().borrow_watched().clone();
 
-        // Raft's own metrics are stale while its core waits for a slow disk, so these positions come from the log.
+        // Raft's own metrics are stale while its core waits for a slow disk, so these positions come from the
+        // log.
         let log = self.wal.log_state();
 
         // A term counts once the vote in it is durable. Before that a power cut undoes it, and no other node
@@ -85,8 +86,8 @@ impl Replica {
         self.shared.quorum_age()
     }
 
-    /// Returns whether this node leads a majority that is up, or hears from its leader. This is a belief: the node may
-    /// be able to serve although it is false, and unable although it is true.
+    /// Returns whether this node leads a majority that is up, or hears from its leader. This is a belief: the
+    /// node may be able to serve although it is false, and unable although it is true.
     fn is_connected(&self, up: Option<&BTreeSet<NodeId>>) -> bool {
         let leader = self.shared.leadership.borrow().leader;
         if leader == Some(self.shared.node) {

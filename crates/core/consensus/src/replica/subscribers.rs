@@ -1,8 +1,8 @@
-//! Counts subscribers at the other nodes. The counts are requested when needed and not replicated, because they change
-//! with every connection.
+//! Counts subscribers at the other nodes. The counts are requested when needed and not replicated, because
+//! they change with every connection.
 //!
-//! It serves requests for numbers of subscribers, such as `PUBSUB NUMSUB`. A node that does not answer within 1 s counts as one
-//! without subscribers.
+//! It serves requests for numbers of subscribers, such as `PUBSUB NUMSUB`. A node that does not answer within
+//! 1 s counts as one without subscribers.
 
 use std::sync::Arc;
 

@@ -33,14 +33,16 @@ impl Replica {
         TradingStop::unless_done(&self.shared, act).await
     }
 
-    /// Whether an operator has stopped trading at this node alone, because the log could not take the command.
+    /// Whether an operator has stopped trading at this node alone, because the log could not take the
+    /// command.
     pub fn is_trading_stopped(&self) -> bool {
         self.shared.trading_stops.is_any()
     }
 
-    /// Proposes an action until the log has it, however long there is no quorum. Trading stays stopped here until then. Under the
-    /// client's id the action does not run again if the client has reached another node meanwhile. Below feature level 7 the log
-    /// remembers that id only for [`CLIENT_OUTCOME_MS`](domain::limits::CLIENT_OUTCOME_MS).
+    /// Proposes an action until the log has it, however long there is no quorum. Trading stays stopped here
+    /// until then. Under the client's id the action does not run again if the client has reached another node
+    /// meanwhile. Below feature level 7 the log remembers that id only for
+    /// [`CLIENT_OUTCOME_MS`](domain::limits::CLIENT_OUTCOME_MS).
     pub fn log_later(&self, request: Option<ClientRequest>, action: Action, stop: TradingStop) {
         let shared = self.shared.clone();
         let router = self.router.clone();
@@ -64,8 +66,8 @@ impl Replica {
         });
     }
 
-    /// Finishes a piece of work even if its caller goes away, as a client that gives up waiting does. Returns `None` only when the
-    /// process ends.
+    /// Finishes a piece of work even if its caller goes away, as a client that gives up waiting does. Returns
+    /// `None` only when the process ends.
     pub async fn finish<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,

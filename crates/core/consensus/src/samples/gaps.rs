@@ -1,4 +1,5 @@
-//! Fills the gaps in this node's samples from the other members: it may have been stopped, cut off or added later.
+//! Fills the gaps in this node's samples from the other members: it may have been stopped, cut off or added
+//! later.
 
 use std::sync::Arc;
 

@@ -1,7 +1,8 @@
-//! Order latency: the log time from the authorisation of an order to the entry with its first answer, or with its timeout.
+//! Order latency: the log time from the authorisation of an order to the entry with its first answer, or with
+//! its timeout.
 //!
-//! Both times are the leader's, so every node measures the same. Log time stands still between two leaders, so an order that is
-//! answered in a later term is not counted. Neither is one that was never sent.
+//! Both times are the leader's, so every node measures the same. Log time stands still between two leaders,
+//! so an order that is answered in a later term is not counted. Neither is one that was never sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,8 @@ const BUCKETS_PER_DOUBLING: f64 = 8.0;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Latencies(BTreeMap<u32, u64>);
 
-/// Follows the orders of applied entries. The state has only the time of an order's last change, so it cannot be asked later.
+/// Follows the orders of applied entries. The state has only the time of an order's last change, so it cannot
+/// be asked later.
 #[derive(Default)]
 pub(crate) struct OrderTimer {
     unanswered: BTreeSet<OrderId>,

@@ -1,9 +1,11 @@
-//! Samples of the desk's figures over the last 24 hours, for charts. They are not in the log, and no decision depends on them.
+//! Samples of the desk's figures over the last 24 hours, for charts. They are not in the log, and no decision
+//! depends on them.
 //!
-//! Each node takes its own samples, and asks the other members for the steps that it lacks (`gaps`). `latency` times the orders.
-//! A step without a sample stays empty: nothing here interpolates.
+//! Each node takes its own samples, and asks the other members for the steps that it lacks (`gaps`).
+//! `latency` times the orders. A step without a sample stays empty: nothing here interpolates.
 //!
-//! Steps are dropped by number and never by age, so a wall clock that is wrong for a while costs only the steps of that while.
+//! Steps are dropped by number and never by age, so a wall clock that is wrong for a while costs only the
+//! steps of that while.
 
 pub(crate) mod gaps;
 pub(crate) mod latency;
@@ -114,7 +116,8 @@ impl Samples {
         shorter.into_iter().find(fits).unwrap_or(longest)
     }
 
-    /// Returns the content of the file `samples`. If not all steps fit, it has the newest ones of the longest ranges.
+    /// Returns the content of the file `samples`. If not all steps fit, it has the newest ones of the longest
+    /// ranges.
     pub fn to_file(&self) -> Vec<u8> {
         let mut by_priority = Vec::new();
         for (step_ms, steps) in self.ranges.lock().iter().rev() {
@@ -189,7 +192,8 @@ impl Samples {
     }
 }
 
-/// Drops a step if the range has one too many: the oldest if it has expired, or else one that a wrong clock has left in the future.
+/// Drops a step if the range has one too many: the oldest if it has expired, or else one that a wrong clock
+/// has left in the future.
 fn drop_surplus(steps: &mut BTreeMap<i64, Bytes>, range: SampleRange, present: i64) {
     if steps.len() <= range.steps as usize {
         return;

@@ -1,8 +1,8 @@
-//! Periodic maintenance of a node: purges the log below its snapshot, gives the log writer idle time, checks the free
-//! disk space, and hands leadership over if that is low or the state is wrong.
+//! Periodic maintenance of a node: purges the log below its snapshot, gives the log writer idle time, checks
+//! the free disk space, and hands leadership over if that is low or the state is wrong.
 //!
-//! The log writer gets its idle time every 100 ms, and the disk and the log are checked every 2 s. An error is logged, and the
-//! next round tries again.
+//! The log writer gets its idle time every 100 ms, and the disk and the log are checked every 2 s. An error
+//! is logged, and the next round tries again.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -80,8 +80,8 @@ async fn snapshot_if_due(shared: &Shared, raft: &Raft, wal: &Wal, snapshots: &Sn
 
     match snapshots.latest() {
         Ok(latest) if latest.as_ref().is_some_and(|latest| latest.raw_bytes() >= log_bytes) => {}
-        // openraft ignores this while it takes a snapshot. An error means that its core has stopped, which other tasks
-        // notice.
+        // openraft ignores this while it takes a snapshot. An error means that its core has stopped, which
+        // other tasks notice.
         Ok(_) => drop(raft.trigger().snapshot().await),
         Err(error) => tracing::error!(%error, "cannot read the last snapshot"),
     }

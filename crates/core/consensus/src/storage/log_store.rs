@@ -1,8 +1,9 @@
 //! openraft's log storage on our write-ahead log.
 //!
-//! openraft calls it for every entry and vote, and relies on this: an appended entry can be read when `append` returns, and its
-//! callback comes after the sync that covers it. A vote is durable when `save_vote` returns. The committed hint is written with
-//! the next sync and never costs one of its own. openraft stops at an error of any of these calls, and the process then ends.
+//! openraft calls it for every entry and vote, and relies on this: an appended entry can be read when
+//! `append` returns, and its callback comes after the sync that covers it. A vote is durable when `save_vote`
+//! returns. The committed hint is written with the next sync and never costs one of its own. openraft stops
+//! at an error of any of these calls, and the process then ends.
 
 use std::fmt::Debug;
 use std::io;
@@ -76,15 +77,16 @@ impl RaftLogReader<TypeConfig> for LogStore {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let (from, to) = self.clamp(&(start..end));
 
-        // openraft purges nothing that a stream may still read. It does not check where the entries begin, though, and a follower
-        // must never get a gap.
+        // openraft purges nothing that a stream may still read. It does not check where the entries begin,
+        // though, and a follower must never get a gap.
         if from > start {
             return Err(io::Error::other(format!("replication requests entry {start}, which is purged")));
         }
         self.read(from, to, REPLICATION_BYTES_MAX)
     }
 
-    /// Reads the entries to apply, a few megabytes at a time: after a restart they can be the whole retained log.
+    /// Reads the entries to apply, a few megabytes at a time: after a restart they can be the whole retained
+    /// log.
     async fn entries_stream<R>(&mut self, range: R) -> impl Stream<Item = io::Result<Entry>> + OptionalSend
     where
         R: RangeBounds<u64> + Clone + Debug + OptionalSend,

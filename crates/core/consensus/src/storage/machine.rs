@@ -1,9 +1,11 @@
-//! The replicated state machine: decodes committed entries, applies them to [`State`], and returns the outcomes.
+//! The replicated state machine: decodes committed entries, applies them to [`State`], and returns the
+//! outcomes.
 //!
-//! openraft calls it for each committed entry and for each snapshot. An entry that cannot be decoded stops the process before
-//! anything of it is applied: a node that skipped a command would have another state than its peers. A history file that an entry
-//! seals is durable before the entry counts as applied. Any other error stops openraft, and the process ends. Only a snapshot for
-//! which the disk has no space is tried again, every 5 s.
+//! openraft calls it for each committed entry and for each snapshot. An entry that cannot be decoded stops
+//! the process before anything of it is applied: a node that skipped a command would have another state than
+//! its peers. A history file that an entry seals is durable before the entry counts as applied. Any other
+//! error stops openraft, and the process ends. Only a snapshot for which the disk has no space is tried
+//! again, every 5 s.
 
 use std::io;
 use std::sync::Arc;
@@ -36,8 +38,8 @@ use crate::types::{
     stored_id,
 };
 
-/// Version of a snapshot's metadata until a feature level is recorded. After that the version is the level, so that an
-/// older build refuses the state before it reads any of it.
+/// Version of a snapshot's metadata until a feature level is recorded. After that the version is the level,
+/// so that an older build refuses the state before it reads any of it.
 const SNAPSHOT_VERSION: u32 = 1;
 
 pub(crate) struct Machine {
@@ -87,8 +89,8 @@ impl Machine {
         }
     }
 
-    /// Returns the changes since the last call and the log position that they lead to; `None` while the log on this
-    /// node's disk does not reach that far.
+    /// Returns the changes since the last call and the log position that they lead to; `None` while the log
+    /// on this node's disk does not reach that far.
     pub(crate) fn take_changes(&mut self, wal: &Wal) -> Option<MachineChanges> {
         let last_applied = self.last_applied?;
 
@@ -413,7 +415,8 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
             let write = write.clone();
             match self.shared.environment.blocking("write snapshot", move || write()).await {
                 Some(Ok(snapshot)) => break snapshot,
-                // The partial snapshot has been removed. This error must not reach openraft, which would stop the node.
+                // The partial snapshot has been removed. This error must not reach openraft, which would stop
+                // the node.
                 Some(Err(error @ store::Error::NoSpace { .. })) => {
                     tracing::error!(%error, "no disk space for a snapshot; retrying");
                     sleep(SNAPSHOT_ROOM_INTERVAL).await;
@@ -460,7 +463,8 @@ pub(crate) fn digest_of(image: &Image) -> Digest {
     }
 }
 
-/// Copies a snapshot to this node's own files unless it is there: an installed snapshot must survive a restart.
+/// Copies a snapshot to this node's own files unless it is there: an installed snapshot must survive a
+/// restart.
 fn persist(snapshots: &store::Snapshots, snapshot: &store::Snapshot) -> io::Result<()> {
     if snapshots.ids().map_err(io::Error::other)?.contains(&snapshot.id) {
         return Ok(());

@@ -1,12 +1,14 @@
-//! Sealed history files: written when the log seals them, or fetched from peers after a snapshot has skipped them.
+//! Sealed history files: written when the log seals them, or fetched from peers after a snapshot has skipped
+//! them.
 //!
-//! A file is durable before the entry that sealed it counts as applied, so no snapshot and no state store is ahead of
-//! the files that its state names. A node that installs a snapshot lacks the files in between. It fetches them from its
-//! peers in the background, however long that takes, and accepts only records whose hash chain matches its own state.
-//! The state lists only the latest files. Older ones are fetched from the newest down, each verified by the file after it.
+//! A file is durable before the entry that sealed it counts as applied, so no snapshot and no state store is
+//! ahead of the files that its state names. A node that installs a snapshot lacks the files in between. It
+//! fetches them from its peers in the background, however long that takes, and accepts only records whose
+//! hash chain matches its own state. The state lists only the latest files. Older ones are fetched from the
+//! newest down, each verified by the file after it.
 //!
-//! A background task fetches missing files. If a file cannot be written, the process ends. A fetch that fails is repeated after 1
-//! to 60 s.
+//! A background task fetches missing files. If a file cannot be written, the process ends. A fetch that fails
+//! is repeated after 1 to 60 s.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -64,7 +66,8 @@ impl HistoryFiles {
         &self.archive
     }
 
-    /// Makes files durable that the log has just sealed. A file that exists already, as after a restart, stays.
+    /// Makes files durable that the log has just sealed. A file that exists already, as after a restart,
+    /// stays.
     pub(crate) async fn write(&self, sealed: Vec<(SealedHistory, Vec<HistoryRecord>)>) -> io::Result<()> {
         let count = sealed.len() as u64;
         let files = self.files.clone();
@@ -103,7 +106,8 @@ impl HistoryFiles {
         Ok(self.missing(latest).await?.len() as u64)
     }
 
-    /// Returns the subjects of all audit records of one action, for a state that is not installed yet. Reads every file.
+    /// Returns the subjects of all audit records of one action, for a state that is not installed yet. Reads
+    /// every file.
     pub(crate) async fn audit_subjects(
         &self,
         state: &State,
@@ -139,7 +143,8 @@ impl HistoryFiles {
         self.archive.look_again();
     }
 
-    /// Fetches missing files until none is missing, and again after each snapshot. Runs for the life of the process.
+    /// Fetches missing files until none is missing, and again after each snapshot. Runs for the life of the
+    /// process.
     pub(crate) async fn keep_complete(self: Arc<Self>) {
         let mut pause = HISTORY_PAUSE_MIN;
         loop {

@@ -5,8 +5,8 @@
 //! openraft refuses to start on such a log, or goes on with a log that ends before the state. A snapshot
 //! holds only committed entries, so it is kept and the log is dropped.
 //!
-//! It runs at every start, and before a recovery. If the snapshot is damaged, or belongs to another cluster than the log, nothing
-//! is changed and the node does not start.
+//! It runs at every start, and before a recovery. If the snapshot is damaged, or belongs to another cluster
+//! than the log, nothing is changed and the node does not start.
 
 use std::sync::Arc;
 
@@ -39,8 +39,8 @@ pub(crate) fn overtaking(wal: &Wal, snapshots: &Snapshots) -> Result<Option<Snap
     }
 }
 
-/// Makes the log begin after the newest snapshot if that has overtaken it. After a crash in here, the next start
-/// repeats it.
+/// Makes the log begin after the newest snapshot if that has overtaken it. After a crash in here, the next
+/// start repeats it.
 pub(crate) async fn repair(
     wal: &Wal,
     snapshots: &Arc<Snapshots>,

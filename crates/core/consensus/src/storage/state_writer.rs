@@ -10,8 +10,9 @@
 //! far that the state no longer tracks single rows, the store needs a *rebuild*: a write of the whole state.
 //! A rebuild waits until the load is so low that the store can keep up afterwards.
 //!
-//! The store is opened at every start, and the writer runs as a task. A store that cannot be used is emptied, and the state comes
-//! from snapshot and log. After a failed write nothing more is written until the next start.
+//! The store is opened at every start, and the writer runs as a task. A store that cannot be used is emptied,
+//! and the state comes from snapshot and log. After a failed write nothing more is written until the next
+//! start.
 
 use std::io;
 use std::sync::Arc;
@@ -53,8 +54,8 @@ pub(crate) struct MachineChanges {
     pub(crate) meta: SnapshotMeta,
 }
 
-/// Reads the state that this node stored before its restart, and discards it if it cannot be used. Returns no store if
-/// even that fails: the node works without one.
+/// Reads the state that this node stored before its restart, and discards it if it cannot be used. Returns no
+/// store if even that fails: the node works without one.
 pub(crate) async fn open(
     shared: &Shared,
     wal: &Wal,
@@ -254,8 +255,8 @@ impl StateWriter {
         (state.extent(), state.key_count() + state.outcome_count() + orders.len() + orders.tombstone_count())
     }
 
-    /// Makes a last write, and makes it durable, for an orderly stop. Skips it if it would take long: a supervisor
-    /// kills a process that stops too slowly, and the log has everything.
+    /// Makes a last write, and makes it durable, for an orderly stop. Skips it if it would take long: a
+    /// supervisor kills a process that stops too slowly, and the log has everything.
     pub(crate) async fn finish(&self) {
         if timeout(STATE_FINISH_TIMEOUT, self.write_last()).await.is_err() {
             tracing::warn!(limit = ?STATE_FINISH_TIMEOUT, "the last write to the state store took too long; the next start applies more of the log");

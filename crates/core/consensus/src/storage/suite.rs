@@ -1,7 +1,7 @@
 //! Runs openraft's own test suite for log storage and state machines on ours.
 //!
-//! `cargo test -p consensus` runs it. A failure means that the log store or the state machine does not do what Raft relies on, so
-//! that a node could lose or skip entries.
+//! `cargo test -p consensus` runs it. A failure means that the log store or the state machine does not do
+//! what Raft relies on, so that a node could lose or skip entries.
 
 use std::io;
 use std::sync::Arc;

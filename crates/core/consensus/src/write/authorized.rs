@@ -1,11 +1,12 @@
-//! Passes authorised orders, cancels, replacements and amendments to the controller, which sends them to the exchange.
+//! Passes authorised orders, cancels, replacements and amendments to the controller, which sends them to the
+//! exchange.
 //!
-//! A request must never be passed on twice, because the controller would send it twice. So it is passed on only if it was
-//! proposed by this process, committed in the term in which it was proposed, and answered for the first time. Nothing else
-//! starts a request to an exchange.
+//! A request must never be passed on twice, because the controller would send it twice. So it is passed on
+//! only if it was proposed by this process, committed in the term in which it was proposed, and answered for
+//! the first time. Nothing else starts a request to an exchange.
 //!
-//! If the controller takes no orders, the queue fills up and the answers to new commands wait. If the node stops before
-//! the controller has taken an order, the next leader finds it in the state.
+//! If the controller takes no orders, the queue fills up and the answers to new commands wait. If the node
+//! stops before the controller has taken an order, the next leader finds it in the state.
 
 use std::sync::{Arc, OnceLock};
 
@@ -25,7 +26,8 @@ pub struct Authorized {
     pub unanswered: Unanswered,
 }
 
-/// Delays a planned hand-over for as long as it exists. The controller keeps it until the log has the exchange's answer.
+/// Delays a planned hand-over for as long as it exists. The controller keeps it until the log has the
+/// exchange's answer.
 #[derive(Debug)]
 pub struct Unanswered {
     _receiver: watch::Receiver<()>,
@@ -65,13 +67,14 @@ impl OrderSink {
         self.unanswered.closed().await;
     }
 
-    /// Passes authorised orders to the controller, in the order of the log. `term` is the one in which this process
-    /// proposed the entry.
+    /// Passes authorised orders to the controller, in the order of the log. `term` is the one in which this
+    /// process proposed the entry.
     pub(crate) async fn pass_on(&self, term: u64, outcomes: &[Outcome]) {
         let Some((sender, _)) = self.controller.get() else { return };
 
         for Outcome { made, repeated, answer } in outcomes {
-            // Only the first answer starts a request, and only in the term of its proposal. Anything else may have been sent.
+            // Only the first answer starts a request, and only in the term of its proposal. Anything else may
+            // have been sent.
             let is_repeated = *repeated && !planted::is_active(Bug::RepeatedAnswerSent);
             if is_repeated || made.term != term {
                 continue;

@@ -1,13 +1,14 @@
 //! The leader's queue of commands to propose, with backpressure when the deduplication table is full.
 //!
-//! The table keeps the outcome of each command that has an id, so that a repeated command does not run twice. A command
-//! without room in the table waits for up to 1 s and is then refused as overload.
+//! The table keeps the outcome of each command that has an id, so that a repeated command does not run twice.
+//! A command without room in the table waits for up to 1 s and is then refused as overload.
 //!
 //! Invariants:
-//! * Commands that need room in the table are proposed in their order of arrival. Only commands that stop trading
-//!   overtake.
+//! * Commands that need room in the table are proposed in their order of arrival. Only commands that stop
+//!   trading overtake.
 //! * No command is proposed that needs a higher feature level than the group has.
-//! * Commands that need no room never wait: the leader's own, and repeated ones, whose outcome is only returned again.
+//! * Commands that need no room never wait: the leader's own, and repeated ones, whose outcome is only
+//!   returned again.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -123,10 +124,11 @@ impl Backlog {
         }
     }
 
-    /// Fills the next log entry: with the submissions that waited for room, then `first` and those queued behind it.
+    /// Fills the next log entry: with the submissions that waited for room, then `first` and those queued
+    /// behind it.
     ///
-    /// `in_flight` is the number of deduplication entries that earlier proposals may still add. `apply` also refuses a
-    /// command without room, but only as the last line of defense.
+    /// `in_flight` is the number of deduplication entries that earlier proposals may still add. `apply` also
+    /// refuses a command without room, but only as the last line of defense.
     pub(crate) fn gather(&mut self, first: Option<Submission>, state: &State, in_flight: usize) -> NextEntry {
         self.refuse_overdue();
         let mut entry = self.take_awaiting_room(state, in_flight);
@@ -167,7 +169,8 @@ impl Backlog {
         entry
     }
 
-    /// Returns how many deduplication entries newly arrived commands need; `None` if they must wait, for room or for their turn.
+    /// Returns how many deduplication entries newly arrived commands need; `None` if they must wait, for room
+    /// or for their turn.
     fn room_in_turn(&self, state: &State, commands: &[Command], reserved: usize) -> Option<usize> {
         if self.awaiting_room.is_empty() || all_stop_trading(commands) {
             return room(state, commands, reserved, self.outcome_bytes_max);
@@ -194,15 +197,15 @@ impl Backlog {
     }
 }
 
-/// Returns whether an older node could not read `commands`. The node where they entered has already applied the raise
-/// of the level, and this node soon will: they are refused, and sent again.
+/// Returns whether an older node could not read `commands`. The node where they entered has already applied
+/// the raise of the level, and this node soon will: they are refused, and sent again.
 fn needs_newer_level(state: &State, commands: &[Command]) -> bool {
     let needed = commands.iter().map(wire::required_level_of_command).max();
     needed.is_some_and(|needed| needed > state.level())
 }
 
-/// Returns how many deduplication entries `commands` need at most; `None` if the table has no room for them beside the
-/// present ones and `reserved` more.
+/// Returns how many deduplication entries `commands` need at most; `None` if the table has no room for them
+/// beside the present ones and `reserved` more.
 fn room(state: &State, commands: &[Command], reserved: usize, bytes_max: usize) -> Option<usize> {
     // A kill switch must work when the table is full, so such commands have a reserve beyond the limits.
     let has_room = |needed| {
@@ -230,7 +233,8 @@ fn all_stop_trading(commands: &[Command]) -> bool {
     commands.iter().all(|command| command.action.stops_trading())
 }
 
-/// Counts the commands that have not run before. A repeated one takes no room: its outcome is only returned again.
+/// Counts the commands that have not run before. A repeated one takes no room: its outcome is only returned
+/// again.
 fn new_outcomes(state: &State, commands: &[Command]) -> usize {
     let is_new = |command: &&Command| command.once.is_some_and(|once| !state.remembers(once.id));
     commands.iter().filter(is_new).count()

@@ -1,8 +1,9 @@
 //! Links: the gRPC streams on which this node forwards batches of commands to a leader.
 //!
-//! The stream to a leader stays open, so that a command does not wait for a connection. If a stream cannot be opened, its
-//! commands were certainly not executed. If it breaks, the outcome of commands without an answer is unknown. A link never
-//! sends a batch again, and must never report one as refused that may have reached the leader.
+//! The stream to a leader stays open, so that a command does not wait for a connection. If a stream cannot be
+//! opened, its commands were certainly not executed. If it breaks, the outcome of commands without an answer
+//! is unknown. A link never sends a batch again, and must never report one as refused that may have reached
+//! the leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,7 +39,8 @@ impl Links {
         Self { shared, queues: BTreeMap::new() }
     }
 
-    /// Queues a batch for `leader`, and returns the channel for the verdict. If it closes without one, the outcome is unknown.
+    /// Queues a batch for `leader`, and returns the channel for the verdict. If it closes without one, the
+    /// outcome is unknown.
     pub(crate) fn send(&mut self, leader: NodeId, commands: Vec<Command>) -> oneshot::Receiver<Verdict> {
         let (verdict, receiver) = oneshot::channel();
         let Some(address) = self.shared.peer_address(leader) else {
@@ -80,8 +82,8 @@ impl Link {
                 Ok(responses) => responses,
                 Err(status) => {
                     tracing::info!(leader = %self.leader, %status, "the leader cannot be reached");
-                    // None of these commands was sent. The pause keeps retries to a dead leader from taking the time
-                    // that the election of the next one needs.
+                    // None of these commands was sent. The pause keeps retries to a dead leader from taking
+                    // the time that the election of the next one needs.
                     refuse(first, &mut outgoing);
                     sleep(REOPEN_PAUSE).await;
                     continue;
@@ -94,7 +96,8 @@ impl Link {
         }
     }
 
-    /// Opens the stream before anything is sent on it: commands that were never sent were certainly not executed.
+    /// Opens the stream before anything is sent on it: commands that were never sent were certainly not
+    /// executed.
     async fn open(
         &self,
         stream: mpsc::Receiver<ForwardRequest>,
@@ -107,8 +110,8 @@ impl Link {
         Ok(response.into_inner())
     }
 
-    /// Runs one stream to its end. Commands without an answer may then have been executed: dropping their senders
-    /// reports them as unknown.
+    /// Runs one stream to its end. Commands without an answer may then have been executed: dropping their
+    /// senders reports them as unknown.
     async fn stream(
         &self,
         first: Outgoing,
@@ -140,7 +143,8 @@ impl Link {
             let Some(Outgoing { commands, verdict }) = next.take() else { continue };
             let request = self.request(batch, &commands);
 
-            // Does not wait for room: answers must be received all the while. A request that finds none was never sent.
+            // Does not wait for room: answers must be received all the while. A request that finds none was
+            // never sent.
             match requests.try_send(request) {
                 Ok(()) => drop(unanswered.insert(batch, verdict)),
                 Err(TrySendError::Full(_)) => {
@@ -156,7 +160,8 @@ impl Link {
         Ok(())
     }
 
-    /// Encodes a batch. Traces travel beside the commands, by their position in the batch, and never enter the log.
+    /// Encodes a batch. Traces travel beside the commands, by their position in the batch, and never enter
+    /// the log.
     fn request(&self, batch: u64, commands: &[Command]) -> ForwardRequest {
         let trace = |(position, command)| Some((position, self.shared.traces.of(command)?.to_string()));
         let traces = (0..).zip(commands).filter_map(trace).collect();

@@ -1,8 +1,10 @@
-//! Holds new orders back during a planned change of leader, so that none is refused and none is left with an unknown outcome.
+//! Holds new orders back during a planned change of leader, so that none is refused and none is left with an
+//! unknown outcome.
 //!
-//! The old leader holds all of them while it waits for the answers to those that it has sent. The new leader holds those whose account
-//! or symbol it has not *opened* yet, which it does once it has reconciled them with the exchange. A held order is not proposed: it is
-//! returned to the node that received it, which retries every 20 ms, for at most [`LEADER_WAIT`](crate::limits::LEADER_WAIT).
+//! The old leader holds all of them while it waits for the answers to those that it has sent. The new leader
+//! holds those whose account or symbol it has not *opened* yet, which it does once it has reconciled them
+//! with the exchange. A held order is not proposed: it is returned to the node that received it, which
+//! retries every 20 ms, for at most [`LEADER_WAIT`](crate::limits::LEADER_WAIT).
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -17,7 +19,8 @@ use crate::limits::HAND_OVER_OPENING_WAIT;
 pub(crate) struct OrderHold {
     /// Number of hand-overs from this node that are in progress.
     hand_overs: AtomicUsize,
-    /// The last term that was handed to this node, and the time until which orders wait for their accounts in it.
+    /// The last term that was handed to this node, and the time until which orders wait for their accounts in
+    /// it.
     opening: Mutex<Option<(u64, Instant)>>,
 }
 
@@ -31,7 +34,8 @@ impl OrderHold {
         HoldGuard(self)
     }
 
-    /// Holds orders at the new leader of `term` until their account and symbol are open, for at most [`HAND_OVER_OPENING_WAIT`].
+    /// Holds orders at the new leader of `term` until their account and symbol are open, for at most
+    /// [`HAND_OVER_OPENING_WAIT`].
     pub(crate) fn hold_until_open(&self, term: u64) {
         *self.opening.lock() = Some((term, Instant::now() + HAND_OVER_OPENING_WAIT));
     }
@@ -64,8 +68,8 @@ impl Drop for HoldGuard<'_> {
     }
 }
 
-/// Returns whether a command has a new order. A replacement, an amendment and each step of a flatten count as one; a cancel
-/// does not.
+/// Returns whether a command has a new order. A replacement, an amendment and each step of a flatten count as
+/// one; a cancel does not.
 pub(crate) fn has_new_order(commands: &[Command]) -> bool {
     commands.iter().any(|command| any_new_order(&command.action, &|_| true))
 }

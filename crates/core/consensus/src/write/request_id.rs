@@ -1,7 +1,7 @@
 //! Ids for the commands that enter at this node. With an id a command runs once, however often it is sent.
 //!
-//! After ten seconds of log time the id expires, and the command no longer runs. Two commands must never get the same id, so
-//! an id also names the incarnation of the node: the counter begins again at each start.
+//! After ten seconds of log time the id expires, and the command no longer runs. Two commands must never get
+//! the same id, so an id also names the incarnation of the node: the counter begins again at each start.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

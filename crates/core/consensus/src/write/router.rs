@@ -1,16 +1,18 @@
-//! The entry node's side of a proposal: finds the leader, sends the commands, retries, and reports the outcome.
+//! The entry node's side of a proposal: finds the leader, sends the commands, retries, and reports the
+//! outcome.
 //!
-//! The *entry node* is the node that a client asks. A *request* is the commands of one caller. Requests that were queued
-//! together form a *batch*, and each sending of a batch is an *attempt*. An attempt is *open* unless it was certainly
-//! refused: it may have been executed.
+//! The *entry node* is the node that a client asks. A *request* is the commands of one caller. Requests that
+//! were queued together form a *batch*, and each sending of a batch is an *attempt*. An attempt is *open*
+//! unless it was certainly refused: it may have been executed.
 //!
-//! A retry is safe: every command carries an id, so it runs once even if it is sent to several leaders. When the leader
-//! changes, all commands without an answer go to the new one at once and in their old order, without waiting for the
-//! old connection to break.
+//! A retry is safe: every command carries an id, so it runs once even if it is sent to several leaders. When
+//! the leader changes, all commands without an answer go to the new one at once and in their old order,
+//! without waiting for the old connection to break.
 //!
-//! The router must never report *not executed* while an attempt is open. It then reports the outcome, or an unknown
-//! outcome. It gives up after 3 s without a leader or 10 s without an outcome. It refuses new commands while too many
-//! are unanswered, and orders that it would have to send after trading was stopped at this node.
+//! The router must never report *not executed* while an attempt is open. It then reports the outcome, or an
+//! unknown outcome. It gives up after 3 s without a leader or 10 s without an outcome. It refuses new
+//! commands while too many are unanswered, and orders that it would have to send after trading was stopped at
+//! this node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -115,7 +117,8 @@ impl Router {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct BatchId {
     number: u64,
-    /// Rises when forbidden orders are taken out. Answers to earlier attempts, which had more commands, then find no batch.
+    /// Rises when forbidden orders are taken out. Answers to earlier attempts, which had more commands, then
+    /// find no batch.
     generation: u32,
 }
 
@@ -143,27 +146,30 @@ impl PendingBatch {
         self.sent_under.is_some_and(|sent| (sent.term, sent.leader) == (leadership.term, leadership.leader))
     }
 
-    /// Makes the batch due again after an attempt has failed. A late failure under an earlier leadership changes nothing:
-    /// the batch has been sent again since.
+    /// Makes the batch due again after an attempt has failed. A late failure under an earlier leadership
+    /// changes nothing: the batch has been sent again since.
     fn schedule_retry(&mut self, failed_under: Leadership) {
         if self.was_last_sent_under(failed_under) {
             self.sent_under = None;
         }
     }
 
-    /// Returns whether the batch has waited too long: for a leader that takes it, or for the outcome of an open attempt.
+    /// Returns whether the batch has waited too long: for a leader that takes it, or for the outcome of an
+    /// open attempt.
     fn is_overdue(&self, now: Instant) -> bool {
         let limit = if self.open_attempts == 0 { LEADER_WAIT } else { OUTCOME_WAIT };
         now.duration_since(self.entered_at) > limit
     }
 
-    /// Returns the results if the batch is not sent again: *no quorum* if every attempt was refused, *unknown* otherwise.
+    /// Returns the results if the batch is not sent again: *no quorum* if every attempt was refused,
+    /// *unknown* otherwise.
     fn results_if_abandoned(&self) -> Results {
         let error = if self.open_attempts == 0 { ProposeError::NoQuorum } else { ProposeError::Unknown };
         vec![Err(error); self.commands.len()]
     }
 
-    /// Moves the requests that match into a new batch with the same age and attempts. The commands of one caller stay together.
+    /// Moves the requests that match into a new batch with the same age and attempts. The commands of one
+    /// caller stay together.
     fn take_out(&mut self, matches: impl Fn(&[Command]) -> bool) -> Self {
         let mut taken = Self { commands: Vec::new(), callers: Vec::new(), ..*self };
 
@@ -183,11 +189,13 @@ struct RouterTask {
     shared: Arc<Shared>,
     sequencer: Sequencer,
     links: Links,
-    /// Batches without an answer, in the order of arrival, which is also the order in which they are sent again.
+    /// Batches without an answer, in the order of arrival, which is also the order in which they are sent
+    /// again.
     pending: BTreeMap<BatchId, PendingBatch>,
     /// The number of the next new batch.
     next_number: u64,
-    /// The attempts in flight. Each returns its batch, the leadership under which it was sent, and the leader's verdict.
+    /// The attempts in flight. Each returns its batch, the leadership under which it was sent, and the
+    /// leader's verdict.
     verdicts: FuturesUnordered<BoxFuture<'static, (BatchId, Leadership, Verdict)>>,
 }
 
@@ -199,7 +207,8 @@ impl RouterTask {
         retry_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
         loop {
-            // A change of leader comes first, so that unanswered batches reach the new leader before newer requests do.
+            // A change of leader comes first, so that unanswered batches reach the new leader before newer
+            // requests do.
             tokio::select! {
                 biased;
                 changed = leadership.changed() => {
@@ -284,8 +293,8 @@ impl RouterTask {
             .push(Box::pin(async move { (id, leadership, verdict.await.unwrap_or(Verdict::Unknown)) }));
     }
 
-    /// Refuses the requests with new orders if trading was stopped at this node after they entered. Returns the id of the
-    /// rest of the batch; `None` if nothing is left to send.
+    /// Refuses the requests with new orders if trading was stopped at this node after they entered. Returns
+    /// the id of the rest of the batch; `None` if nothing is left to send.
     fn refuse_forbidden_orders(&mut self, id: BatchId) -> Option<BatchId> {
         let shared = self.shared.clone();
         let stops = &shared.trading_stops;
@@ -295,14 +304,16 @@ impl RouterTask {
             return Some(id);
         }
 
-        // The forbidden requests are answered under the old id. If an earlier attempt is open, their outcome is unknown.
+        // The forbidden requests are answered under the old id. If an earlier attempt is open, their outcome
+        // is unknown.
         let mut rest = self.pending.remove(&id)?;
         let refused = rest.take_out(is_forbidden);
         let results = refused.results_if_abandoned();
         self.pending.insert(id, refused);
         self.finish(id, results);
 
-        // The rest keeps its place in the order, under a new id: outcomes of an earlier attempt no longer match its commands.
+        // The rest keeps its place in the order, under a new id: outcomes of an earlier attempt no longer
+        // match its commands.
         let id = BatchId { generation: id.generation + 1, ..id };
         if rest.callers.is_empty() {
             return None;
@@ -311,7 +322,8 @@ impl RouterTask {
         Some(id)
     }
 
-    /// Handles the leader's verdict on one attempt: answers the callers, or leaves the batch pending for a retry.
+    /// Handles the leader's verdict on one attempt: answers the callers, or leaves the batch pending for a
+    /// retry.
     fn on_verdict(&mut self, id: BatchId, sent_under: Leadership, verdict: Verdict) {
         // The batch may have been answered, or have lost its forbidden orders, since this attempt began.
         let Some(batch) = self.pending.get_mut(&id) else { return };
@@ -372,12 +384,13 @@ impl RouterTask {
         }
     }
 
-    /// Moves the new orders of a refused batch into a batch of their own. A leader may be holding them back, and the renewal of
-    /// a lease must not wait with them.
+    /// Moves the new orders of a refused batch into a batch of their own. A leader may be holding them back,
+    /// and the renewal of a lease must not wait with them.
     fn separate_orders(&mut self, id: BatchId) {
         let Some(batch) = self.pending.get_mut(&id) else { return };
 
-        // The outcomes of an open attempt must still match the batch, and the commands of one caller stay together.
+        // The outcomes of an open attempt must still match the batch, and the commands of one caller stay
+        // together.
         if batch.open_attempts > 0 || batch.callers.len() <= 1 {
             return;
         }
@@ -431,8 +444,8 @@ impl RouterTask {
     }
 }
 
-/// Builds a batch from `first` and the requests queued behind it, up to the limits of a batch. Also returns the request that was
-/// taken from the queue and did not fit: it begins the next batch.
+/// Builds a batch from `first` and the requests queued behind it, up to the limits of a batch. Also returns
+/// the request that was taken from the queue and did not fit: it begins the next batch.
 fn fill_batch(
     first: QueuedRequest,
     requests: &mut mpsc::Receiver<QueuedRequest>,
@@ -465,7 +478,8 @@ fn fill_batch(
     (batch, left_over)
 }
 
-/// Gives the commands new ids, which defeats deduplication. Only the planted [`Bug::ForwardedUnderNewId`] does this.
+/// Gives the commands new ids, which defeats deduplication. Only the planted [`Bug::ForwardedUnderNewId`]
+/// does this.
 fn assign_new_ids(commands: &mut [Command], shared: &Shared) {
     for once in commands.iter_mut().filter_map(|command| command.once.as_mut()) {
         once.id = RequestId::Node { incarnation: shared.life, sequence: shared.environment.random.u64() };
@@ -477,11 +491,12 @@ fn has_stale_timestamp(outcomes: &[Outcome]) -> bool {
     outcomes.iter().any(|outcome| outcome.answer == Answer::Refused(Refusal::StaleStamp))
 }
 
-/// Converts an outcome into the result for the caller. A refusal proves that the command did not run only if no other attempt is
-/// open (`is_only_attempt`).
+/// Converts an outcome into the result for the caller. A refusal proves that the command did not run only if
+/// no other attempt is open (`is_only_attempt`).
 fn caller_result(outcome: Outcome, is_only_attempt: bool) -> Result<Outcome, ProposeError> {
     match outcome.answer {
-        // The command has expired. An earlier attempt may have run, and its deduplication entry may have expired since.
+        // The command has expired. An earlier attempt may have run, and its deduplication entry may have
+        // expired since.
         Answer::Refused(Refusal::Late) if is_only_attempt => Err(ProposeError::NoQuorum),
         Answer::Refused(Refusal::Late) => Err(ProposeError::Unknown),
 

@@ -1,12 +1,13 @@
 //! The leader's side of a proposal: timestamps, batches and proposes commands, and returns their outcomes.
 //!
-//! A *submission* is a group of commands from one sender, which gets one [`Verdict`]. Many submissions become one log entry.
-//! At most two entries are in flight. When one of them completes, everything in the queue becomes the next entry.
-//! So the duration of the entries in flight is the batching window, and no timer is needed.
+//! A *submission* is a group of commands from one sender, which gets one [`Verdict`]. Many submissions become
+//! one log entry. At most two entries are in flight. When one of them completes, everything in the queue
+//! becomes the next entry. So the duration of the entries in flight is the batching window, and no timer is
+//! needed.
 //!
-//! A node that does not lead or whose queue is full refuses a submission as certainly not executed. If Raft drops a
-//! proposal, its outcome is unknown, and the sender retries. An entry must never be written in another term than that of its
-//! timestamp.
+//! A node that does not lead or whose queue is full refuses a submission as certainly not executed. If Raft
+//! drops a proposal, its outcome is unknown, and the sender retries. An entry must never be written in
+//! another term than that of its timestamp.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -60,8 +61,8 @@ impl Sequencer {
         Self { queue, room_bytes: Arc::new(Semaphore::new(SUBMISSIONS_WAITING_BYTES_MAX)) }
     }
 
-    /// Queues commands to be proposed by this node, in the order of the calls. At most [`BATCH_COMMANDS_MAX`] and
-    /// [`BATCH_BYTES_MAX`] at once.
+    /// Queues commands to be proposed by this node, in the order of the calls. At most [`BATCH_COMMANDS_MAX`]
+    /// and [`BATCH_BYTES_MAX`] at once.
     pub(crate) fn submit(&self, commands: Vec<Command>) -> oneshot::Receiver<Verdict> {
         let bytes = size(&commands);
         let fits = commands.len() <= BATCH_COMMANDS_MAX && bytes <= BATCH_BYTES_MAX;
@@ -115,7 +116,8 @@ impl SequencerTask {
         let mut last_progress = Instant::now();
 
         loop {
-            // While the pipeline is full, submissions stay queued. If it is stuck, they are taken only to be refused.
+            // While the pipeline is full, submissions stay queued. If it is stuck, they are taken only to be
+            // refused.
             let has_room = self.in_flight.len() < ENTRIES_IN_FLIGHT_MAX;
             let is_stuck = !has_room && last_progress.elapsed() >= LEADER_WAIT;
             let next = tokio::select! {
@@ -135,7 +137,8 @@ impl SequencerTask {
                 Next::Closed => return,
             };
 
-            // This leader is cut off: its proposals hang, but the queued commands were certainly not proposed.
+            // This leader is cut off: its proposals hang, but the queued commands were certainly not
+            // proposed.
             if is_stuck {
                 self.backlog.refuse(first, || Verdict::NotLeader(None));
                 continue;
@@ -160,8 +163,8 @@ impl SequencerTask {
         }
     }
 
-    /// Waits until this node's log clock runs, or until it does not lead. A newly elected leader has no running clock yet.
-    /// Proposals in flight are still answered during the wait.
+    /// Waits until this node's log clock runs, or until it does not lead. A newly elected leader has no
+    /// running clock yet. Proposals in flight are still answered during the wait.
     async fn wait_for_clock(&mut self, leadership: &mut watch::Receiver<Leadership>) -> Leadership {
         let me = self.shared.node;
         loop {
@@ -174,8 +177,8 @@ impl SequencerTask {
         }
     }
 
-    /// Proposes as much of the backlog as one entry takes. `first` is `None` if it is only time to check whether the
-    /// deduplication table has room again.
+    /// Proposes as much of the backlog as one entry takes. `first` is `None` if it is only time to check
+    /// whether the deduplication table has room again.
     async fn propose_next_entry(&mut self, first: Option<Submission>) {
         let is_room_check = first.is_none();
         self.backlog.outcome_bytes_max = self.shared.memory.outcome_bytes_max();
@@ -189,7 +192,8 @@ impl SequencerTask {
         }
     }
 
-    /// Proposes `submissions` as one entry, which adds at most `outcomes` deduplication entries. Does not wait for the commit.
+    /// Proposes `submissions` as one entry, which adds at most `outcomes` deduplication entries. Does not
+    /// wait for the commit.
     async fn propose(&mut self, mut submissions: Vec<Submission>, outcomes: usize) {
         // The clock gives no timestamp if this node has lost leadership.
         let Some(timestamp) = self.shared.as_leader.clock.stamp() else {
@@ -217,8 +221,8 @@ impl SequencerTask {
             entry.0.len()
         );
 
-        // Written only if this node still leads in the timestamp's term: the stopwatch of one term means nothing in
-        // another.
+        // Written only if this node still leads in the timestamp's term: the stopwatch of one term means
+        // nothing in another.
         let (responder, completed) = ProgressResponder::complete_only();
         let write = self.raft.write(entry).with_leader(committed_leader(term)).responder(responder);
         if let Err(fatal) = write.await {
@@ -237,7 +241,8 @@ impl SequencerTask {
                         span.set("tenure.log_index", written.log_id.index);
                     }
 
-                    // Only this call starts a request to an exchange. It comes before any client gets its answer.
+                    // Only this call starts a request to an exchange. It comes before any client gets its
+                    // answer.
                     shared.as_leader.orders.pass_on(term, &written.data).await;
                     distribute(written.data, submitters);
                 }
@@ -246,8 +251,8 @@ impl SequencerTask {
                     let leader = forward.leader_id.map(NodeId);
                     answer_all(submitters, || Verdict::NotLeader(leader));
                 }
-                // Discarded by the next leader, or dropped because Raft's core stopped. A retry under the same id gets
-                // the real outcome.
+                // Discarded by the next leader, or dropped because Raft's core stopped. A retry under the
+                // same id gets the real outcome.
                 Ok(Err(_)) | Err(_) => answer_all(submitters, || Verdict::Unknown),
             }
 
@@ -259,8 +264,8 @@ impl SequencerTask {
         }));
     }
 
-    /// Takes out the submissions with orders that must not be proposed now: trading was stopped at this node, also after they were
-    /// queued, or leadership is being handed over.
+    /// Takes out the submissions with orders that must not be proposed now: trading was stopped at this node,
+    /// also after they were queued, or leadership is being handed over.
     fn take_held(&self, submissions: &mut Vec<Submission>, term: u64) -> Vec<Submission> {
         let Shared { trading_stops, as_leader, state, .. } = &*self.shared;
         let state = state.read();
@@ -271,11 +276,12 @@ impl SequencerTask {
         submissions.extract_if(.., is_held).collect()
     }
 
-    /// Joins the commands of the submissions, and fills in the wall-clock times that they need. The state machine reads no
-    /// clock, so these times must be in the log.
+    /// Joins the commands of the submissions, and fills in the wall-clock times that they need. The state
+    /// machine reads no clock, so these times must be in the log.
     fn merge_with_times(&self, submissions: Vec<Submission>) -> (Vec<Command>, Submitters) {
         let wall_ms = self.shared.environment.clock.wall_ms();
-        // This node's clock may be wrong, so an order is signed with the exchange's time or that of a majority of the voters.
+        // This node's clock may be wrong, so an order is signed with the exchange's time or that of a
+        // majority of the voters.
         let majority_ms = wall_ms.saturating_add(self.shared.majority_ahead_ms.load(Ordering::Relaxed));
         let orders = &self.shared.as_leader.orders;
 

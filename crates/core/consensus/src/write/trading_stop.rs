@@ -1,7 +1,7 @@
 //! Stops of trading at this node alone.
 //!
-//! An *act* is an operator's command that restricts trading, such as a kill switch or a drain. Without a quorum the log cannot take
-//! it. This node then stops trading by itself until the log has the act.
+//! An *act* is an operator's command that restricts trading, such as a kill switch or a drain. Without a
+//! quorum the log cannot take it. This node then stops trading by itself until the log has the act.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -37,8 +37,8 @@ impl TradingStop {
         Self(shared)
     }
 
-    /// Waits for an act that the log has to take. After [`ACT_WAIT`] there is probably no quorum: then trading stops, and
-    /// the stop is returned with the result.
+    /// Waits for an act that the log has to take. After [`ACT_WAIT`] there is probably no quorum: then
+    /// trading stops, and the stop is returned with the result.
     pub(crate) async fn unless_done<T>(
         shared: &Arc<Shared>,
         act: impl Future<Output = T>,

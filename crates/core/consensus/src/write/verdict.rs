@@ -1,6 +1,7 @@
 //! The leader's answer to a submission: a group of commands that it is asked to propose together.
 //!
-//! A verdict must never say "not executed" of commands that may be in the log. In doubt it is [`Verdict::Unknown`].
+//! A verdict must never say "not executed" of commands that may be in the log. In doubt it is
+//! [`Verdict::Unknown`].
 
 use domain::{NodeId, Outcome};
 
@@ -9,8 +10,8 @@ use domain::{NodeId, Outcome};
 pub(crate) enum Verdict {
     /// One outcome for each command, in order.
     Outcomes(Vec<Outcome>),
-    /// Certainly not executed: this node does not lead, cannot be reached, or holds the commands back for now. The sender
-    /// retries. Names the leader if it is known.
+    /// Certainly not executed: this node does not lead, cannot be reached, or holds the commands back for
+    /// now. The sender retries. Names the leader if it is known.
     NotLeader(Option<NodeId>),
     /// Certainly not executed: the leader has reached a limit.
     Overloaded(OverloadReason),

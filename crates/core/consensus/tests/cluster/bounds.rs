@@ -45,8 +45,8 @@ async fn cluster_with_long_value() -> Cluster {
     cluster
 }
 
-/// Proposes more commands than the deduplication table holds. The outcome of each contains the long value that it
-/// found.
+/// Proposes more commands than the deduplication table holds. The outcome of each contains the long value
+/// that it found.
 async fn fill_table(cluster: &Cluster, leader: u64) -> Vec<Result<Outcome, ProposeError>> {
     let batch = || (0..1024).map(|_| set(b"", SetCondition::IfAbsent, true)).collect::<Vec<_>>();
     let mut results = Vec::new();

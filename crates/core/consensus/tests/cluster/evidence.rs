@@ -33,7 +33,8 @@ fn cause(cluster: &Cluster, at: u64) -> Option<Cause> {
     cluster.replica(at).local().tenure().map(|tenure| tenure.cause)
 }
 
-/// Also pins what the detector needs from openraft: a follower that hands over to itself is elected without a timeout.
+/// Also pins what the detector needs from openraft: a follower that hands over to itself is elected without a
+/// timeout.
 #[tokio::test(start_paused = true)]
 async fn killed_leader_is_replaced_within_heartbeat() {
     for nodes in [3, 5] {

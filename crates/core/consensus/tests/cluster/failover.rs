@@ -116,8 +116,9 @@ async fn late_answers(apart: Duration) {
     let successor = cluster.leader_among(&followers).await;
     assert_eq!(cluster.increment(successor, "n").await, 3);
 
-    // The answers arrive while the old leader asks whether it leads. They date from before the question. But after the
-    // first one, the old leader has a commit to report to the other follower, in a request that ends at the same entry.
+    // The answers arrive while the old leader asks whether it leads. They date from before the question. But
+    // after the first one, the old leader has a commit to report to the other follower, in a request that
+    // ends at the same entry.
     let late = async {
         tokio::time::sleep(Duration::from_millis(10)).await;
         for follower in &followers {

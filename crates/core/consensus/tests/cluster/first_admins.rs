@@ -90,7 +90,8 @@ async fn restart_all(cluster: &mut Cluster) {
     }
 }
 
-/// Replaces all nodes by empty ones with these first admins, and restores the last state. Returns the admins that were added.
+/// Replaces all nodes by empty ones with these first admins, and restores the last state. Returns the admins
+/// that were added.
 async fn restore_onto(
     cluster: &mut Cluster,
     admins: &[(&str, u8)],
@@ -153,7 +154,8 @@ async fn older_founder_is_refused() {
     assert!(init(&cluster).await.unwrap_err().to_string().contains("does not know access.first_admins"));
 }
 
-/// Wherever the power fails at the founding node, no node is open, and the cluster exists or `init` can be repeated.
+/// Wherever the power fails at the founding node, no node is open, and the cluster exists or `init` can be
+/// repeated.
 #[tokio::test(start_paused = true)]
 async fn interrupted_init_opens_nothing() {
     let mut repeated = 0;
@@ -272,7 +274,8 @@ async fn log_decides_whether_rights_are_enforced() {
     assert!(older.replica(1).access().borrow().users.is_empty());
 }
 
-/// A learner goes through the first state, which has a revoked token, or through the open beginning of an older cluster.
+/// A learner goes through the first state, which has a revoked token, or through the open beginning of an
+/// older cluster.
 #[tokio::test(start_paused = true)]
 async fn learner_skips_old_logins() {
     let revoked = founded().await;

@@ -92,7 +92,8 @@ async fn pause_of_all_nodes_changes_nothing() {
     }
 }
 
-/// Sentinel, HTTP and the metrics read the status from threads of their own, while the main thread takes every write lock.
+/// Sentinel, HTTP and the metrics read the status from threads of their own, while the main thread takes
+/// every write lock.
 #[test]
 fn reading_the_status_never_deadlocks() {
     const DEADLOCKED_AFTER: Duration = Duration::from_secs(60);

@@ -1,4 +1,5 @@
-//! A history of more files than the state lists: the older ones are still fetched, verified, indexed and searched.
+//! A history of more files than the state lists: the older ones are still fetched, verified, indexed and
+//! searched.
 
 use std::time::Duration;
 

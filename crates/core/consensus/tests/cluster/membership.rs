@@ -193,12 +193,12 @@ async fn founding_resumes_after_disk_failure() {
         }
         let members: Vec<_> = (1..=3).map(member).collect();
 
-        // Under paused time, a sleep ends only when nothing else can run. So everything that nodes do at their start is
-        // done.
+        // Under paused time, a sleep ends only when nothing else can run. So everything that nodes do at
+        // their start is done.
         sleep(Duration::from_secs(1)).await;
 
-        // The first two syncs are those of a spare segment and of the identity itself. The next one is that of the
-        // directory, when the file has its name already.
+        // The first two syncs are those of a spare segment and of the identity itself. The next one is that
+        // of the directory, when the file has its name already.
         cluster.disks[&failing].fail_sync_in(2);
         let failed = cluster.replica(1).init(&members).await;
         let Err(AdminError::Refused(why)) = failed else { panic!("{failed:?}") };

@@ -1,4 +1,5 @@
-//! A busy leader serves its spare follower less often, and a follower without clients later. Times are simulated.
+//! A busy leader serves its spare follower less often, and a follower without clients later. Times are
+//! simulated.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -27,7 +28,8 @@ async fn time_to_apply(cluster: &Cluster, node: u64, serial: Serial) -> Duration
     begun.elapsed().saturating_sub(GAP)
 }
 
-/// Proposes the action many times at `entry`. Returns the longest time from its outcome until `follower` had applied it.
+/// Proposes the action many times at `entry`. Returns the longest time from its outcome until `follower` had
+/// applied it.
 async fn longest_lag(cluster: &Cluster, entry: u64, follower: u64, action: Action) -> Duration {
     let mut longest = Duration::ZERO;
     for _ in 0..REQUESTS {
@@ -77,7 +79,8 @@ async fn stalled_follower_delays_requests_once() {
     }
 }
 
-/// The followers change their roles whenever the faster one is late. Those that a majority needs must never pause together.
+/// The followers change their roles whenever the faster one is late. Those that a majority needs must never
+/// pause together.
 #[tokio::test(start_paused = true)]
 async fn role_change_delays_no_write() {
     for voters in [3, 5] {

@@ -1,5 +1,5 @@
-//! Faults from a node's past: a survivor that was recovered alone, members that were replaced, a data directory that
-//! was restored from a copy.
+//! Faults from a node's past: a survivor that was recovered alone, members that were replaced, a data
+//! directory that was restored from a copy.
 
 use std::time::Duration;
 

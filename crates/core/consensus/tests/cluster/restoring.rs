@@ -1,4 +1,5 @@
-//! A new group from the state of a lost one: what it keeps, what it blocks, and attempts that are interrupted.
+//! A new group from the state of a lost one: what it keeps, what it blocks, and attempts that are
+//! interrupted.
 
 use std::time::Duration;
 
@@ -148,7 +149,8 @@ async fn token_epoch_of_the_backup_is_refused() {
     restore(&cluster, &backup, 3).await.expect("restored");
 }
 
-/// Wherever the power fails at the founding node, the group is there after a restart, or the restore can be repeated.
+/// Wherever the power fails at the founding node, the group is there after a restart, or the restore can be
+/// repeated.
 #[tokio::test(start_paused = true)]
 async fn interrupted_restore_can_be_repeated() {
     let mut repeated = 0;

@@ -74,8 +74,8 @@ async fn append_uncommitted(disk: &FaultyDisk, term: u64, upto: u64) {
     wal.close().await.expect("closed");
 }
 
-/// Copies the newest snapshot of a disk to another. The other node then looks as if it had crashed while it installed
-/// the snapshot.
+/// Copies the newest snapshot of a disk to another. The other node then looks as if it had crashed while it
+/// installed the snapshot.
 fn copy_snapshot(from: &FaultyDisk, to: &FaultyDisk) -> LogId {
     let parse = |name: &String| {
         let (term, index) = name.strip_prefix("snap/")?.strip_suffix(".snap")?.split_once('-')?;

@@ -193,8 +193,8 @@ async fn store_ahead_of_log_is_discarded() {
     let index = set_keys(&cluster, leader, 100).await;
     wait_for_store(&mut cluster, node, index).await;
 
-    // A power cut may leave this state: the log has lost what was not synced. All nodes are killed, because a living
-    // leader does not accept that a follower's log has become shorter.
+    // A power cut may leave this state: the log has lost what was not synced. All nodes are killed, because a
+    // living leader does not accept that a follower's log has become shorter.
     for id in 1..=3 {
         cluster.kill(id).await;
     }
@@ -433,8 +433,8 @@ pub fn file(number: u64) -> String {
     format!("history/{number:012}.hist")
 }
 
-/// Checks that the files which the state of a node names are on its disk and whole, and that their records give the
-/// hash chain.
+/// Checks that the files which the state of a node names are on its disk and whole, and that their records
+/// give the hash chain.
 fn check_history(cluster: &Cluster, id: u64) {
     let history = History::open(cluster.disks[&id].mount()).expect("a directory");
     let mut chain = 0;
@@ -470,8 +470,8 @@ async fn sealed_history_is_identical_on_nodes() {
         check_history(&cluster, id);
     }
 
-    // A node that lost power after it applied the entry and before it wrote the file writes the file when it applies
-    // the entry again.
+    // A node that lost power after it applied the entry and before it wrote the file writes the file when it
+    // applies the entry again.
     let node = follower_of(leader);
     let remove = |cluster: &Cluster| cluster.disks[&node].mount().remove(&file(1)).expect("it was there");
     cluster.kill(node).await;
@@ -533,8 +533,8 @@ async fn missing_history_is_fetched_and_verified() {
     }
     until("the log is purged", || replica.status().purged > 50).await;
 
-    // The leader's second file has other records under the same name, and the chain that is looked for. The third file
-    // of the other node is lost.
+    // The leader's second file has other records under the same name, and the chain that is looked for. The
+    // third file of the other node is lost.
     let sealed = replica.local().sealed_history()[1];
     let wrong = vec![b"nothing of the kind".as_slice().into(); sealed.records as usize];
     let wrong = History::encode(2, sealed.chain, &wrong).expect("it is small");

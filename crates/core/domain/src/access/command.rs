@@ -1,6 +1,7 @@
 //! Commands that change users, their rights and access tokens, and their answers.
 //!
-//! Each has an audit record, to which `apply` adds the rights before and after. A rejected command changes nothing.
+//! Each has an audit record, to which `apply` adds the rights before and after. A rejected command changes
+//! nothing.
 
 use crate::digest::Hasher;
 use crate::limits::NAME_BYTES_MAX;

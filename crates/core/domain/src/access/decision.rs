@@ -1,7 +1,7 @@
 //! The decision whether a user may do something: one pure function, [`allows`].
 //!
-//! The crate `access` calls it for each request on every edge. It must never depend on anything but its arguments. A denial says
-//! what is missing, and names nothing that the user may not see.
+//! The crate `access` calls it for each request on every edge. It must never depend on anything but its
+//! arguments. A denial says what is missing, and names nothing that the user may not see.
 
 use std::fmt;
 

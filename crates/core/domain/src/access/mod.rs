@@ -1,10 +1,11 @@
 //! Users, their rights and their access tokens, and whether rights are enforced.
 //!
-//! The state holds only hashes of secrets. Only `State::apply` changes these records; the crate `access` reads them at each
-//! request, and no edge decides by itself.
+//! The state holds only hashes of secrets. Only `State::apply` changes these records; the crate `access`
+//! reads them at each request, and no edge decides by itself.
 //!
-//! In reading order: [`role`] (roles and permissions), [`user`] (users and their scopes), [`token`], [`records`] (everything
-//! together), [`decision`] (whether a user may do something), [`command`] (changes and their answers).
+//! In reading order: [`role`] (roles and permissions), [`user`] (users and their scopes), [`token`],
+//! [`records`] (everything together), [`decision`] (whether a user may do something), [`command`] (changes
+//! and their answers).
 
 pub mod command;
 pub mod decision;

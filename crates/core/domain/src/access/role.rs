@@ -1,7 +1,7 @@
 //! Roles of users, and the permissions that a request can need.
 //!
-//! Each role includes those before it. The table of all requests in the crate `access` gives each request a permission. An
-//! unknown name of a role is refused where it is parsed.
+//! Each role includes those before it. The table of all requests in the crate `access` gives each request a
+//! permission. An unknown name of a role is refused where it is parsed.
 
 use std::fmt;
 

@@ -1,7 +1,8 @@
 //! Access tokens, with which programs log in. The cluster stores only the SHA-256 of a token.
 //!
-//! The node that issues a token shows it once, and finds it by its hash at each request. An expired token is refused by the
-//! node's wall clock, and stays listed until it is revoked. Not to be confused with the fencing tokens of leases.
+//! The node that issues a token shows it once, and finds it by its hash at each request. An expired token is
+//! refused by the node's wall clock, and stays listed until it is revoked. Not to be confused with the
+//! fencing tokens of leases.
 
 use std::fmt;
 

@@ -1,7 +1,7 @@
 //! Users: their role, the leases and accounts in their scope, and the hash of their password.
 //!
-//! A user without a scope may use no lease and no account. Invalid texts are refused where they are parsed; a change that exceeds
-//! a limit is refused by `State::apply`.
+//! A user without a scope may use no lease and no account. Invalid texts are refused where they are parsed; a
+//! change that exceeds a limit is refused by `State::apply`.
 
 use std::collections::BTreeSet;
 use std::fmt;

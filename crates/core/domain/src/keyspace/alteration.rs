@@ -1,5 +1,6 @@
-//! [`Alteration`]: a change of the elements of a hash, list, set or sorted set. `apply` decides its result, so that a client
-//! need not read the value first and concurrent changes of one key do not conflict. A refused change has no effect.
+//! [`Alteration`]: a change of the elements of a hash, list, set or sorted set. `apply` decides its result,
+//! so that a client need not read the value first and concurrent changes of one key do not conflict. A
+//! refused change has no effect.
 //!
 //! The Redis endpoint proposes one for each such command, and returns a refusal to the client as an error.
 
@@ -14,8 +15,8 @@ use super::{Change, Keyspace, Value};
 use crate::limits::ELEMENT_BYTES;
 use crate::{Answer, Expiry, KeyEvent, Refusal};
 
-/// Change of a hash, a list, a set or a sorted set. An absent key counts as an empty collection; a key that loses its last
-/// element is removed. The expiry of the key does not change.
+/// Change of a hash, a list, a set or a sorted set. An absent key counts as an empty collection; a key that
+/// loses its last element is removed. The expiry of the key does not change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Alteration {
     Hash(HashChange),

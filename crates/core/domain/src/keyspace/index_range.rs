@@ -1,5 +1,5 @@
-//! Resolves the indexes and index ranges of Redis commands. Indexes count from 0; negative ones count from the end, and -1 is
-//! the last element.
+//! Resolves the indexes and index ranges of Redis commands. Indexes count from 0; negative ones count from
+//! the end, and -1 is the last element.
 //!
 //! An index out of range is `None`, and a range without elements is empty.
 

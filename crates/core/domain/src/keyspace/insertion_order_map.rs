@@ -1,12 +1,13 @@
-//! [`InsertionOrderMap`]: a map that keeps insertion order. Finding an element by name is a binary search. Hashes and sets use
-//! it. An absent element is `None`. The keyspace refuses a value that becomes too large.
+//! [`InsertionOrderMap`]: a map that keeps insertion order. Finding an element by name is a binary search.
+//! Hashes and sets use it. An absent element is `None`. The keyspace refuses a value that becomes too large.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::limits::ELEMENT_BYTES;
 
-/// Map in insertion order. Two maps with the same elements in another order differ, because clients see the order.
+/// Map in insertion order. Two maps with the same elements in another order differ, because clients see the
+/// order.
 #[derive(Clone, Debug)]
 pub struct InsertionOrderMap<V> {
     elements: Vec<(Arc<[u8]>, V)>,

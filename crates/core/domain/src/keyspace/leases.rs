@@ -1,6 +1,6 @@
-//! Acquires, renews and releases leases. A free lease can be acquired by anyone; only its holder can renew or release it.
-//! Each grant has a new fencing token, greater than all earlier ones of the key. A request that fails returns the present
-//! lease.
+//! Acquires, renews and releases leases. A free lease can be acquired by anyone; only its holder can renew or
+//! release it. Each grant has a new fencing token, greater than all earlier ones of the key. A request that
+//! fails returns the present lease.
 //!
 //! A TTL out of range is refused, and so is a key with another type of value.
 
@@ -15,8 +15,8 @@ use crate::limits::TTL_MS_MAX;
 use crate::{Answer, Epoch, Expiry, KeyEvent, LogTime, Refusal, Token};
 
 impl Entry {
-    /// Whether the lease is from before a recovery of the cluster. Its last holder is unknown then. Nobody therefore holds it
-    /// until it expires.
+    /// Whether the lease is from before a recovery of the cluster. Its last holder is unknown then. Nobody
+    /// therefore holds it until it expires.
     pub(crate) fn is_blocked(&self, epoch: Epoch) -> bool {
         self.expires_at.is_some() && self.token.epoch() < epoch
     }
@@ -45,7 +45,8 @@ impl Keyspace {
                 return Ok(Answer::Lease { granted: false, lease: Some(lease) });
             }
 
-            // The same holder takes over its lease: without the old entry, the write below creates a new token.
+            // The same holder takes over its lease: without the old entry, the write below creates a new
+            // token.
             let fenced = self.remove(change.serial, &key).expect("the lease was just read");
             assert!(fenced.token < Token::new(change.epoch, change.serial), "a token went back on {key:?}");
 

@@ -25,12 +25,13 @@ pub enum Side {
 /// Change of a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ListChange {
-    /// Adds elements at one end, one after the other; with `if_present`, only to an existing list. Returns the new length.
+    /// Adds elements at one end, one after the other; with `if_present`, only to an existing list. Returns
+    /// the new length.
     Push { side: Side, elements: Vec<Arc<[u8]>>, if_present: bool },
     /// Removes at most `count` elements from one end, one after the other, and returns them.
     Pop { side: Side, count: u64 },
-    /// Removes elements equal to this one: the first `count`, the last ones if `count` is negative, or all if it is 0.
-    /// Returns the number of removed elements.
+    /// Removes elements equal to this one: the first `count`, the last ones if `count` is negative, or all if
+    /// it is 0. Returns the number of removed elements.
     Remove { element: Arc<[u8]>, count: i64 },
     /// Replaces the element at an index, see [`place`].
     Set { index: i64, element: Arc<[u8]> },

@@ -1,4 +1,5 @@
-//! Moves one element between lists (`LMOVE`). The element is never lost: a move that its target refuses changes nothing.
+//! Moves one element between lists (`LMOVE`). The element is never lost: a move that its target refuses
+//! changes nothing.
 
 use std::sync::Arc;
 
@@ -24,7 +25,8 @@ impl Keyspace {
         let push = ListChange::Push { side: to_side, elements: vec![element.clone()], if_present: false };
         let pop = ListChange::Pop { side: from_side, count: 1 };
         if from == to {
-            // One write, so that the list neither exceeds its limit nor loses its expiry between the two steps.
+            // One write, so that the list neither exceeds its limit nor loses its expiry between the two
+            // steps.
             let (pushed, popped) = (push.event(), pop.event());
             let mut rotated = source.clone();
             Arc::make_mut(&mut rotated).change(|list| list.alter(push).and_then(|_| list.alter(pop)))?;

@@ -1,7 +1,8 @@
-//! Options of commands that write keys: the new expiry, and the conditions of `SET` and `EXPIRE` (`NX`, `XX`, `GT`, `LT`).
+//! Options of commands that write keys: the new expiry, and the conditions of `SET` and `EXPIRE` (`NX`, `XX`,
+//! `GT`, `LT`).
 //!
-//! The Redis endpoint parses them from requests, and `apply` evaluates them. A condition that does not hold is no error: the
-//! answer reports that nothing was written. An expiry out of range is refused.
+//! The Redis endpoint parses them from requests, and `apply` evaluates them. A condition that does not hold
+//! is no error: the answer reports that nothing was written. An expiry out of range is refused.
 
 use std::sync::Arc;
 
@@ -30,8 +31,8 @@ pub enum Expiry {
     InMs(i64),
     /// Milliseconds after the present expiry.
     LaterByMs(i64),
-    /// Wall time in milliseconds since 1970. The leader converts it to [`Expiry::InMs`] when the command arrives; `apply` refuses
-    /// it.
+    /// Wall time in milliseconds since 1970. The leader converts it to [`Expiry::InMs`] when the command
+    /// arrives; `apply` refuses it.
     AtWallMs(i64),
 }
 

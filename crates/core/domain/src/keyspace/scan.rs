@@ -1,7 +1,7 @@
 //! Two orders in which keys are listed: by name, and for `SCAN` by a hash of the name.
 //!
-//! A cursor of `SCAN` is a position in the hash order. It is therefore valid on every node, and nodes store nothing for a scan.
-//! The order is computed from the keys and is part of neither the digest nor the image.
+//! A cursor of `SCAN` is a position in the hash order. It is therefore valid on every node, and nodes store
+//! nothing for a scan. The order is computed from the keys and is part of neither the digest nor the image.
 //!
 //! A scan whose last key was removed continues with the next one.
 
@@ -14,8 +14,9 @@ use crate::{Entry, Key};
 /// Greatest position of a scan.
 pub const SCAN_POSITION_MAX: u64 = 1 << 53;
 
-/// Returns the scan position of a name: its FNV-1a hash, mixed and reduced to 1 … [`SCAN_POSITION_MAX`]. Clients that store
-/// numbers as floats can hold every cursor exactly, and none is 0, which begins and ends a scan.
+/// Returns the scan position of a name: its FNV-1a hash, mixed and reduced to 1 … [`SCAN_POSITION_MAX`].
+/// Clients that store numbers as floats can hold every cursor exactly, and none is 0, which begins and ends a
+/// scan.
 ///
 /// This function must never change: nodes of two builds continue each other's scans.
 pub fn scan_position(name: &[u8]) -> u64 {
@@ -45,7 +46,8 @@ impl ScanOrder {
         assert!(was_there, "{key:?} is not in the order of scans");
     }
 
-    /// Returns the keys at `position` whose names are greater than `after`, then all keys at greater positions.
+    /// Returns the keys at `position` whose names are greater than `after`, then all keys at greater
+    /// positions.
     pub(super) fn range(
         &self,
         database: u8,

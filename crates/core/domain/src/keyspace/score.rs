@@ -1,7 +1,8 @@
-//! [`Score`]: the number by which a sorted set orders its members. It is the only floating-point number in the state.
+//! [`Score`]: the number by which a sorted set orders its members. It is the only floating-point number in
+//! the state.
 //!
-//! The Redis endpoint parses scores from requests, and returns an error for a text that is no number. `apply` refuses a sum that
-//! is not a number.
+//! The Redis endpoint parses scores from requests, and returns an error for a text that is no number. `apply`
+//! refuses a sum that is not a number.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -10,9 +11,8 @@ use crate::Refusal;
 
 /// 64-bit IEEE 754 number that is not NaN.
 ///
-/// Addition and comparison give the same result on every processor. Formatting and parsing can differ, and are therefore left to
-/// the Redis endpoint.
-/// There is no negative zero, so that equal scores have equal bits.
+/// Addition and comparison give the same result on every processor. Formatting and parsing can differ, and
+/// are therefore left to the Redis endpoint. There is no negative zero, so that equal scores have equal bits.
 #[derive(Clone, Copy, Debug)]
 pub struct Score(f64);
 

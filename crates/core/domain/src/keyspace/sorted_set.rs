@@ -25,10 +25,11 @@ pub struct SortedSet {
 /// Change of a sorted set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SortedSetChange {
-    /// Sets the scores of members. Returns the number of new members; with `counts_changed`, that of new members and changed
-    /// scores.
+    /// Sets the scores of members. Returns the number of new members; with `counts_changed`, that of new
+    /// members and changed scores.
     Add { members: Vec<Scored>, condition: ScoreCondition, counts_changed: bool },
-    /// Adds to the score of a member; an absent one counts as 0. Returns the new score, or none if the condition failed.
+    /// Adds to the score of a member; an absent one counts as 0. Returns the new score, or none if the
+    /// condition failed.
     Increment { member: Arc<[u8]>, by: Score, condition: ScoreCondition },
     /// Removes members. Returns the number of removed ones.
     Remove { members: Vec<Arc<[u8]>> },

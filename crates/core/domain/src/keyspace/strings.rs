@@ -1,5 +1,5 @@
-//! Commands on strings: set, increment, read and remove. They refuse keys with another type of value, except writes that do
-//! not need the old value.
+//! Commands on strings: set, increment, read and remove. They refuse keys with another type of value, except
+//! writes that do not need the old value.
 //!
 //! A refused command changes nothing, and the client gets an error.
 

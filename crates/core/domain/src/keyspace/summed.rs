@@ -1,5 +1,5 @@
-//! [`Summed`]: a collection with its size and digest, computed only when it changes. The digest is needed at every change of
-//! the key's expiry, and the size before every command.
+//! [`Summed`]: a collection with its size and digest, computed only when it changes. The digest is needed at
+//! every change of the key's expiry, and the size before every command.
 //!
 //! Each collection is wrapped in it, and each command on one goes through `change`.
 

@@ -1,10 +1,10 @@
 //! [`Value`]: the value of a key, of one of the types of Redis.
 //!
-//! Values are copy-on-write: copies share them until one is changed. The elements of a collection have the same order on every
-//! node. A collection is never empty: removing its last element removes the key.
+//! Values are copy-on-write: copies share them until one is changed. The elements of a collection have the
+//! same order on every node. A collection is never empty: removing its last element removes the key.
 //!
-//! Each key has one value. A command for another type is refused with `Refusal::WrongKind`, and one that makes the value too
-//! large with `Refusal::TooLarge`.
+//! Each key has one value. A command for another type is refused with `Refusal::WrongKind`, and one that
+//! makes the value too large with `Refusal::TooLarge`.
 
 use std::sync::Arc;
 
@@ -54,8 +54,8 @@ impl Value {
         }
     }
 
-    /// Returns the size that counts against [`limits::VALUE_BYTES_MAX`](crate::limits::VALUE_BYTES_MAX): the bytes, and
-    /// [`limits::ELEMENT_BYTES`](crate::limits::ELEMENT_BYTES) for each element.
+    /// Returns the size that counts against [`limits::VALUE_BYTES_MAX`](crate::limits::VALUE_BYTES_MAX): the
+    /// bytes, and [`limits::ELEMENT_BYTES`](crate::limits::ELEMENT_BYTES) for each element.
     pub fn bytes(&self) -> usize {
         match self {
             Self::String(value) => value.len(),
@@ -66,7 +66,8 @@ impl Value {
         }
     }
 
-    /// Returns the size of the longest element that can be popped. Only lists and sorted sets have such elements.
+    /// Returns the size of the longest element that can be popped. Only lists and sorted sets have such
+    /// elements.
     pub(crate) fn longest_element(&self) -> usize {
         let longest = match self {
             Self::String(_) | Self::Hash(_) | Self::Set(_) => None,

@@ -1,7 +1,8 @@
 //! Amendments: a new quantity and price for a resting limit order, which keeps its ids and its fills.
 //!
-//! An amendment is sent at most once, like an order, and an order has at most one that is *pending*: authorised, and without a
-//! known outcome. Until then the order may rest with either size, so the greater one counts.
+//! An amendment is sent at most once, like an order, and an order has at most one that is *pending*:
+//! authorised, and without a known outcome. Until then the order may rest with either size, so the greater
+//! one counts.
 //!
 //! *Evidence* is the sum of all reports about an order. Its *terms* are the order as the venue last described
 //! it. A *serial* is the sequence number of a command.
@@ -19,14 +20,16 @@ use crate::{Decimal, LeaseName, Token};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Amendment {
     pub authorization: Authorization,
-    /// Lease and fencing token of the bot that asked for it, which can be a successor of the one that placed the order.
+    /// Lease and fencing token of the bot that asked for it, which can be a successor of the one that placed
+    /// the order.
     pub lease: LeaseName,
     pub token: Token,
     pub before: Size,
     pub asked: Size,
     /// `None`: not reported yet.
     pub outcome: Option<AmendOutcome>,
-    /// Venue's time up to which the amendment knows the size better than the venue's terms do, in milliseconds since 1970.
+    /// Venue's time up to which the amendment knows the size better than the venue's terms do, in
+    /// milliseconds since 1970.
     pub as_of_ms: Option<i64>,
 }
 

@@ -10,7 +10,8 @@ pub struct Authorization {
     pub term: u64,
     pub at: LogTime,
     pub sender: Sender,
-    /// Wall clock time in milliseconds since 1970, by the clock of the leader that proposed it. The sender signs it.
+    /// Wall clock time in milliseconds since 1970, by the clock of the leader that proposed it. The sender
+    /// signs it.
     pub wall_ms: i64,
     /// Receive window: how long after `wall_ms` the venue accepts the order.
     pub window_ms: u64,
@@ -26,7 +27,8 @@ pub enum Sender {
 }
 
 impl Authorization {
-    /// Returns the time by the venue's clock after which the venue no longer accepts the order, in milliseconds since 1970.
+    /// Returns the time by the venue's clock after which the venue no longer accepts the order, in
+    /// milliseconds since 1970.
     pub fn not_after_ms(&self) -> i64 {
         self.wall_ms.saturating_add_unsigned(self.window_ms)
     }

@@ -1,12 +1,15 @@
-//! The share of an order in positions and limits: its exposure, its booking, and the values with which its fills count.
+//! The share of an order in positions and limits: its exposure, its booking, and the values with which its
+//! fills count.
 //!
-//! * The *exposure* is the quantity that may still enter a position: it is unfilled, or its fills have not arrived.
+//! * The *exposure* is the quantity that may still enter a position: it is unfilled, or its fills have not
+//!   arrived.
 //! * A *booking* is executed quantity that counts in a position although the order keeps no fill for it.
-//! * `self.venue` is the evidence of the venue and of trusted bots. The *joined* evidence adds the *hints* of untrusted bots.
+//! * `self.venue` is the evidence of the venue and of trusted bots. The *joined* evidence adds the *hints* of
+//!   untrusted bots.
 //! * A *bust* is the venue's reversal of a trade.
 //!
-//! The values must never depend on the state of the books: the books subtract those from before each change of an order and
-//! add those after it. So a fill that is found late replaces its booking.
+//! The values must never depend on the state of the books: the books subtract those from before each change
+//! of an order and add those after it. So a fill that is found late replaces its booking.
 
 use crate::orders::evidence::Evidence;
 use crate::orders::fill::{Fill, FillKey};
@@ -26,7 +29,8 @@ pub struct Booking {
 }
 
 impl Order {
-    /// Returns the order's exposure while it may still be filled, or while some of its fills are missing; `None` if it has none.
+    /// Returns the order's exposure while it may still be filled, or while some of its fills are missing;
+    /// `None` if it has none.
     pub fn exposure(&self) -> Option<OrderExposure<'_>> {
         // A held or denied order was never sent.
         if self.authorization.is_none() && !self.is_external() {
@@ -57,8 +61,8 @@ impl Order {
         (is_open || remaining.is_positive()).then_some(exposure)
     }
 
-    /// Returns the side and the quantity by which hints have moved the position beyond the order's authorisation. That quantity
-    /// counts in the position, but must not make room for orders that reduce it.
+    /// Returns the side and the quantity by which hints have moved the position beyond the order's
+    /// authorisation. That quantity counts in the position, but must not make room for orders that reduce it.
     pub(crate) fn unauthorized_fills(&self) -> Option<(Side, Decimal)> {
         if self.hints.fills.is_empty() {
             return None;
@@ -85,8 +89,8 @@ impl Order {
 
     /// Returns a fill of the joined evidence with the values that count in the books.
     ///
-    /// Where two reports differ, the joined fill has the lesser values. An untrusted bot could lower a cost or a fee by that, so
-    /// the venue's price and fee take their place.
+    /// Where two reports differ, the joined fill has the lesser values. An untrusted bot could lower a cost
+    /// or a fee by that, so the venue's price and fee take their place.
     pub(crate) fn as_counted(&self, key: &FillKey, joined: &Fill, level: FeatureLevel) -> Fill {
         let prefers_venue = level >= level::RISK_RULES && self.is_sent_by(Sender::Bot);
         if !prefers_venue {
@@ -99,7 +103,8 @@ impl Order {
         Fill { price, quote_quantity, realized_profit, commission, ..*joined }
     }
 
-    /// Returns the booking for fills that are beyond the limit of the order, or that an operator has given up on.
+    /// Returns the booking for fills that are beyond the limit of the order, or that an operator has given up
+    /// on.
     pub fn booking(&self) -> Option<Booking> {
         let evidence = self.evidence();
         let quantity = self.booked_missing(&evidence).saturating_plus(evidence.fills.overflowed());

@@ -1,7 +1,8 @@
 //! Index of one account's orders, so that reconciliation and metrics never scan all orders.
 //!
-//! An order is *resting* while the venue has shown it and not closed it, and *unresolved* while its outcome at the venue is
-//! unknown. The index goes by the venue's evidence alone, never by the hints of untrusted bots.
+//! An order is *resting* while the venue has shown it and not closed it, and *unresolved* while its outcome
+//! at the venue is unknown. The index goes by the venue's evidence alone, never by the hints of untrusted
+//! bots.
 //!
 //! It is derived from the orders, and no part of a snapshot or of the digest.
 
@@ -15,7 +16,8 @@ use crate::{Serial, Symbol};
 /// Orders of an account in memory that were authorised, or that the venue has shown.
 #[derive(Clone, Debug, Default)]
 pub struct AccountOrders {
-    /// Orders that are unresolved, that can become so without a report, or that are being canceled or amended.
+    /// Orders that are unresolved, that can become so without a report, or that are being canceled or
+    /// amended.
     pub(super) pending: BTreeSet<OrderId>,
     pub(super) symbols: BTreeMap<Symbol, SymbolOrders>,
 }
@@ -43,10 +45,12 @@ impl AccountOrders {
         let is_open = status::end(order, &order.venue).is_none();
         let is_resting = is_open && order.venue.is_alive();
 
-        // An open order awaits an answer until the venue shows it, and again once a cancel or an amendment was authorised.
+        // An open order awaits an answer until the venue shows it, and again once a cancel or an amendment
+        // was authorised.
         let has_request = !order.cancels.is_empty() || order.pending_amendment().is_some();
         let awaits_answer = is_open && (!is_resting || has_request);
-        // Term and time matter only for orders that the venue has neither shown nor closed, and those await an answer.
+        // Term and time matter only for orders that the venue has neither shown nor closed, and those await
+        // an answer.
         let any_time = TermAndTime { term: 0, now: order.updated_at };
         if awaits_answer || is_unresolved(order, &order.venue, any_time) {
             self.pending.insert(order.id);

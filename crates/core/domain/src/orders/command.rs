@@ -1,10 +1,11 @@
 //! Commands on orders, and their answers.
 //!
-//! Bots and operators submit, cancel, replace and amend orders; bots and the elected node report what became of them. Every command
-//! goes through the log. A refused command returns all its reasons in the answer.
+//! Bots and operators submit, cancel, replace and amend orders; bots and the elected node report what became
+//! of them. Every command goes through the log. A refused command returns all its reasons in the answer.
 //!
-//! The sender signs a timestamp into each request, and the venue accepts the request only for a *window* after it. The state
-//! machine must never read a clock, so the leader writes that timestamp into the command before it is logged.
+//! The sender signs a timestamp into each request, and the venue accepts the request only for a *window*
+//! after it. The state machine must never read a clock, so the leader writes that timestamp into the command
+//! before it is logged.
 
 use crate::Audit;
 use crate::digest::Hasher;
@@ -44,7 +45,8 @@ pub struct Submit {
     pub intent: Intent,
     /// Must match the mode of the account.
     pub sender: Sender,
-    /// Longest time to hold the order, in milliseconds of log time, while every reason against it is temporary. 0: not at all.
+    /// Longest time to hold the order, in milliseconds of log time, while every reason against it is
+    /// temporary. 0: not at all.
     pub hold_ms: u64,
     /// Leader's wall clock, in milliseconds since 1970, set when the command arrives. The sender signs it.
     pub wall_ms: Option<i64>,
@@ -70,7 +72,8 @@ pub enum StateFiles {
     Unsaved,
 }
 
-/// Records an OCO list, and authorises both its legs or neither. The answer names the stop leg, and holds for both.
+/// Records an OCO list, and authorises both its legs or neither. The answer names the stop leg, and holds for
+/// both.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SubmitOco {
     /// The stop leg, with all that the legs share.
@@ -113,8 +116,9 @@ pub enum Authority {
     Cluster,
 }
 
-/// Cancels an order and submits another as one pair: both are authorised, or neither. The new order must have the same account,
-/// strategy and symbol, and both are under its lease. A held order was never sent, and is withdrawn.
+/// Cancels an order and submits another as one pair: both are authorised, or neither. The new order must have
+/// the same account, strategy and symbol, and both are under its lease. A held order was never sent, and is
+/// withdrawn.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replace {
     pub cancel: OrderId,
@@ -127,7 +131,8 @@ pub struct Amend {
     pub order: OrderId,
     /// Account of the order, whose exchange's clock dates the request.
     pub account: AccountId,
-    /// New quantity, with what is filled, and new price. `None`: it stays as it is when the command is applied.
+    /// New quantity, with what is filled, and new price. `None`: it stays as it is when the command is
+    /// applied.
     pub quantity: Option<Decimal>,
     pub price: Option<Decimal>,
     /// Lease of the current holder, who may amend the orders of its predecessors.
@@ -137,7 +142,8 @@ pub struct Amend {
     pub wall_ms: Option<i64>,
 }
 
-/// Records and authorises a market order that makes a position smaller, for a kill switch that flattens. Sent by the elected node.
+/// Records and authorises a market order that makes a position smaller, for a kill switch that flattens. Sent
+/// by the elected node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Close {
     /// Scope of the kill switch.
@@ -145,7 +151,8 @@ pub struct Close {
     pub position: PositionKey,
     pub side: Side,
     pub quantity: Decimal,
-    /// Number of the attempt to close this position, from 1. A large position takes several orders in one round.
+    /// Number of the attempt to close this position, from 1. A large position takes several orders in one
+    /// round.
     pub round: u32,
     /// Same as in [`Submit`].
     pub wall_ms: Option<i64>,
@@ -178,7 +185,8 @@ pub enum OrderAnswer {
     Amending { order: OrderId, attempt: Serial, signing: Signing },
     /// The order was never authorised, and never will be.
     Withdrawn { order: OrderId },
-    /// Both may be sent, the cancel first. If the replaced order was held, the answer is [`OrderAnswer::Authorized`].
+    /// Both may be sent, the cancel first. If the replaced order was held, the answer is
+    /// [`OrderAnswer::Authorized`].
     Replacing { canceled: OrderId, order: OrderId, signing: Signing },
     /// The order is refused and recorded: rules require it.
     Denied { order: OrderId, reasons: Vec<Reason> },
@@ -228,8 +236,9 @@ impl OrderAction {
         }
     }
 
-    /// Sets the timestamp that the sender signs. An order or an amendment that the cluster sends gets the exchange's time, if
-    /// `exchange_ms` knows it. Any other request gets `majority_ms`, the time of a majority of the nodes.
+    /// Sets the timestamp that the sender signs. An order or an amendment that the cluster sends gets the
+    /// exchange's time, if `exchange_ms` knows it. Any other request gets `majority_ms`, the time of a
+    /// majority of the nodes.
     pub fn resolve_signing_clock(
         &mut self,
         majority_ms: i64,
@@ -300,7 +309,8 @@ impl OrderAction {
         }
     }
 
-    /// Returns whether the command runs even if disk space is low: it frees space, or closes a position for a kill switch.
+    /// Returns whether the command runs even if disk space is low: it frees space, or closes a position for a
+    /// kill switch.
     pub fn frees_space(&self) -> bool {
         matches!(
             self,
@@ -320,8 +330,8 @@ impl OrderAnswer {
         }
     }
 
-    /// Adds the answer to a digest. The first number identifies the variant, and must never change: all builds must compute the
-    /// same digest.
+    /// Adds the answer to a digest. The first number identifies the variant, and must never change: all
+    /// builds must compute the same digest.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         match self {
             Self::Authorized { order, signing } => {

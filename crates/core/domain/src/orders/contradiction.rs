@@ -1,9 +1,11 @@
 //! Contradictions: reports about an order that cannot all be true.
 //!
-//! Each one *quarantines* the order: it is not settled and stays in memory until an operator resolves it, which *accepts* the
-//! contradictions of that moment. They are never stored, but found in the evidence each time.
+//! Each one *quarantines* the order: it is not settled and stays in memory until an operator resolves it,
+//! which *accepts* the contradictions of that moment. They are never stored, but found in the evidence each
+//! time.
 //!
-//! An order is *alive* if the evidence shows that the venue has or had it. A *bust* is the venue's reversal of a trade.
+//! An order is *alive* if the evidence shows that the venue has or had it. A *bust* is the venue's reversal
+//! of a trade.
 
 use crate::Decimal;
 use crate::orders::evidence::Evidence;
@@ -57,19 +59,21 @@ words! {
 }
 
 impl Order {
-    /// Drops the proof that the venue never had the order, if the venue shows it after all: that is better evidence.
+    /// Drops the proof that the venue never had the order, if the venue shows it after all: that is better
+    /// evidence.
     pub(crate) fn adopt(&mut self) {
         if self.venue.absent && self.venue.is_alive() {
             self.venue.absent = false;
-            // Part of the change that the report has made: this only judges again whether the order is settled.
+            // Part of the change that the report has made: this only judges again whether the order is
+            // settled.
             self.changed(self.revision, self.updated_at);
         }
     }
 }
 
 impl Contradiction {
-    /// Returns every contradiction in this evidence, and between it and the authorisation of the order, that no operator has
-    /// accepted.
+    /// Returns every contradiction in this evidence, and between it and the authorisation of the order, that
+    /// no operator has accepted.
     pub fn all_in(order: &Order, evidence: &Evidence) -> Vec<Self> {
         let mut unaccepted = Vec::new();
         for (contradiction, instances) in Self::counted_in(order, evidence) {
@@ -86,7 +90,8 @@ impl Contradiction {
         resolution.accepted.get(&self).is_some_and(|accepted| *accepted >= instances)
     }
 
-    /// Returns every contradiction with the number of its instances, which grows when the same kind occurs again.
+    /// Returns every contradiction with the number of its instances, which grows when the same kind occurs
+    /// again.
     pub(super) fn counted_in(order: &Order, evidence: &Evidence) -> impl Iterator<Item = (Self, u64)> {
         Self::ALL
             .into_iter()
@@ -94,7 +99,8 @@ impl Contradiction {
             .map(|contradiction| (contradiction, contradiction.instances_in(evidence) as u64))
     }
 
-    /// Returns the number of instances of a contradiction that the evidence has. Most kinds can occur only once.
+    /// Returns the number of instances of a contradiction that the evidence has. Most kinds can occur only
+    /// once.
     fn instances_in(self, evidence: &Evidence) -> usize {
         match self {
             Self::TwoVenueOrderIds => evidence.venue_order_ids.len(),
@@ -122,13 +128,15 @@ impl Contradiction {
             }
             Self::CanceledAndExpired => ends.canceled && ends.expired.is_some(),
             Self::FilledAndEndedShort => {
-                // A cancel or an expiry beside the complete quantity is no contradiction: the order is filled.
+                // A cancel or an expiry beside the complete quantity is no contradiction: the order is
+                // filled.
                 ends.filled
                     && (ends.canceled || ends.expired.is_some())
                     && order.quantity(evidence).is_none_or(|quantity| evidence.filled() < quantity)
             }
             Self::TwoVenueOrderIds => {
-                // A stop on futures rightly has two ids: one as a stop, and one as the order that it triggers.
+                // A stop on futures rightly has two ids: one as a stop, and one as the order that it
+                // triggers.
                 let ids = &evidence.venue_order_ids;
                 let stop_ids = ids.iter().filter(|id| order.is_stop_id(id)).count();
                 let order_ids = ids.len() - stop_ids;

@@ -1,13 +1,15 @@
 //! Evidence: the sum of all reports about an order from one side, the venue or the bots.
 //!
-//! Every field is a set, or a greatest or least value, and a single report is evidence, too. So adding a report is a *join*:
-//! commutative, associative, idempotent. Reports may come late, twice and in any order, and the evidence is the same. Where only
-//! one of several texts is kept, it is the least in sort order, because the first would depend on the order of arrival.
+//! Every field is a set, or a greatest or least value, and a single report is evidence, too. So adding a
+//! report is a *join*: commutative, associative, idempotent. Reports may come late, twice and in any order,
+//! and the evidence is the same. Where only one of several texts is kept, it is the least in sort order,
+//! because the first would depend on the order of arrival.
 //!
-//! A *bust* is the venue's reversal of a trade. An order is *alive* if the venue has or had it, even if it is closed now.
+//! A *bust* is the venue's reversal of a trade. An order is *alive* if the venue has or had it, even if it is
+//! closed now.
 //!
-//! Evidence must never refuse a report, or decide between contradictory facts: it keeps them side by side. Ids and cancels
-//! beyond their limits are dropped, and too many fills quarantine the order.
+//! Evidence must never refuse a report, or decide between contradictory facts: it keeps them side by side.
+//! Ids and cancels beyond their limits are dropped, and too many fills quarantine the order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,8 +27,8 @@ use crate::{Decimal, Digest, FeatureLevel, Serial, VenueOrderId};
 pub struct Evidence {
     /// The venue accepted the order, or showed it alive.
     pub acknowledged: bool,
-    /// Ids of the order at the venue, the [`VENUE_ORDER_IDS_MAX`] least. There should be one, and for a stop on futures one
-    /// more in the series of stops.
+    /// Ids of the order at the venue, the [`VENUE_ORDER_IDS_MAX`] least. There should be one, and for a stop
+    /// on futures one more in the series of stops.
     pub venue_order_ids: BTreeSet<VenueOrderId>,
     /// The venue refused the submission. The least of its reasons.
     pub refused: Option<Rejection>,
@@ -41,15 +43,16 @@ pub struct Evidence {
     pub ends: Ends,
     /// Greatest quantity that was reported as filled.
     pub cumulative: Option<Decimal>,
-    /// Greatest quantity that was reported as filled together with the end of the order. Without it, it is unknown whether
-    /// all fills have arrived.
+    /// Greatest quantity that was reported as filled together with the end of the order. Without it, it is
+    /// unknown whether all fills have arrived.
     pub final_quantity: Option<Decimal>,
     /// Terms of the order at the venue: those of the greatest venue time, then the greatest terms.
     pub terms: Option<(Option<i64>, Terms)>,
     /// Greatest venue time of a report, in milliseconds since 1970.
     pub venue_ms: Option<i64>,
     pub fills: Fills,
-    /// Evidence about each cancel, by the serial of its authorisation; the [`CANCELS_PER_ORDER_MAX`] greatest.
+    /// Evidence about each cancel, by the serial of its authorisation; the [`CANCELS_PER_ORDER_MAX`]
+    /// greatest.
     pub cancels: BTreeMap<Serial, CancelEvidence>,
 }
 
@@ -94,7 +97,8 @@ impl Evidence {
         evidence
     }
 
-    /// Writes a fact into evidence that has none yet. It overwrites fields: only [`Self::join`] combines reports.
+    /// Writes a fact into evidence that has none yet. It overwrites fields: only [`Self::join`] combines
+    /// reports.
     fn set_fact(&mut self, fact: &Fact, level: FeatureLevel) {
         match fact {
             Fact::Acknowledged | Fact::Triggered | Fact::Forced(_) => self.acknowledged = true,
@@ -199,7 +203,8 @@ impl Evidence {
         .contains(&true)
     }
 
-    /// Joins the outcomes of cancels, and keeps the newest cancels up to the limit. Returns whether anything was new.
+    /// Joins the outcomes of cancels, and keeps the newest cancels up to the limit. Returns whether anything
+    /// was new.
     fn join_cancels(&mut self, other: &BTreeMap<Serial, CancelEvidence>) -> bool {
         let mut changed = false;
         for (serial, outcome) in other {
@@ -219,7 +224,8 @@ impl Evidence {
         changed
     }
 
-    /// Returns whether the venue had the order: it accepted it, traded it, or closed it other than by a rejection.
+    /// Returns whether the venue had the order: it accepted it, traded it, or closed it other than by a
+    /// rejection.
     pub fn is_alive(&self) -> bool {
         self.acknowledged
             || !self.fills.is_empty()
@@ -232,7 +238,8 @@ impl Evidence {
         self.refused.is_some() || self.ends.rejected.is_some()
     }
 
-    /// Returns the filled quantity: the greater of the reported quantity and the sum of the fills, less busted trades.
+    /// Returns the filled quantity: the greater of the reported quantity and the sum of the fills, less
+    /// busted trades.
     pub fn filled(&self) -> Decimal {
         self.filled_ever().saturating_minus(self.fills.busted()).max(Decimal::ZERO)
     }
@@ -321,7 +328,8 @@ impl Evidence {
 }
 
 impl Ends {
-    /// Returns whether the order was filled, canceled or expired. Unlike a rejection, each proves that the venue had it.
+    /// Returns whether the order was filled, canceled or expired. Unlike a rejection, each proves that the
+    /// venue had it.
     pub(super) fn is_closed_after_acceptance(&self) -> bool {
         self.filled || self.canceled || self.expired.is_some()
     }

@@ -1,10 +1,11 @@
 //! External orders: those that a venue has shown, and that were not submitted here.
 //!
-//! Such an order was placed by hand, or *forced* by the venue, or it is *restored*: this cluster placed it after the backup from
-//! which it was restored. It can be a leg of an *order list*, such as an OCO (one cancels the other).
+//! Such an order was placed by hand, or *forced* by the venue, or it is *restored*: this cluster placed it
+//! after the backup from which it was restored. It can be a leg of an *order list*, such as an OCO (one
+//! cancels the other).
 //!
-//! On a spot account its strategy is unknown, so it never counts for a strategy's position. On a futures account it counts for
-//! the owner of its symbol, because the venue has only that one position.
+//! On a spot account its strategy is unknown, so it never counts for a strategy's position. On a futures
+//! account it counts for the owner of its symbol, because the venue has only that one position.
 
 use crate::digest::Hasher;
 pub use crate::orders::forced_cause::ForcedCause;
@@ -51,7 +52,8 @@ impl Order {
         }
     }
 
-    /// Returns the client order id of an order that this cluster placed after the backup from which it was restored.
+    /// Returns the client order id of an order that this cluster placed after the backup from which it was
+    /// restored.
     pub fn restored_id(&self) -> Option<ClientOrderId> {
         self.as_external()?.restored
     }
@@ -82,7 +84,8 @@ impl Order {
         if let Origin::External(external) = &self.origin { Some(external) } else { None }
     }
 
-    /// Returns whether the fact names an order list or a cause, and this is an external order that has none yet.
+    /// Returns whether the fact names an order list or a cause, and this is an external order that has none
+    /// yet.
     pub(super) fn extends_origin(&self, fact: &Fact) -> bool {
         self.as_external().is_some_and(|external| match fact {
             Fact::Listed(_) => external.list.is_none(),
@@ -91,7 +94,8 @@ impl Order {
         })
     }
 
-    /// Records the order list or the cause that a fact names for an external order. Returns whether it was new: the first stays.
+    /// Records the order list or the cause that a fact names for an external order. Returns whether it was
+    /// new: the first stays.
     pub(super) fn join_origin(&mut self, fact: &Fact) -> bool {
         let is_new = self.extends_origin(fact);
         match (&mut self.origin, fact) {
@@ -116,7 +120,8 @@ impl External {
         self.account.as_str().len() + self.symbol.as_str().len() + list + owner
     }
 
-    /// Adds the origin to the digest of its order. Optional fields count only if they are set, so that older orders keep theirs.
+    /// Adds the origin to the digest of its order. Optional fields count only if they are set, so that older
+    /// orders keep theirs.
     pub(super) fn feed(&self, hasher: &mut Hasher) {
         let Self { account, symbol, restored, list, owner, forced } = self;
         hasher.bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());

@@ -1,15 +1,16 @@
 //! A fill: one trade of an order.
 //!
-//! A *bust* is the venue's reversal of a trade. It is a fill of its own: no fill is ever deleted. The same fill can be reported
-//! several times and with different values, and the result must never depend on which report came first.
+//! A *bust* is the venue's reversal of a trade. It is a fill of its own: no fill is ever deleted. The same
+//! fill can be reported several times and with different values, and the result must never depend on which
+//! report came first.
 
 use crate::digest::Hasher;
 use crate::limits::FILL_BYTES;
 use crate::orders::join::least;
 use crate::{Asset, Decimal, TradeId, VenueOrderId};
 
-/// Key of a fill within an order, which has one account and one symbol. The venue's order id is part of it, because both sides of
-/// a self-trade have the same trade id.
+/// Key of a fill within an order, which has one account and one symbol. The venue's order id is part of it,
+/// because both sides of a self-trade have the same trade id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FillKey {
     pub trade: TradeId,
@@ -22,10 +23,11 @@ pub struct Fill {
     /// Above zero, also for a bust.
     pub quantity: Decimal,
     pub price: Decimal,
-    /// Amount that the venue has booked in the quote asset: quantity × price, as it has rounded that. `None`: not reported yet.
+    /// Amount that the venue has booked in the quote asset: quantity × price, as it has rounded that. `None`:
+    /// not reported yet.
     pub quote_quantity: Option<Decimal>,
-    /// Profit that the venue has booked to the wallet of a futures account, before fees. It depends on the order of the fills,
-    /// which the log does not know, so it is never computed here.
+    /// Profit that the venue has booked to the wallet of a futures account, before fees. It depends on the
+    /// order of the fills, which the log does not know, so it is never computed here.
     pub realized_profit: Option<Decimal>,
     /// Whether the venue has busted a trade of this quantity and price.
     pub is_bust: bool,
@@ -54,8 +56,9 @@ impl FillKey {
 impl Fill {
     /// Joins another report of the same fill. Returns true if the two contradict each other.
     pub(super) fn join(&mut self, other: &Self) -> bool {
-        // Different times are no contradiction: the answers and the event streams of a venue report different ones. Nor are
-        // different quote amounts or profits: the comparison of balances shows whether the kept one is right.
+        // Different times are no contradiction: the answers and the event streams of a venue report different
+        // ones. Nor are different quote amounts or profits: the comparison of balances shows whether the kept
+        // one is right.
         let conflict = self.is_bust != other.is_bust
             || self.quantity != other.quantity
             || self.price != other.price
@@ -117,7 +120,8 @@ impl Fill {
     }
 }
 
-/// Returns whether both values were reported and differ. A value that is not reported yet contradicts nothing.
+/// Returns whether both values were reported and differ. A value that is not reported yet contradicts
+/// nothing.
 fn differ<T: PartialEq>(mine: &Option<T>, other: &Option<T>) -> bool {
     match (mine, other) {
         (Some(mine), Some(other)) => mine != other,

@@ -1,9 +1,11 @@
-//! Copy-on-write map of fills, with running sums. A fill is a trade, or a *bust*: the venue's reversal of one.
+//! Copy-on-write map of fills, with running sums. A fill is a trade, or a *bust*: the venue's reversal of
+//! one.
 //!
-//! Each change of an order copies the order, hashes it and sums its fills, on Raft's thread. So copies share their fills, and an
-//! insertion updates the sums without reading the other fills.
+//! Each change of an order copies the order, hashes it and sums its fills, on Raft's thread. So copies share
+//! their fills, and an insertion updates the sums without reading the other fills.
 //!
-//! A sum must never depend on the order of the insertions: a node that loads the fills from a snapshot must get the same one.
+//! A sum must never depend on the order of the insertions: a node that loads the fills from a snapshot must
+//! get the same one.
 
 use rpds::RedBlackTreeMapSync;
 
@@ -27,7 +29,8 @@ pub(super) struct FillMap {
     traded: Decimal,
     /// Sum of the quantities of the busts.
     busted: Decimal,
-    /// Whether a sum of quantities has outgrown its digits. It depends on the order of its summands then, and is not used.
+    /// Whether a sum of quantities has outgrown its digits. It depends on the order of its summands then, and
+    /// is not used.
     is_rounded: bool,
     /// Number of busts.
     busts: usize,
@@ -106,7 +109,8 @@ impl FillMap {
         if self.is_rounded { self.sum(|fill| fill.is_bust) } else { self.busted }
     }
 
-    /// Sums quantities in the order of the keys, so that a sum too long for its digits is rounded alike on every node.
+    /// Sums quantities in the order of the keys, so that a sum too long for its digits is rounded alike on
+    /// every node.
     fn sum(&self, is_counted: impl Fn(&Fill) -> bool) -> Decimal {
         let mut sum = Decimal::ZERO;
         for kept in self.rows.values() {

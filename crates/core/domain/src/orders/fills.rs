@@ -1,11 +1,11 @@
 //! The fills of an order, joined from all its reports.
 //!
-//! A fill is a trade, or a *bust*: the venue's reversal of one. An order *keeps* its fills up to a limit; of further ones it has
-//! only the sums, the [`Overflow`]. It has two *sides*, each with its own [`Fills`]: the venue's reports, and the *hints* of
-//! untrusted bots. [`JoinedFills`] caches their union.
+//! A fill is a trade, or a *bust*: the venue's reversal of one. An order *keeps* its fills up to a limit; of
+//! further ones it has only the sums, the [`Overflow`]. It has two *sides*, each with its own [`Fills`]: the
+//! venue's reports, and the *hints* of untrusted bots. [`JoinedFills`] caches their union.
 //!
-//! A fill must never count twice, however often it is reported. Up to the limit, the result does not depend on the order of the
-//! reports. Contradictory values and fills beyond the limit quarantine the order.
+//! A fill must never count twice, however often it is reported. Up to the limit, the result does not depend
+//! on the order of the reports. Contradictory values and fills beyond the limit quarantine the order.
 
 use std::sync::{Arc, OnceLock};
 
@@ -27,20 +27,24 @@ pub struct Fills {
     pub overflow: Option<Box<Overflow>>,
 }
 
-/// Rules by which fills are kept and hashed. Stored fills keep their layout, and so their digest, until they change.
+/// Rules by which fills are kept and hashed. Stored fills keep their layout, and so their digest, until they
+/// change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Layout {
-    /// Keeps the [`FILLS_PER_ORDER_MAX_BEFORE`] least keys; a further fill is a conflict. The digest reads every fill.
+    /// Keeps the [`FILLS_PER_ORDER_MAX_BEFORE`] least keys; a further fill is a conflict. The digest reads
+    /// every fill.
     #[default]
     Listed,
-    /// Keeps the first [`FILLS_PER_ORDER_MAX`] fills; further ones are an [`Overflow`]. The digest is a running sum.
+    /// Keeps the first [`FILLS_PER_ORDER_MAX`] fills; further ones are an [`Overflow`]. The digest is a
+    /// running sum.
     Summed,
 }
 
 /// Sums of an order that has more fills than are kept.
 ///
-/// A fill without a record cannot be recognised when it is reported again. So it counts only if its trade id is above all that
-/// have overflowed: never twice. The cumulative quantity that the venue reports makes up for one that comes out of sequence.
+/// A fill without a record cannot be recognised when it is reported again. So it counts only if its trade id
+/// is above all that have overflowed: never twice. The cumulative quantity that the venue reports makes up
+/// for one that comes out of sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overflow {
     /// Greatest trade id that has overflowed.
@@ -51,7 +55,8 @@ pub struct Overflow {
     pub busted: Decimal,
 }
 
-/// Cache of the union of the venue's fills and those that bots have reported. It is neither stored nor compared.
+/// Cache of the union of the venue's fills and those that bots have reported. It is neither stored nor
+/// compared.
 #[derive(Clone, Debug, Default)]
 pub struct JoinedFills(OnceLock<Arc<Fills>>);
 
@@ -131,8 +136,8 @@ impl Fills {
         self.kept.busts()
     }
 
-    /// Returns the average price, weighted by quantity, of the kept trades that were not busted. Returns `None` without any, or
-    /// if an intermediate result does not fit into 96 bits.
+    /// Returns the average price, weighted by quantity, of the kept trades that were not busted. Returns
+    /// `None` without any, or if an intermediate result does not fit into 96 bits.
     pub fn average_price(&self) -> Option<Decimal> {
         let mut notional = Decimal::ZERO;
         for (_, fill) in self.iter() {
@@ -186,7 +191,8 @@ impl Fills {
         self.layout = self.layout.max(other.layout);
         let mut changed = either(&mut self.conflict, other.conflict);
 
-        // Beyond the limit a fill counts only if its trade id is above the last one, so they are added in ascending order.
+        // Beyond the limit a fill counts only if its trade id is above the last one, so they are added in
+        // ascending order.
         let mut rows: Vec<_> = other.rows().collect();
         rows.sort_by_key(|(key, _)| numeric_order(&key.trade));
         for (key, kept) in rows {
@@ -208,7 +214,8 @@ impl Fills {
                 self.add_overflow(key, &row.fill)
             }
             Layout::Listed if is_new && self.len() >= FILLS_PER_ORDER_MAX_BEFORE => {
-                // The greatest key is dropped, which may be the new one. So the same fills stay in any order of arrival.
+                // The greatest key is dropped, which may be the new one. So the same fills stay in any order
+                // of arrival.
                 self.keep(key, row);
                 let is_kept = self.kept.pop_last().as_ref() != Some(key);
 
@@ -219,7 +226,8 @@ impl Fills {
         }
     }
 
-    /// Adds a fill whatever the limit, or joins it with an earlier report of the same fill. Returns whether anything was new.
+    /// Adds a fill whatever the limit, or joins it with an earlier report of the same fill. Returns whether
+    /// anything was new.
     fn keep(&mut self, key: &FillKey, row: &KeptFill) -> bool {
         let known = self.kept.get(key);
         let mut joined = known.unwrap_or(row).clone();
@@ -235,7 +243,8 @@ impl Fills {
         either(&mut self.conflict, conflict) || changed
     }
 
-    /// Adds the quantity of a fill beyond the limit to the sums. Returns false if it may have been counted before.
+    /// Adds the quantity of a fill beyond the limit to the sums. Returns false if it may have been counted
+    /// before.
     fn add_overflow(&mut self, key: &FillKey, fill: &Fill) -> bool {
         if self.contains(key) {
             return false;
@@ -308,7 +317,8 @@ impl JoinedFills {
         Fills::clone(cached)
     }
 
-    /// Updates the union, if it is cached, after `reported` was added to one of the sides. Reads only the reported fills.
+    /// Updates the union, if it is cached, after `reported` was added to one of the sides. Reads only the
+    /// reported fills.
     pub(super) fn update(&mut self, venue: &Fills, hints: &Fills, reported: &Fills) {
         if let Some(joined) = self.0.get_mut() {
             Arc::make_mut(joined).unite(venue, hints, reported.iter().map(|(key, _)| key));
@@ -359,7 +369,8 @@ mod tests {
         assert!(fills.add(&key(1), &fill("1.0", "100")));
         assert!(!fills.add(&key(1), &fill("1.00", "100")), "the same number");
 
-        // A second report adds the fields that the first lacked. A later time is no news: the earliest is kept.
+        // A second report adds the fields that the first lacked. A later time is no news: the earliest is
+        // kept.
         let detailed = Fill { maker: Some(true), venue_ms: Some(7), ..fill("1", "100") };
         assert!(fills.add(&key(1), &detailed));
         assert!(!fills.add(&key(1), &Fill { venue_ms: Some(8), ..detailed.clone() }));

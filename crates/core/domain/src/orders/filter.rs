@@ -1,4 +1,5 @@
-//! Filter for lists and watches of orders. It must select the same orders in memory and in the history of archived ones.
+//! Filter for lists and watches of orders. It must select the same orders in memory and in the history of
+//! archived ones.
 //!
 //! An order's *stage* is its terminal status, if it has one, and whether more reports are expected. The table
 //! of orders is indexed by it.
@@ -18,7 +19,8 @@ pub struct Filter {
     pub symbol: Option<Symbol>,
     /// Accepted statuses.
     pub statuses: BTreeSet<Status>,
-    /// Range of [`Order::submitted_ms`]: at or after `from_ms`, and before `to_ms`. An order without such a time is in no range.
+    /// Range of [`Order::submitted_ms`]: at or after `from_ms`, and before `to_ms`. An order without such a
+    /// time is in no range.
     pub from_ms: Option<i64>,
     pub to_ms: Option<i64>,
 }
@@ -52,7 +54,8 @@ impl Filter {
         self.statuses.is_empty() || self.statuses.iter().any(|status| status.is_terminal())
     }
 
-    /// Returns whether an order with this stage may meet the filter, so that a list can skip all orders of other stages.
+    /// Returns whether an order with this stage may meet the filter, so that a list can skip all orders of
+    /// other stages.
     pub fn may_match(&self, stage: Stage) -> bool {
         if self.statuses.is_empty() {
             return true;

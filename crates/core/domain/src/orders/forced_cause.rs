@@ -2,7 +2,8 @@
 
 use crate::words::words;
 
-/// Cause for which a venue closes a position by an order of its own. Digests contain its position: add new ones at the end.
+/// Cause for which a venue closes a position by an order of its own. Digests contain its position: add new
+/// ones at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ForcedCause {
     /// The margin was used up.

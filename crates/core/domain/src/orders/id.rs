@@ -1,8 +1,9 @@
 //! Names of an order: its id in this cluster, and its client order id at the venue.
 //!
-//! An order is found by its client order id after a lost answer, so that id must never be used twice. It contains the *serial*,
-//! the sequence number under which the order was recorded, and the *epoch*, which changes when a cluster is restored from a
-//! backup. A venue can report an order with any other text as its client order id; the venue's own id names that order.
+//! An order is found by its client order id after a lost answer, so that id must never be used twice. It
+//! contains the *serial*, the sequence number under which the order was recorded, and the *epoch*, which
+//! changes when a cluster is restored from a backup. A venue can report an order with any other text as its
+//! client order id; the venue's own id names that order.
 
 use std::fmt;
 
@@ -18,7 +19,8 @@ impl fmt::Display for OrderId {
     }
 }
 
-/// Cluster tag: four characters `[a-z0-9]` that distinguish the orders of one cluster from those of any other at the same venue.
+/// Cluster tag: four characters `[a-z0-9]` that distinguish the orders of one cluster from those of any other
+/// at the same venue.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Tag([u8; 4]);
 
@@ -58,8 +60,9 @@ impl fmt::Debug for Tag {
     }
 }
 
-/// Client order id, the name of an order at its venue: `q`, the cluster's tag, two digits of epoch and nine of serial in base 36.
-/// Every venue accepts these sixteen characters. The id exists only once the intent is committed, and is never used twice.
+/// Client order id, the name of an order at its venue: `q`, the cluster's tag, two digits of epoch and nine
+/// of serial in base 36. Every venue accepts these sixteen characters. The id exists only once the intent is
+/// committed, and is never used twice.
 ///
 /// Example: `qtag001000000010` is order 36 of epoch 1 in the cluster with the tag `tag0`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -154,7 +157,8 @@ mod tests {
 
     #[test]
     fn foreign_text_is_no_client_order_id() {
-        // Too short twice, an id of another program, a tag in upper case, too great an epoch, and another prefix.
+        // Too short twice, an id of another program, a tag in upper case, too great an epoch, and another
+        // prefix.
         for foreign in
             ["", "q", "web_1234567890ab", "qTAG001000000010", "qtag0zz000000010", "xtag001000000010"]
         {

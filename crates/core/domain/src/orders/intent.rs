@@ -1,7 +1,8 @@
 //! Intent: an order as a bot requested it, from symbol and side to price and time in force.
 //!
-//! An intent must never be rounded or corrected: the log records it unchanged, and exactly these numbers are sent to the venue.
-//! Only an order *by amount* has a quantity that is not sent: the estimate with which it counts towards limits.
+//! An intent must never be rounded or corrected: the log records it unchanged, and exactly these numbers are
+//! sent to the venue. Only an order *by amount* has a quantity that is not sent: the estimate with which it
+//! counts towards limits.
 //!
 //! An order with a *fault*, an invalid field, is refused, and the bot gets every fault as a reason.
 //!
@@ -25,7 +26,8 @@ pub enum Side {
     Sell,
 }
 
-/// Position that an order trades. A futures account in hedge mode has two in each symbol, and any other account has one.
+/// Position that an order trades. A futures account in hedge mode has two in each symbol, and any other
+/// account has one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PositionSide {
     /// The only position, which can be long or short.
@@ -88,8 +90,8 @@ pub struct Intent {
     pub order_type: OrderType,
     /// Set for types that can rest; `None` for the others.
     pub time_in_force: Option<TimeInForce>,
-    /// For an order by amount an estimate, or zero. The state raises it before it checks and records the order. Zero for a stop
-    /// that closes the whole position.
+    /// For an order by amount an estimate, or zero. The state raises it before it checks and records the
+    /// order. Zero for a stop that closes the whole position.
     pub quantity: Decimal,
     pub price: Option<Decimal>,
     pub stop_price: Option<Decimal>,
@@ -102,11 +104,12 @@ pub struct Intent {
 }
 
 impl Intent {
-    /// Returns the hash by which a retry is distinguished from another order under the same key. It leaves out lease and token,
-    /// because a successor that holds the lease under another token means the same order by the same key.
+    /// Returns the hash by which a retry is distinguished from another order under the same key. It leaves
+    /// out lease and token, because a successor that holds the lease under another token means the same order
+    /// by the same key.
     pub fn payload(&self) -> u128 {
-        // Every field is named, here and in `terms`, so that a new one does not compile until it is hashed or left out on
-        // purpose.
+        // Every field is named, here and in `terms`, so that a new one does not compile until it is hashed or
+        // left out on purpose.
         let Self {
             key,
             algorithm,
@@ -137,8 +140,8 @@ impl Intent {
         hasher.u128(self.terms()).finish()
     }
 
-    /// Returns the hash of what would be traded, without key, algorithm and trader: two intents with the same terms are
-    /// duplicates of each other.
+    /// Returns the hash of what would be traded, without key, algorithm and trader: two intents with the same
+    /// terms are duplicates of each other.
     pub fn terms(&self) -> u128 {
         let Self {
             key: _,
@@ -183,12 +186,14 @@ impl Intent {
         self.options.quote_quantity.is_some()
     }
 
-    /// Returns whether the venue chooses the quantity. No sum of fills completes such an order, and none is too much.
+    /// Returns whether the venue chooses the quantity. No sum of fills completes such an order, and none is
+    /// too much.
     pub fn has_open_size(&self) -> bool {
         self.is_by_amount() || self.options.close_position
     }
 
-    /// Returns whether the order is *reducing*: the venue itself keeps it from opening or enlarging a position. No spot market does.
+    /// Returns whether the order is *reducing*: the venue itself keeps it from opening or enlarging a
+    /// position. No spot market does.
     pub fn is_reducing(&self, market: Market) -> bool {
         let Options { position_side, close_position, .. } = self.options;
         let closes_its_side = position_side.closing_side() == Some(self.side);
@@ -207,12 +212,13 @@ impl Intent {
         amount.times(quantity.min(self.quantity))?.divided_by(self.quantity)
     }
 
-    /// Returns the price at which a stop order triggers if the market turns against it at once; `None` for any other order, and
-    /// for a trailing stop with neither a stop price nor a `market` price.
+    /// Returns the price at which a stop order triggers if the market turns against it at once; `None` for
+    /// any other order, and for a trailing stop with neither a stop price nor a `market` price.
     pub(crate) fn trigger_price(&self, market: Option<Decimal>) -> Option<Decimal> {
         let Some(delta_bps) = self.options.trailing_delta_bps else { return self.stop_price };
 
-        // Trailing begins at the stop price, or without one at the market price. A buy triggers above it, and a sale below.
+        // Trailing begins at the stop price, or without one at the market price. A buy triggers above it, and
+        // a sale below.
         let share_bps = match self.side {
             Side::Buy => 10_000 + u64::from(delta_bps),
             Side::Sell => 10_000_u64.saturating_sub(delta_bps.into()),
@@ -280,8 +286,8 @@ impl Intent {
             _ => {}
         }
 
-        // The order type decides which of these fields are allowed. A stop needs its stop price unless it trails.
-        // Columns: the field, its value, whether it is allowed, and whether it is then required.
+        // The order type decides which of these fields are allowed. A stop needs its stop price unless it
+        // trails. Columns: the field, its value, whether it is allowed, and whether it is then required.
         let delta = options.trailing_delta_bps.map(|delta_bps| Decimal::from(u64::from(delta_bps)));
         let numbers = [
             (Field::Price, *price, order_type.has_price(), true),
@@ -312,7 +318,8 @@ impl Intent {
         faults
     }
 
-    /// Returns the faults of a stop that closes the whole position. It triggers a market order, whose quantity the venue sets.
+    /// Returns the faults of a stop that closes the whole position. It triggers a market order, whose
+    /// quantity the venue sets.
     fn close_position_faults(&self) -> impl Iterator<Item = Reason> {
         let is_market_stop = self.order_type.has_stop() && !self.order_type.has_price();
         let opens_its_side = self.options.position_side.closing_side() == Some(self.side.opposite());
@@ -394,7 +401,8 @@ impl OrderType {
         matches!(self, Self::Limit | Self::LimitMaker | Self::StopLossLimit | Self::TakeProfitLimit)
     }
 
-    /// Returns whether orders of this type require a stop price or a trailing delta. The others must have neither.
+    /// Returns whether orders of this type require a stop price or a trailing delta. The others must have
+    /// neither.
     pub fn has_stop(self) -> bool {
         matches!(self, Self::StopLoss | Self::StopLossLimit | Self::TakeProfit | Self::TakeProfitLimit)
     }

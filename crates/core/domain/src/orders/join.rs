@@ -1,7 +1,8 @@
-//! Join functions, which merge two pieces of evidence about an order field by field. Each returns whether `mine` has changed.
+//! Join functions, which merge two pieces of evidence about an order field by field. Each returns whether
+//! `mine` has changed.
 //!
-//! Reports come late, twice and in any order, and that must never change the result. So each function is commutative,
-//! associative and idempotent.
+//! Reports come late, twice and in any order, and that must never change the result. So each function is
+//! commutative, associative and idempotent.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +31,8 @@ pub(super) fn least<T: Ord + Clone>(mine: &mut Option<T>, other: &Option<T>) -> 
     changed
 }
 
-/// Joins two sets, and keeps the `max` least members: unlike the first ones, they are the same in any order of arrival.
+/// Joins two sets, and keeps the `max` least members: unlike the first ones, they are the same in any order
+/// of arrival.
 pub(super) fn union<T: Ord + Clone>(mine: &mut BTreeSet<T>, other: &BTreeSet<T>, max: usize) -> bool {
     let mut changed = false;
     for member in other {

@@ -1,15 +1,17 @@
 //! Orders: their intents, their authorisation, the reports about them, and the status that follows.
 //!
-//! * Requests: [`id`] names an order, [`intent`] is the order as a bot requested it, [`command`] carries it through the log,
-//!   [`options`] has its rare fields, [`oco`] joins two orders to a list, [`reason`] has the reasons for rejecting it,
-//!   [`transition`] lists the requests that each status allows, [`amendment`] changes the size of a resting order.
-//! * Reports: [`report`] is one fact from a venue or a bot, [`fill`] one trade, [`fills`] all trades of an order, [`evidence`]
-//!   the sum of all reports.
-//! * Orders: [`order`] is the record, [`status`] derives its status from the evidence, [`explanation`] puts that into words,
-//!   [`contradiction`] finds reports that cannot all be true, [`resolution`] is an operator's decision about the order,
-//!   [`booking`] its share in limits, [`external`] the origin of one that was not submitted here.
-//! * Storage: [`table`] holds the orders in memory, [`by_account`] indexes them, [`tombstone`] keeps the keys of archived ones,
-//!   [`filter`] selects orders for a list.
+//! * Requests: [`id`] names an order, [`intent`] is the order as a bot requested it, [`command`] carries it
+//!   through the log, [`options`] has its rare fields, [`oco`] joins two orders to a list, [`reason`] has the
+//!   reasons for rejecting it, [`transition`] lists the requests that each status allows, [`amendment`]
+//!   changes the size of a resting order.
+//! * Reports: [`report`] is one fact from a venue or a bot, [`fill`] one trade, [`fills`] all trades of an
+//!   order, [`evidence`] the sum of all reports.
+//! * Orders: [`order`] is the record, [`status`] derives its status from the evidence, [`explanation`] puts
+//!   that into words, [`contradiction`] finds reports that cannot all be true, [`resolution`] is an
+//!   operator's decision about the order, [`booking`] its share in limits, [`external`] the origin of one
+//!   that was not submitted here.
+//! * Storage: [`table`] holds the orders in memory, [`by_account`] indexes them, [`tombstone`] keeps the keys
+//!   of archived ones, [`filter`] selects orders for a list.
 //!
 //! Requests may be rejected. A report about a known order must never be rejected because it comes late.
 

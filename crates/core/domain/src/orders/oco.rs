@@ -1,10 +1,11 @@
 //! OCO lists: two orders of which one cancels the other.
 //!
-//! The *stop* leg limits the loss, and the *target* leg takes the profit. They are authorised, held, denied and canceled together,
-//! and sent in one request. Apart from that each leg is an order like any other, with its own id, key, evidence and status.
+//! The *stop* leg limits the loss, and the *target* leg takes the profit. They are authorised, held, denied
+//! and canceled together, and sent in one request. Apart from that each leg is an order like any other, with
+//! its own id, key, evidence and status.
 //!
-//! The venue ends one leg when the other triggers or trades. The log must never assume that it has: each leg is closed only by its
-//! own evidence, and fills of both legs count.
+//! The venue ends one leg when the other triggers or trades. The log must never assume that it has: each leg
+//! is closed only by its own evidence, and fills of both legs count.
 
 use crate::orders::id::OrderId;
 use crate::orders::intent::{Intent, OrderType, TimeInForce};
@@ -43,7 +44,8 @@ impl Oco {
         [self.stop, self.target()]
     }
 
-    /// Returns every reason why two intents cannot be the legs of a list. The venue judges their prices, by its last trade.
+    /// Returns every reason why two intents cannot be the legs of a list. The venue judges their prices, by
+    /// its last trade.
     pub(crate) fn faults(stop: &Intent, target: &Intent) -> Vec<Reason> {
         let limits_loss = stop.order_type.is_stop_loss();
         let takes_profit = target.order_type == OrderType::LimitMaker || target.order_type.is_take_profit();

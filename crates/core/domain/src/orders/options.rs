@@ -14,8 +14,8 @@ use crate::{Decimal, OrderKey};
 /// Optional fields of an intent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Options {
-    /// Makes a stop trail: it triggers once the price has turned this far from its best value. Trailing begins at the stop price,
-    /// or at once if there is none.
+    /// Makes a stop trail: it triggers once the price has turned this far from its best value. Trailing
+    /// begins at the stop price, or at once if there is none.
     pub trailing_delta_bps: Option<u32>,
     /// `None`: the default of the symbol.
     pub self_trade_prevention: Option<SelfTradePrevention>,
@@ -33,8 +33,8 @@ pub struct Options {
     pub working_type: Option<WorkingType>,
     /// Makes a stop on futures close the whole position, whatever that is when it triggers.
     pub close_position: bool,
-    /// The cluster has added `reduce_only`, because the order passes only as an exit. No client sets it, and it is in no hash of
-    /// the intent: a retry is the same order.
+    /// The cluster has added `reduce_only`, because the order passes only as an exit. No client sets it, and
+    /// it is in no hash of the intent: a retry is the same order.
     pub made_reducing: bool,
 }
 
@@ -47,8 +47,8 @@ pub enum WorkingType {
     MarkPrice,
 }
 
-/// Action of the venue when the order would trade with another one of the same owner. Digests contain its position: add new ones
-/// at the end.
+/// Action of the venue when the order would trade with another one of the same owner. Digests contain its
+/// position: add new ones at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SelfTradePrevention {
     /// The orders trade.
@@ -82,7 +82,8 @@ impl Options {
         *self == Self::default()
     }
 
-    /// Adds the options that decide what is traded to the hash of an order's terms. Labels do not, so they hide no duplicate.
+    /// Adds the options that decide what is traded to the hash of an order's terms. Labels do not, so they
+    /// hide no duplicate.
     pub(super) fn feed_terms(&self, hasher: &mut Hasher) {
         let Self {
             trailing_delta_bps,

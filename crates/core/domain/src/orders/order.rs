@@ -1,14 +1,15 @@
 //! Record of an order: its intent, its authorisation, and the evidence of what became of it.
 //!
-//! * The *intent* is the order as a bot requested it. An *external* order has none: the venue showed it, and it was not
-//!   submitted here.
+//! * The *intent* is the order as a bot requested it. An *external* order has none: the venue showed it, and
+//!   it was not submitted here.
 //! * An order is *held* while it is recorded, and neither authorised nor denied.
-//! * *Evidence* is the sum of reports. An order keeps two such sums: `venue` for the venue and trusted bots, and `hints` for
-//!   untrusted bots. Clients see both joined, but only `venue` ends the order's exposure or settles it.
+//! * *Evidence* is the sum of reports. An order keeps two such sums: `venue` for the venue and trusted bots,
+//!   and `hints` for untrusted bots. Clients see both joined, but only `venue` ends the order's exposure or
+//!   settles it.
 //! * A *serial* is the sequence number of a change of the state.
 //!
-//! The status is never stored: it is derived from the evidence. A request that the status does not allow is rejected with
-//! [`Reason::NotInState`]; a report never is.
+//! The status is never stored: it is derived from the evidence. A request that the status does not allow is
+//! rejected with [`Reason::NotInState`]; a report never is.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -38,13 +39,15 @@ use crate::{AccountId, Epoch, FeatureLevel, LogTime, Serial, Symbol, VenueOrderI
 ///
 /// * An authorisation is never withdrawn. Only an order with an intent is authorised, and only once.
 /// * A denied order was never authorised.
-/// * Evidence only grows, with three exceptions: `adopt` drops the proof of absence of an order that the venue shows after all,
-///   `resolve` drops the doubt about a cancel, and `drop_hints` drops the reports of bots about an order that they did not send.
+/// * Evidence only grows, with three exceptions: `adopt` drops the proof of absence of an order that the
+///   venue shows after all, `resolve` drops the doubt about a cancel, and `drop_hints` drops the reports of
+///   bots about an order that they did not send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
     pub id: OrderId,
     pub origin: Origin,
-    /// Market of its account when it was recorded or authorised. It decides how the order counts, whatever is configured later.
+    /// Market of its account when it was recorded or authorised. It decides how the order counts, whatever is
+    /// configured later.
     pub market: Market,
     /// Whether the cluster itself has made the order, to close a position for a kill switch.
     pub is_closing: bool,
@@ -69,7 +72,8 @@ pub struct Order {
     /// Serial of its last change.
     pub revision: Serial,
     pub updated_at: LogTime,
-    /// Wall clock time of the last change, in milliseconds since 1970; `None` if the leader had not logged its wall clock yet.
+    /// Wall clock time of the last change, in milliseconds since 1970; `None` if the leader had not logged
+    /// its wall clock yet.
     pub updated_ms: Option<i64>,
     /// Time since which no more reports are expected.
     pub settled_at: Option<LogTime>,
@@ -79,8 +83,8 @@ pub struct Order {
     pub valuation: Option<Valuation>,
     /// Epoch in which it was recorded, a part of its client order id.
     pub epoch: Epoch,
-    /// Wall clock time at which it was recorded, in milliseconds since 1970, by the clock of the leader that proposed it. For an
-    /// external order, the time that the venue reported. `None` if it is unknown.
+    /// Wall clock time at which it was recorded, in milliseconds since 1970, by the clock of the leader that
+    /// proposed it. For an external order, the time that the venue reported. `None` if it is unknown.
     pub recorded_ms: Option<i64>,
 }
 
@@ -102,8 +106,8 @@ pub enum Denial {
     Refused(Vec<Reason>),
 }
 
-/// Link in a chain of conditional replacements. The venue places each only if it cancels the one before without a fill, so at
-/// most one order of a chain is ever filled.
+/// Link in a chain of conditional replacements. The venue places each only if it cancels the one before
+/// without a fill, so at most one order of a chain is ever filled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Chain {
     /// First order of the chain. If that is a leg of an OCO list, the stop leg of this list.
@@ -125,8 +129,8 @@ impl Order {
         Self::new(id, Origin::Intent(Box::new(intent)), at)
     }
 
-    /// Creates an external order from a venue's report. Returns `None` unless the report shows that the order exists or existed:
-    /// one that was refused, or is not found, need not be remembered.
+    /// Creates an external order from a venue's report. Returns `None` unless the report shows that the order
+    /// exists or existed: one that was refused, or is not found, need not be remembered.
     pub fn external(id: OrderId, report: &Report, at: LogTime, level: FeatureLevel) -> Option<Self> {
         let origin = Origin::External(External::new(report.account.clone(), report.symbol.clone()));
         let mut order = Self { recorded_ms: report.venue_ms, ..Self::new(id, origin, at) };
@@ -187,8 +191,8 @@ impl Order {
         self.changed(serial, at);
     }
 
-    /// Authorises a cancel, or withdraws an order that was never authorised. Returns the status that this leads to: nothing is
-    /// sent about a [`Status::Denied`] order.
+    /// Authorises a cancel, or withdraws an order that was never authorised. Returns the status that this
+    /// leads to: nothing is sent about a [`Status::Denied`] order.
     ///
     /// Returns [`Reason::NotInState`] for a closed order.
     pub fn cancel(&mut self, serial: Serial, present: TermAndTime) -> Result<Status, Reason> {
@@ -208,14 +212,16 @@ impl Order {
         Ok(next_status)
     }
 
-    /// Returns the status that a request leads to, or [`Reason::NotInState`] if the present status does not allow it.
+    /// Returns the status that a request leads to, or [`Reason::NotInState`] if the present status does not
+    /// allow it.
     pub fn status_after(&self, request: OrderRequest, present: TermAndTime) -> Result<Status, Reason> {
         let shown = self.status(present);
         let ignores_hints = match request {
             OrderRequest::Submit => false,
             // An order that only a bot reports as closed may still rest at the venue, so it can be canceled.
             OrderRequest::Cancel => shown.is_terminal(),
-            // An order of the cluster that only a bot reports at the venue may still be in flight, so it cannot be replaced.
+            // An order of the cluster that only a bot reports at the venue may still be in flight, so it
+            // cannot be replaced.
             OrderRequest::Replace => self.is_sent_by(Sender::Cluster) && !shown.is_terminal(),
         };
 
@@ -240,7 +246,8 @@ impl Order {
 
         let reported = self.evidence_in(report, level);
         let changed = match report.weight(bots) {
-            // `|`, because all must run. The presence comes first: it depends on the evidence before this report.
+            // `|`, because all must run. The presence comes first: it depends on the evidence before this
+            // report.
             Weight::Evidence => {
                 self.update_presence(&report.fact)
                     | self.join_origin(&report.fact)
@@ -259,7 +266,8 @@ impl Order {
         changed
     }
 
-    /// Returns whether a report of the venue would change the order, so that known facts need not be logged again.
+    /// Returns whether a report of the venue would change the order, so that known facts need not be logged
+    /// again.
     pub fn is_news(&self, report: &Report, level: FeatureLevel) -> bool {
         self.presence_after(&report.fact) != self.presence
             || self.extends_origin(&report.fact)
@@ -267,13 +275,14 @@ impl Order {
             || self.venue.clone().join(&self.evidence_in(report, level))
     }
 
-    /// Returns the evidence of one report about this order. The outcome of a cancel that was not authorised here is left out,
-    /// but a successful one still counts as the end of the order.
+    /// Returns the evidence of one report about this order. The outcome of a cancel that was not authorised
+    /// here is left out, but a successful one still counts as the end of the order.
     fn evidence_in(&self, report: &Report, level: FeatureLevel) -> Evidence {
         let mut reported = Evidence::of(report, level);
         reported.cancels.retain(|cancel, _| self.cancels.contains(cancel));
 
-        // No client order id links an external stop to the order that it triggers, which is an external order of its own.
+        // No client order id links an external stop to the order that it triggers, which is an external order
+        // of its own.
         if report.fact == Fact::Triggered && self.is_external() {
             reported.expire_unfilled(Text::new("triggered: its order is listed by itself"));
         }
@@ -338,7 +347,8 @@ impl Order {
         status::end(self, &self.evidence()).is_none()
     }
 
-    /// Returns the terminal status without the hints of untrusted bots; `None` while the order is not closed by that.
+    /// Returns the terminal status without the hints of untrusted bots; `None` while the order is not closed
+    /// by that.
     pub fn end_at_venue(&self) -> Option<Status> {
         status::end(self, &self.venue)
     }
@@ -358,13 +368,14 @@ impl Order {
         Contradiction::all_in(self, &self.evidence())
     }
 
-    /// Returns whether no more reports are expected: the venue closed the order or it was never authorised, all its fills are
-    /// here, no bot reported more than the venue confirms, and no reports of the venue or of bots contradict each other.
-    /// Differences that an operator has resolved do not count.
+    /// Returns whether no more reports are expected: the venue closed the order or it was never authorised,
+    /// all its fills are here, no bot reported more than the venue confirms, and no reports of the venue or
+    /// of bots contradict each other. Differences that an operator has resolved do not count.
     pub fn is_settled(&self) -> bool {
         let evidence = self.evidence();
 
-        // Both are checked: a trade that only a bot has reported can hide a contradiction among the venue's own reports.
+        // Both are checked: a trade that only a bot has reported can hide a contradiction among the venue's
+        // own reports.
         status::is_complete(self, &self.venue)
             && status::is_complete(self, &evidence)
             && (evidence.filled() == self.venue.filled() || self.is_resolved_as_closed())
@@ -403,8 +414,8 @@ impl Order {
         self.oco?.legs().into_iter().find(|leg| *leg != self.id)
     }
 
-    /// Returns the first of its *alternatives*: the legs of an OCO list and conditional replacements, of which the venue fills at
-    /// most one. `None` if it has none.
+    /// Returns the first of its *alternatives*: the legs of an OCO list and conditional replacements, of
+    /// which the venue fills at most one. `None` if it has none.
     pub fn first_alternative(&self) -> Option<OrderId> {
         // A planted bug is one that the checkers must find. It is absent from the product.
         let list = self.oco.filter(|_| !planted::is_active(Bug::ListCountsTwice));
@@ -457,7 +468,8 @@ impl Order {
         }
     }
 
-    /// Returns the order's id at the venue; the least, if there are two. A stop on futures has one only after its trigger.
+    /// Returns the order's id at the venue; the least, if there are two. A stop on futures has one only after
+    /// its trigger.
     pub fn venue_order_id(&self) -> Option<VenueOrderId> {
         self.evidence().venue_order_ids.iter().find(|id| !self.is_stop_id(id)).cloned()
     }

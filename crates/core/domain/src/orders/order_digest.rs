@@ -1,8 +1,8 @@
-//! The digest of an order: a hash of every field. Nodes compare the digests of their states, and a snapshot is read only if its
-//! digest matches.
+//! The digest of an order: a hash of every field. Nodes compare the digests of their states, and a snapshot
+//! is read only if its digest matches.
 //!
-//! The digest of an existing order must never change between builds. So the order of the fields and the numbers of variants are
-//! fixed, and a new field is hashed only if it is set.
+//! The digest of an existing order must never change between builds. So the order of the fields and the
+//! numbers of variants are fixed, and a new field is hashed only if it is set.
 
 use crate::digest::{Digest, Hasher};
 use crate::orders::order::{Chain, Denial, Order, Origin};
@@ -321,7 +321,8 @@ mod tests {
         let in_map = |bytes: usize| bytes * 3 / 2;
         let text_header = 2 * size_of::<usize>();
 
-        // The estimates must be the same in all builds. They leave out the fields of options, lists, futures and conditions.
+        // The estimates must be the same in all builds. They leave out the fields of options, lists, futures
+        // and conditions.
         let of_futures =
             size_of::<(Option<Box<Amendment>>, Market, Option<StrategyId>, Option<ForcedCause>)>();
         let of_conditions =

@@ -1,8 +1,8 @@
 //! Quantities of an order: what is ordered, what is filled, and what may still be filled.
 //!
-//! The *intent* is the order as a bot requested it, and the *terms* are the order as the venue describes it. The terms count
-//! first, because they are what is traded. An *amendment*, a new size for a resting order, overrides them until the venue
-//! reports newer ones. *Evidence* is the sum of the reports about an order.
+//! The *intent* is the order as a bot requested it, and the *terms* are the order as the venue describes it.
+//! The terms count first, because they are what is traded. An *amendment*, a new size for a resting order,
+//! overrides them until the venue reports newer ones. *Evidence* is the sum of the reports about an order.
 
 use crate::Decimal;
 use crate::orders::amendment::Size;
@@ -12,7 +12,8 @@ use crate::orders::order::Order;
 use crate::orders::status;
 
 impl Order {
-    /// Returns the quantity that completes the order; `None` if it is unknown, or if only the venue can complete the order.
+    /// Returns the quantity that completes the order; `None` if it is unknown, or if only the venue can
+    /// complete the order.
     ///
     /// While an amendment is pending this is the greater of both sizes, so that limits hold.
     pub fn quantity(&self, evidence: &Evidence) -> Option<Decimal> {
@@ -25,7 +26,8 @@ impl Order {
         present.max(requested)
     }
 
-    /// Returns the present quantity and limit price, without a pending amendment; `None` unless both are known.
+    /// Returns the present quantity and limit price, without a pending amendment; `None` unless both are
+    /// known.
     pub fn size(&self) -> Option<Size> {
         let (quantity, price) = self.quantity_and_price(&self.evidence());
         Some(Size { quantity: quantity?, price: price? })
@@ -55,8 +57,8 @@ impl Order {
         self.intent().map(|intent| intent.quantity).max(amended)
     }
 
-    /// Returns the quantity that may still be filled. Until the venue reports the order as closed, or it is denied, that is all
-    /// that is not filled; `None` if the quantity is unknown.
+    /// Returns the quantity that may still be filled. Until the venue reports the order as closed, or it is
+    /// denied, that is all that is not filled; `None` if the quantity is unknown.
     pub fn open_quantity(&self) -> Option<Decimal> {
         if status::end(self, &self.venue).is_some() {
             return Some(Decimal::ZERO);

@@ -1,9 +1,11 @@
-//! Reasons against an order. Every reason is returned at once, so that a bot does not fix one only to hear of the next.
+//! Reasons against an order. Every reason is returned at once, so that a bot does not fix one only to hear of
+//! the next.
 //!
-//! Programs switch on [`Reason::code`], so a released code must never change. People read the `Display` text, which may.
+//! Programs switch on [`Reason::code`], so a released code must never change. People read the `Display` text,
+//! which may.
 //!
-//! An *exit* is an order that makes its strategy's position smaller. Some controls let exits pass, so that a limit does not trap
-//! a trader in a position.
+//! An *exit* is an order that makes its strategy's position smaller. Some controls let exits pass, so that a
+//! limit does not trap a trader in a position.
 
 use crate::orders::id::OrderId;
 use crate::trading::block::{BlockCause, TradingBlock};
@@ -41,7 +43,8 @@ pub enum Reason {
     NodesDiffer,
     /// A limit would be exceeded.
     Limit { limit: Limit, scope: LimitScope, allowed: Decimal, found: Decimal },
-    /// The sale would make the strategy short, and `long_only` is set. `sellable` is the greatest quantity that would not.
+    /// The sale would make the strategy short, and `long_only` is set. `sellable` is the greatest quantity
+    /// that would not.
     LongOnly { scope: LimitScope, sellable: Decimal },
     /// The price is outside the price collar. `allowed` is the farthest price on its side.
     Collar { scope: LimitScope, allowed: Decimal, found: Decimal, reference: ReferencePrice },
@@ -214,7 +217,8 @@ pub enum Limit {
 }
 
 impl Limit {
-    /// Returns whether this limits the size or number of orders. The setting `limit_exits` decides if such limits apply to exits.
+    /// Returns whether this limits the size or number of orders. The setting `limit_exits` decides if such
+    /// limits apply to exits.
     pub fn is_size_limit(self) -> bool {
         matches!(self, Self::Quantity | Self::Notional | Self::DailyNotional | Self::OpenOrders)
     }
@@ -295,8 +299,8 @@ impl Reason {
         }
     }
 
-    /// Returns whether a risk control of the desk rejects a valid order of a bot that may trade. Rules require a record of that.
-    /// Rejections by the message rate are not recorded: their number has no limit.
+    /// Returns whether a risk control of the desk rejects a valid order of a bot that may trade. Rules
+    /// require a record of that. Rejections by the message rate are not recorded: their number has no limit.
     pub fn is_risk_control(&self) -> bool {
         matches!(
             self,
@@ -324,7 +328,8 @@ impl Reason {
         }
     }
 
-    /// Returns the wait time after which the same order passes this control; `None` if waiting alone is not known to help.
+    /// Returns the wait time after which the same order passes this control; `None` if waiting alone is not
+    /// known to help.
     pub fn retry_ms(&self) -> Option<u64> {
         match self {
             Self::MessageRate { retry_ms, .. } => Some(*retry_ms),
@@ -333,7 +338,8 @@ impl Reason {
         }
     }
 
-    /// Returns whether the reason may go away without a change of the order, so that the order can be held until then.
+    /// Returns whether the reason may go away without a change of the order, so that the order can be held
+    /// until then.
     pub fn is_temporary(&self) -> bool {
         matches!(
             self,

@@ -1,11 +1,12 @@
 //! The digest of refusals, made of frozen words. Never edit them.
 //!
-//! Nodes compare the digests of their states, and a snapshot is read only if its digest matches. The refusals of recorded
-//! orders are part of the state, and their digest has always been made of their words. If one letter changes here, nodes of
-//! two builds differ and go out of service, and old snapshots are unreadable. People read other words: the `Display` of
-//! [`Reason`], which may change at any time.
+//! Nodes compare the digests of their states, and a snapshot is read only if its digest matches. The refusals
+//! of recorded orders are part of the state, and their digest has always been made of their words. If one
+//! letter changes here, nodes of two builds differ and go out of service, and old snapshots are unreadable.
+//! People read other words: the `Display` of [`Reason`], which may change at any time.
 //!
-//! A new reason gets its words here once. `tests/reason_digests.txt` holds the digests that released builds computed.
+//! A new reason gets its words here once. `tests/reason_digests.txt` holds the digests that released builds
+//! computed.
 
 use std::fmt::{self, Write};
 

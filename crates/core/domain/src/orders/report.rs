@@ -1,10 +1,12 @@
 //! Reports: facts about orders from venues and bots, in terms that belong to no venue.
 //!
-//! A report must never claim more than is known: a timeout is [`Fact::Unknown`], and an order that is not found gives no report
-//! until its absence is proven. A report is never refused because it is late, repeated or contradictory. One without news
-//! changes nothing, and one that contradicts known facts is kept beside them.
+//! A report must never claim more than is known: a timeout is [`Fact::Unknown`], and an order that is not
+//! found gives no report until its absence is proven. A report is never refused because it is late, repeated
+//! or contradictory. One without news changes nothing, and one that contradicts known facts is kept beside
+//! them.
 //!
-//! A *bust* is the venue's reversal of a trade. A *fault* is an invalid field, for which the whole report is refused.
+//! A *bust* is the venue's reversal of a trade. A *fault* is an invalid field, for which the whole report is
+//! refused.
 
 use crate::limits::{NAME_BYTES_MAX, TRADES_PER_REPORT_MAX};
 use crate::orders::amend_outcome::AmendOutcome;
@@ -60,7 +62,8 @@ pub enum Weight {
     Evidence,
 }
 
-/// Terms of an order, as its venue describes them. Where they differ from the intent, the venue's terms are what is traded.
+/// Terms of an order, as its venue describes them. Where they differ from the intent, the venue's terms are
+/// what is traded.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Terms {
     pub side: Side,
@@ -101,7 +104,8 @@ pub enum Fact {
     NotSent,
     /// Same as [`Fact::NotSent`], with the cause.
     Withheld(Text),
-    /// The venue no longer finds an open order that it once showed. Holds until the venue shows the order again.
+    /// The venue no longer finds an open order that it once showed. Holds until the venue shows the order
+    /// again.
     Forgotten,
     /// The external order is a leg of this order list, such as an OCO.
     Listed(VenueOrderId),
@@ -113,8 +117,8 @@ pub enum Fact {
     Triggered,
     /// The stop has triggered, and the venue has refused its order for this reason, such as a lack of margin.
     TriggerFailed(Text),
-    /// The order has left the book, all its trades are logged, and the venue no longer keeps how it was closed. Holds until the
-    /// venue shows the order again.
+    /// The order has left the book, all its trades are logged, and the venue no longer keeps how it was
+    /// closed. Holds until the venue shows the order again.
     Ended,
     /// The venue itself has placed this external order, to close a position.
     Forced(ForcedCause),
@@ -159,7 +163,8 @@ pub enum UnknownCause {
 pub enum CancelOutcome {
     /// The cancel may have been carried out or not. It may be sent again.
     Unknown,
-    /// The venue rejected the cancel. That shows nothing about the order: it may be filled, canceled before, or not there yet.
+    /// The venue rejected the cancel. That shows nothing about the order: it may be filled, canceled before,
+    /// or not there yet.
     Refused(Rejection),
     /// The order is canceled.
     Done,
@@ -247,7 +252,8 @@ impl Report {
         self.terms.as_ref().is_some_and(|terms| terms.conditions != Conditions::default())
     }
 
-    /// Returns every id that the report has for the order at its venue: as its name, beside it, and in trades. Ids can repeat.
+    /// Returns every id that the report has for the order at its venue: as its name, beside it, and in
+    /// trades. Ids can repeat.
     pub fn venue_order_ids(&self) -> impl Iterator<Item = &VenueOrderId> {
         let as_name = if let OrderName::Venue(id) = &self.order { Some(id) } else { None };
         let in_trades = self.trades().iter().map(|(key, _)| &key.venue_order_id);
@@ -259,8 +265,8 @@ impl Report {
         if let Fact::Trades(trades) = &self.fact { trades } else { &[] }
     }
 
-    /// Returns whether its symbol and its assets are ASCII. Other names can be logged only from the feature level
-    /// [`UNICODE_NAMES`](crate::level::UNICODE_NAMES) on.
+    /// Returns whether its symbol and its assets are ASCII. Other names can be logged only from the feature
+    /// level [`UNICODE_NAMES`](crate::level::UNICODE_NAMES) on.
     pub fn has_ascii_names(&self) -> bool {
         let mut commissions = self.trades().iter().filter_map(|(_, fill)| fill.commission.as_ref());
         self.symbol.is_ascii() && commissions.all(|commission| commission.asset.is_ascii())

@@ -7,11 +7,12 @@
 //! | lacks fills | keeps its status; the missing quantity is booked into positions and limits |
 //! | is quarantined, because its reports contradict each other | keeps its status; its present contradictions are accepted |
 //!
-//! An order has two views: `self.venue` is the evidence of the venue and of trusted bots, and `self.evidence()` adds the hints
-//! of untrusted bots. It is *alive* in a view that shows that the venue has or had it.
+//! An order has two views: `self.venue` is the evidence of the venue and of trusted bots, and
+//! `self.evidence()` adds the hints of untrusted bots. It is *alive* in a view that shows that the venue has
+//! or had it.
 //!
-//! A resolution must never overrule the venue: an order that the venue shows again is open again, and a new contradiction
-//! quarantines it again.
+//! A resolution must never overrule the venue: an order that the venue shows again is open again, and a new
+//! contradiction quarantines it again.
 
 use std::collections::BTreeMap;
 
@@ -83,7 +84,8 @@ impl Order {
             return Ok(Verdict::KeepsStatus);
         }
 
-        // The venue has shown the order. It is gone only if the doubt is the venue's own: hints alone must not close it.
+        // The venue has shown the order. It is gone only if the doubt is the venue's own: hints alone must
+        // not close it.
         if self.venue.is_alive() {
             return Ok(if is_unresolved_at_venue { Verdict::Gone } else { Verdict::KeepsStatus });
         }
@@ -95,8 +97,9 @@ impl Order {
         }
     }
 
-    /// Returns the time until the order may be declared absent, rounded up. An order that the cluster has sent can still appear
-    /// at the venue for [`ABSENCE_DELAY_MS`] after its window. For any other order the time is 0.
+    /// Returns the time until the order may be declared absent, rounded up. An order that the cluster has
+    /// sent can still appear at the venue for [`ABSENCE_DELAY_MS`] after its window. For any other order the
+    /// time is 0.
     fn wait_for_absence_ms(&self, now: LogTime) -> u64 {
         let Some(authorization) = self.authorization else { return 0 };
         if authorization.sender != Sender::Cluster {
@@ -108,12 +111,14 @@ impl Order {
         wait_ns.div_ceil(1_000_000)
     }
 
-    /// Resolves the order. Afterwards it is not unresolved, and settled if the venue or the operator has closed it.
+    /// Resolves the order. Afterwards it is not unresolved, and settled if the venue or the operator has
+    /// closed it.
     pub fn resolve(&mut self, reason: Text, serial: Serial, present: TermAndTime) -> Result<(), Obstacle> {
         let verdict = self.verdict(present)?;
         self.venue.absent |= verdict == Verdict::Absent;
 
-        // Hints can keep an order open that is closed by the venue's evidence. `Gone` closes it in that view, too.
+        // Hints can keep an order open that is closed by the venue's evidence. `Gone` closes it in that view,
+        // too.
         let is_open_with_hints = status::end(self, &self.evidence()).is_none();
         if verdict == Verdict::Gone || (self.is_closed_by_venue() && is_open_with_hints) {
             self.presence = Presence::Gone;
@@ -129,8 +134,8 @@ impl Order {
         Ok(())
     }
 
-    /// Returns a resolution that accepts the present missing quantity and contradictions, the greater of both views. Any
-    /// difference beyond them makes the order unresolved again.
+    /// Returns a resolution that accepts the present missing quantity and contradictions, the greater of both
+    /// views. Any difference beyond them makes the order unresolved again.
     fn accept_differences(&self, reason: Text) -> Resolution {
         let mut resolution =
             Resolution { reason, is_closed: self.is_closed_by_venue(), ..Resolution::default() };
@@ -178,7 +183,8 @@ impl Order {
             | Fact::Triggered
             | Fact::TriggerFailed(_)
             | Fact::Cancel { outcome: CancelOutcome::Done, .. } => Presence::AsReported,
-            // A venue can list the trades of an order that it has forgotten, but not of one that it never had.
+            // A venue can list the trades of an order that it has forgotten, but not of one that it never
+            // had.
             Fact::Trades(_) if !self.venue.is_alive() => Presence::AsReported,
             _ => self.presence,
         }

@@ -1,11 +1,12 @@
 //! Status of an order: a pure function of its authorisation, its evidence, the term and the log time.
 //!
-//! *Evidence* is the sum of the reports about an order. The caller passes that of the venue alone, or joined with the hints of
-//! untrusted bots. An order is *alive* if the evidence shows that the venue has or had it, and *quarantined* if reports
-//! contradict each other. A timeout must never close an authorised order.
+//! *Evidence* is the sum of the reports about an order. The caller passes that of the venue alone, or joined
+//! with the hints of untrusted bots. An order is *alive* if the evidence shows that the venue has or had it,
+//! and *quarantined* if reports contradict each other. A timeout must never close an authorised order.
 //!
-//! No code moves an order from one status to another. The status is computed from the evidence each time, so that no report can
-//! come too late or in the wrong order. To a client that watches one order, the order lifecycle looks like this:
+//! No code moves an order from one status to another. The status is computed from the evidence each time, so
+//! that no report can come too late or in the wrong order. To a client that watches one order, the order
+//! lifecycle looks like this:
 //!
 //! ```text
 //!             withdrawn, not held
@@ -27,8 +28,9 @@
 //!                 └─────────────────▶ EXPIRED*     by its time in force, or by the venue
 //! ```
 //!
-//! `*` is terminal. A cancel may also be authorised from SUBMITTING and SUBMIT_UNKNOWN. An order that the venue shows alive after
-//! it was REJECTED, NEVER_PLACED or DENIED has the status that the venue reports, and is quarantined.
+//! `*` is terminal. A cancel may also be authorised from SUBMITTING and SUBMIT_UNKNOWN. An order that the
+//! venue shows alive after it was REJECTED, NEVER_PLACED or DENIED has the status that the venue reports, and
+//! is quarantined.
 
 use crate::orders::contradiction::Contradiction;
 use crate::orders::evidence::Evidence;
@@ -151,17 +153,18 @@ pub fn status(order: &Order, evidence: &Evidence, present: TermAndTime) -> Statu
     }
 }
 
-/// Returns whether the order may be at its venue or not, and no answer is expected any more. A pending cancel does not
-/// change that.
+/// Returns whether the order may be at its venue or not, and no answer is expected any more. A pending cancel
+/// does not change that.
 fn is_submission_unknown(order: &Order, evidence: &Evidence, present: TermAndTime) -> bool {
     let is_overdue = order.authorization.is_some_and(|authorization| authorization.is_overdue(present));
     let is_known = evidence.is_alive() || end(order, evidence).is_some();
     !is_known && (is_overdue || !evidence.unknown.is_empty())
 }
 
-/// Returns whether the outcome at the venue is unknown by this evidence, in this term and at this time, so that an operator
-/// must look into it. Any of these is enough: the venue may or may not have the order, or may or may not have carried out its
-/// last cancel; it has forgotten the order; fills are missing; reports contradict each other.
+/// Returns whether the outcome at the venue is unknown by this evidence, in this term and at this time, so
+/// that an operator must look into it. Any of these is enough: the venue may or may not have the order, or
+/// may or may not have carried out its last cancel; it has forgotten the order; fills are missing; reports
+/// contradict each other.
 pub fn is_unresolved(order: &Order, evidence: &Evidence, present: TermAndTime) -> bool {
     let Flags { fills_pending, quarantined, forgotten, .. } = flags(order, evidence);
     if fills_pending || quarantined || forgotten || is_submission_unknown(order, evidence, present) {
@@ -172,10 +175,11 @@ pub fn is_unresolved(order: &Order, evidence: &Evidence, present: TermAndTime) -
     end(order, evidence).is_none() && order.is_cancel_unknown(evidence)
 }
 
-/// Returns the terminal status that this evidence gives, which depends neither on the term nor on the time; `None` while the
-/// order is not closed.
+/// Returns the terminal status that this evidence gives, which depends neither on the term nor on the time;
+/// `None` while the order is not closed.
 pub(super) fn end(order: &Order, evidence: &Evidence) -> Option<Status> {
-    // No sum of fills closes an order with a pending amendment: nothing would query it any more, and its terms would stay unknown.
+    // No sum of fills closes an order with a pending amendment: nothing would query it any more, and its
+    // terms would stay unknown.
     let quantity = order.quantity(evidence).filter(|_| order.amendment_pending_in(evidence).is_none());
 
     // Filled comes first: late fills can complete an order that was reported as canceled or expired.
@@ -190,8 +194,8 @@ pub(super) fn end(order: &Order, evidence: &Evidence) -> Option<Status> {
         return Some(Status::Expired);
     }
 
-    // An order that the venue has shown can still trade, whatever else was reported. It stays open unless an operator has
-    // confirmed that it is gone, or the venue's lists have proven that.
+    // An order that the venue has shown can still trade, whatever else was reported. It stays open unless an
+    // operator has confirmed that it is gone, or the venue's lists have proven that.
     if evidence.is_alive() {
         return matches!(order.presence, Presence::Gone | Presence::Ended).then_some(Status::Canceled);
     }
@@ -238,7 +242,8 @@ fn are_fills_pending(order: &Order, evidence: &Evidence) -> bool {
         Some(Status::Filled) => {
             evidence.ends.filled && order.quantity(evidence).is_some_and(|quantity| filled_ever < quantity)
         }
-        // Closed, and no report has the quantity that was filled until then. An ended order will never get one.
+        // Closed, and no report has the quantity that was filled until then. An ended order will never get
+        // one.
         Some(Status::Canceled | Status::Expired) => {
             evidence.final_quantity.is_none() && order.presence != Presence::Ended
         }
@@ -249,8 +254,8 @@ fn are_fills_pending(order: &Order, evidence: &Evidence) -> bool {
         return filled_ever > evidence.fills.traded() || awaits_final_quantity;
     };
 
-    // After a resolution only new differences count: a greater missing quantity, or an end that the venue has reported since.
-    // An end that only a bot reports does not count.
+    // After a resolution only new differences count: a greater missing quantity, or an end that the venue has
+    // reported since. An end that only a bot reports does not count.
     evidence.missing() > resolution.missing
         || (awaits_final_quantity && !resolution.is_closed && order.is_closed_by_venue())
 }

@@ -1,13 +1,17 @@
-//! Table of the orders in memory, with an index for each kind of query, and the tombstones of archived orders.
+//! Table of the orders in memory, with an index for each kind of query, and the tombstones of archived
+//! orders.
 //!
-//! An order is *held* until it is authorised or denied, *resting* while the venue has shown it and not closed it, and *settled*
-//! once no more reports are expected. A settled order is later archived, and leaves a *tombstone* with its idempotency key.
+//! An order is *held* until it is authorised or denied, *resting* while the venue has shown it and not closed
+//! it, and *settled* once no more reports are expected. A settled order is later archived, and leaves a
+//! *tombstone* with its idempotency key.
 //!
-//! The table has no limit of its own: the caller refuses orders beyond it. A row is never changed in place, only replaced.
+//! The table has no limit of its own: the caller refuses orders beyond it. A row is never changed in place,
+//! only replaced.
 //!
 //! Invariants of [`Orders`]:
 //! * Every order is in its indexes as long as it is in the table, and no longer.
-//! * An idempotency key belongs to one order or to one tombstone, never to both. A second order with the same key panics.
+//! * An idempotency key belongs to one order or to one tombstone, never to both. A second order with the same
+//!   key panics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -75,7 +79,8 @@ impl Orders {
         self.rows.values()
     }
 
-    /// Returns the orders with lower ids than `id` and a wanted stage, the newest first. Orders of other stages are not read.
+    /// Returns the orders with lower ids than `id` and a wanted stage, the newest first. Orders of other
+    /// stages are not read.
     pub fn before(&self, id: OrderId, wanted: impl Fn(Stage) -> bool) -> impl Iterator<Item = &Row> {
         let mut cursors = Vec::new();
         for (stage, rows) in &self.by_stage {
@@ -84,7 +89,8 @@ impl Orders {
             }
         }
 
-        // Merges the stages: each step advances the cursor with the greatest next id. An exhausted one has `None`, the least.
+        // Merges the stages: each step advances the cursor with the greatest next id. An exhausted one has
+        // `None`, the least.
         std::iter::from_fn(move || {
             let next_ids = cursors.iter_mut().map(|cursor| cursor.peek().map(|(id, _)| **id));
             let (newest, _) = next_ids.enumerate().max_by_key(|(_, id)| *id)?;
@@ -106,7 +112,8 @@ impl Orders {
         rows.take_while(move |row| row.updated_at >= time)
     }
 
-    /// Returns the orders of an account that are unresolved, that wait for the venue's answer, or that are being canceled or amended.
+    /// Returns the orders of an account that are unresolved, that wait for the venue's answer, or that are
+    /// being canceled or amended.
     pub fn pending(&self, account: &AccountId) -> impl Iterator<Item = &Row> {
         let ids = self.by_account.get(account).into_iter().flat_map(|orders| &orders.pending);
         ids.filter_map(|id| self.rows.get(id))
@@ -123,7 +130,8 @@ impl Orders {
         ids.filter_map(|id| self.rows.get(id))
     }
 
-    /// Returns the resting orders of an account that this cluster placed after the backup from which it was restored.
+    /// Returns the resting orders of an account that this cluster placed after the backup from which it was
+    /// restored.
     pub fn restored<'a>(&'a self, account: &'a AccountId) -> impl Iterator<Item = &'a Row> {
         let resting = self.symbols_in_use(account).flat_map(move |(symbol, _)| self.resting(account, symbol));
         resting.filter(|row| row.restored_id().is_some())
@@ -140,8 +148,8 @@ impl Orders {
         by_id.into_values().collect()
     }
 
-    /// Returns the stop leg of an order's OCO list, or the order's own id if it is in none. The legs of an external list are linked
-    /// only by the venue's id of the list.
+    /// Returns the stop leg of an order's OCO list, or the order's own id if it is in none. The legs of an
+    /// external list are linked only by the venue's id of the list.
     pub fn stop_leg_of(&self, order: &Order) -> OrderId {
         let Some(list) = order.list() else { return order.stop_leg() };
 
@@ -167,13 +175,14 @@ impl Orders {
         self.rows.get(self.by_key.get(key)?)
     }
 
-    /// Returns an order by its name at the venue. If two orders claim the same name, returns the older one: no snapshot holds
-    /// which of them claimed it first.
+    /// Returns an order by its name at the venue. If two orders claim the same name, returns the older one:
+    /// no snapshot holds which of them claimed it first.
     pub fn by_venue_order_id(&self, name: &VenueName) -> Option<&Row> {
         self.claiming(name).next()
     }
 
-    /// Returns all orders with this name at the venue, the oldest first. A venue that was reset uses names again.
+    /// Returns all orders with this name at the venue, the oldest first. A venue that was reset uses names
+    /// again.
     pub fn claiming(&self, name: &VenueName) -> impl Iterator<Item = &Row> + use<'_> {
         // The index is sorted by name and then by id, so this range has every id under the name.
         let first = (name.clone(), OrderId(Serial(0)));
@@ -252,7 +261,8 @@ impl Orders {
         }
     }
 
-    /// Reverses [`Self::link`]. `order` must be the version that was linked, because its fields locate the entries.
+    /// Reverses [`Self::link`]. `order` must be the version that was linked, because its fields locate the
+    /// entries.
     fn unlink(&mut self, order: &Order) {
         self.touched.note(&order.id);
         self.sum.remove(order.digest().0);

@@ -1,6 +1,7 @@
 //! Type and conditions of an order: those of its intent, or else those that the venue has reported.
 //!
-//! A stop protects a position by what the venue does with it, so its origin must never decide whether it is one.
+//! A stop protects a position by what the venue does with it, so its origin must never decide whether it is
+//! one.
 //!
 //! The *intent* is the order as a bot requested it. An *external* order has none: it was not submitted here.
 
@@ -14,7 +15,8 @@ impl Order {
         self.stop_type().is_some() && !self.is_target()
     }
 
-    /// Returns whether the order is a stop that triggers when the market turns against the position that it closes.
+    /// Returns whether the order is a stop that triggers when the market turns against the position that it
+    /// closes.
     pub fn is_stop_loss(&self) -> bool {
         self.stop_type().is_some_and(OrderType::is_stop_loss)
     }
@@ -46,7 +48,8 @@ impl Order {
         }
     }
 
-    /// Returns the type of an order with a trigger. Below feature level 7 the log has no trigger of an external order.
+    /// Returns the type of an order with a trigger. Below feature level 7 the log has no trigger of an
+    /// external order.
     pub(crate) fn stop_type(&self) -> Option<OrderType> {
         if let Some(intent) = self.intent() {
             return intent.order_type.has_stop().then_some(intent.order_type);

@@ -1,18 +1,19 @@
-//! Tombstones of archived orders. Each keeps the idempotency key of an order that has gone to the history, so that the same order
-//! is never placed again.
+//! Tombstones of archived orders. Each keeps the idempotency key of an order that has gone to the history, so
+//! that the same order is never placed again.
 //!
-//! The same order under a known key is answered with the first one, and another order is refused. A key can begin with a
-//! timestamp, the time at which the bot made it (`made_ms`).
+//! The same order under a known key is answered with the first one, and another order is refused. A key can
+//! begin with a timestamp, the time at which the bot made it (`made_ms`).
 //!
 //! Invariants of `Tombstones`:
-//! * A key that begins with a timestamp is rejected by its age ([`KEY_AGE_MS_MAX`](crate::limits::KEY_AGE_MS_MAX)) long before
-//!   its tombstone expires ([`TOMBSTONE_MS`]). The difference is the error that a wall clock may have. The tombstone of any other
+//! * A key that begins with a timestamp is rejected by its age
+//!   ([`KEY_AGE_MS_MAX`](crate::limits::KEY_AGE_MS_MAX)) long before its tombstone expires
+//!   ([`TOMBSTONE_MS`]). The difference is the error that a wall clock may have. The tombstone of any other
 //!   key stays forever.
-//! * Apart from the reserves of the strategies there are at most [`TOMBSTONES_MAX`]. Beyond that the key with the oldest
-//!   timestamp is evicted, and raises the [`Watermark`] of its strategy. So until its expiry every archived key has a tombstone
-//!   or is at or below a watermark.
-//! * Eviction follows the timestamps in the keys, not the time of archiving: a key from a fast clock goes last, and does not
-//!   raise the watermark above the keys that other bots make now.
+//! * Apart from the reserves of the strategies there are at most [`TOMBSTONES_MAX`]. Beyond that the key with
+//!   the oldest timestamp is evicted, and raises the [`Watermark`] of its strategy. So until its expiry every
+//!   archived key has a tombstone or is at or below a watermark.
+//! * Eviction follows the timestamps in the keys, not the time of archiving: a key from a fast clock goes
+//!   last, and does not raise the watermark above the keys that other bots make now.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +41,8 @@ pub struct Tombstone {
     pub until: Option<LogTime>,
 }
 
-/// Summary of the evicted keys of one strategy. An unknown key at or below it may have been used, and is refused.
+/// Summary of the evicted keys of one strategy. An unknown key at or below it may have been used, and is
+/// refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Watermark {
     /// Greatest timestamp of an evicted key, in milliseconds since 1970.
@@ -93,7 +95,8 @@ impl Tombstones {
         self.len() - self.by_expiry.len()
     }
 
-    /// Returns the timestamp of the strategy's watermark, if the key is at or below it: such a key may have been evicted.
+    /// Returns the timestamp of the strategy's watermark, if the key is at or below it: such a key may have
+    /// been evicted.
     pub(crate) fn watermark_over(&self, strategy: &StrategyId, key: &OrderKey) -> Option<i64> {
         let watermark_ms = self.watermarks.get(strategy)?.made_ms;
         (key.made_ms()? <= watermark_ms).then_some(watermark_ms)

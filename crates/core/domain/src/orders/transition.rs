@@ -1,8 +1,8 @@
 //! Requests that each status of an order allows, and the status that each request leads to.
 //!
-//! The table governs requests only: submit, cancel and replace. It must never be used to refuse a report, because reports come
-//! late and in any order. [`status`](crate::orders::status) derives the status from them, and the tests below check that
-//! function against a table of their own.
+//! The table governs requests only: submit, cancel and replace. It must never be used to refuse a report,
+//! because reports come late and in any order. [`status`](crate::orders::status) derives the status from
+//! them, and the tests below check that function against a table of their own.
 
 use crate::orders::status::Status::{self, *};
 
@@ -13,8 +13,9 @@ pub enum OrderRequest {
     Submit,
     /// Cancels the order.
     Cancel,
-    /// Cancels the order and places another one, as one command. Allowed only for an order that its venue has shown, or that was
-    /// never sent: the cancel of an order in flight may arrive before the order does, and then both would live.
+    /// Cancels the order and places another one, as one command. Allowed only for an order that its venue has
+    /// shown, or that was never sent: the cancel of an order in flight may arrive before the order does, and
+    /// then both would live.
     Replace,
 }
 
@@ -22,8 +23,9 @@ impl OrderRequest {
     pub const ALL: [Self; 3] = [Self::Submit, Self::Cancel, Self::Replace];
 }
 
-/// Status that each request leads to, by the current status, in the order of [`OrderRequest::ALL`]. `None`: the request is
-/// refused. The rows are in the order of [`Status::ALL`], because [`next`] indexes them by the status.
+/// Status that each request leads to, by the current status, in the order of [`OrderRequest::ALL`]. `None`:
+/// the request is refused. The rows are in the order of [`Status::ALL`], because [`next`] indexes them by the
+/// status.
 const TABLE: [(Status, [Option<Status>; 3]); 12] = [
     (Intent, [Some(Submitting), Some(Denied), Some(Denied)]),
     (Denied, [None, None, None]),

@@ -1,7 +1,9 @@
-//! The records of each *gap* of a strategy with `standbys_min`: the time from one bot's last sign of life to its successor's first.
+//! The records of each *gap* of a strategy with `standbys_min`: the time from one bot's last sign of life to
+//! its successor's first.
 //!
-//! The grants of the lease give a first estimate. A holder that reports its [`Phase`] corrects it: its bot works only some time after
-//! the grant, and has stopped some time before the release. All times are wall times in milliseconds since 1970.
+//! The grants of the lease give a first estimate. A holder that reports its [`Phase`] corrects it: its bot
+//! works only some time after the grant, and has stopped some time before the release. All times are wall
+//! times in milliseconds since 1970.
 //!
 //! `standbys_min` is the number of standby bots that the strategy should have. A *grant* is one holding of
 //! its lease, under one fencing token.
@@ -57,7 +59,8 @@ pub enum Progress {
 pub struct Gap {
     pub cause: GapCause,
     pub start_ms: i64,
-    /// Time from the start until the watchdog expired. The operator has chosen it, so the objective leaves it out.
+    /// Time from the start until the watchdog expired. The operator has chosen it, so the objective leaves it
+    /// out.
     pub watchdog_ms: u64,
     pub end_ms: Option<i64>,
 }
@@ -149,7 +152,8 @@ impl StrategyGaps {
         }
     }
 
-    /// Begins a gap, or continues the last one: a successor that fails during its start, or right after it, has not taken over.
+    /// Begins a gap, or continues the last one: a successor that fails during its start, or right after it,
+    /// has not taken over.
     fn begin_gap(&mut self, cause: GapCause, start_ms: i64, watchdog_ms: u64) {
         let has_hardly_worked = |end_ms: i64| start_ms < end_ms.saturating_add_unsigned(BOT_WORK_MS_MIN);
         if let Some(last) = self.gaps.back_mut() {

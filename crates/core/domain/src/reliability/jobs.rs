@@ -1,6 +1,7 @@
 //! The last backup and the last drills, as the commands that ran them have reported them.
 //!
-//! Metrics and `tenure report` read them. Earlier drills are in the audit history; earlier backups are not kept.
+//! Metrics and `tenure report` read them. Earlier drills are in the audit history; earlier backups are not
+//! kept.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,8 @@
-//! Records for reports and alerts: outages of leases ([`uptime`]), [`stops`] of trading, times without a bot ([`bot_gaps`]), and the
-//! last backup and drills ([`jobs`]).
+//! Records for reports and alerts: outages of leases ([`uptime`]), [`stops`] of trading, times without a bot
+//! ([`bot_gaps`]), and the last backup and drills ([`jobs`]).
 //!
-//! No decision depends on them. They are empty below feature level 5, where nodes refuse to propose the commands that fill them.
+//! No decision depends on them. They are empty below feature level 5, where nodes refuse to propose the
+//! commands that fill them.
 
 pub mod bot_gaps;
 pub mod jobs;
@@ -18,7 +19,8 @@ pub struct Reliability {
     pub jobs: jobs::Jobs,
     pub stops: stops::Stops,
     pub bot_gaps: bot_gaps::BotGaps,
-    /// Whether the cluster had voters enough to tolerate a failure, has fewer now, and no operator has accepted that.
+    /// Whether the cluster had voters enough to tolerate a failure, has fewer now, and no operator has
+    /// accepted that.
     pub lacks_voters: bool,
     /// Whether no majority of the voters has disk space.
     pub is_disk_low: bool,

@@ -1,7 +1,9 @@
-//! The records of each stop of trading: a period in which an account, or a symbol that it uses, took no orders although the log worked.
+//! The records of each stop of trading: a period in which an account, or a symbol that it uses, took no
+//! orders although the log worked.
 //!
-//! The time in which the log did not work is in [`uptime`](super::uptime), and a report joins both. `apply` compares the ongoing
-//! stops with the obstacles in the state. All times are wall times in milliseconds since 1970.
+//! The time in which the log did not work is in [`uptime`](super::uptime), and a report joins both. `apply`
+//! compares the ongoing stops with the obstacles in the state. All times are wall times in milliseconds
+//! since 1970.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -106,7 +108,8 @@ impl Stops {
         }
     }
 
-    /// Drops the records of accounts that were removed long ago, and of all removed ones if the desk needs their room.
+    /// Drops the records of accounts that were removed long ago, and of all removed ones if the desk needs
+    /// their room.
     fn drop_removed(&mut self, at_ms: i64) {
         let has_room = self.0.len() <= ACCOUNTS_MAX;
         let removal = StopKey { symbol: None, cause: StopCause::Removed };

@@ -4,8 +4,8 @@
 //! * Within a term, as a gap between the timestamps of two entries.
 //! * Between terms, as the time from the last entry of the old leader to the [`Tenure`] of the new one.
 //!
-//! Entries carry log time. [`Uptime::clock`] converts it to wall time. The leader corrects it with a [`ClockReading`] when its
-//! wall clock has drifted or stepped, and the first reading begins the records.
+//! Entries carry log time. [`Uptime::clock`] converts it to wall time. The leader corrects it with a
+//! [`ClockReading`] when its wall clock has drifted or stepped, and the first reading begins the records.
 //!
 //! A *tenure* is the record with which a new leader shows that it can act.
 
@@ -22,7 +22,8 @@ pub struct Uptime {
     pub since_ms: i64,
     /// Wall clock of the last leader that has recorded one.
     pub clock: TermClock,
-    /// Members whose wall clocks differ from that leader's by more than [`CLOCK_STEP_MS`], and how far each is ahead.
+    /// Members whose wall clocks differ from that leader's by more than [`CLOCK_STEP_MS`], and how far each
+    /// is ahead.
     pub ahead_ms: BTreeMap<NodeId, i64>,
     /// Set from the first entry of a new term until its leader has recorded its tenure.
     pub interruption: Option<Interruption>,
@@ -107,7 +108,8 @@ pub struct ClockReading {
 }
 
 impl Uptime {
-    /// Returns the wall time of the last entry that shows leases available. `now` is the log time of the state.
+    /// Returns the wall time of the last entry that shows leases available. `now` is the log time of the
+    /// state.
     pub fn last_entry_ms(&self, now: LogTime) -> i64 {
         self.interruption
             .map_or_else(|| self.clock.wall_zero.wall_ms(now), |interruption| interruption.last_ms)
@@ -124,7 +126,8 @@ impl Uptime {
         }
     }
 
-    /// Returns the end of a lost quorum if the entry at `now` is one of the first after it. That outage can still go on.
+    /// Returns the end of a lost quorum if the entry at `now` is one of the first after it. That outage can
+    /// still go on.
     pub(crate) fn resumed_ms(&self, now: LogTime) -> Option<i64> {
         let last = self
             .outages
@@ -147,12 +150,14 @@ impl Uptime {
         }
     }
 
-    /// Ends the outage before a leader's tenure. `has_waited`: the new leader has found no majority for a time.
+    /// Ends the outage before a leader's tenure. `has_waited`: the new leader has found no majority for a
+    /// time.
     pub(crate) fn record_tenure(&mut self, now: LogTime, tenure: &Tenure, has_waited: bool) {
         let term = tenure.term;
         let end_ms = tenure.wall_ms;
         let Some(Interruption { last_ms, pause_ms_max, cause }) = self.interruption.take() else {
-            // The leader has started its clock again in the same term, so log time stood still. A repeated record is older.
+            // The leader has started its clock again in the same term, so log time stood still. A repeated
+            // record is older.
             let last_ms = self.last_entry_ms(now);
             if end_ms > last_ms.saturating_add_unsigned(PAUSE_MS_MAX) {
                 let cause =
@@ -170,7 +175,8 @@ impl Uptime {
         let last_ms = last_ms.saturating_add(ahead_ms.copied().unwrap_or(0)).min(end_ms);
         self.step(last_by_old_clock_ms, last_ms, term);
 
-        // The new leader has timed the failover from the old one's last heartbeat, which is more exact than the last entry.
+        // The new leader has timed the failover from the old one's last heartbeat, which is more exact than
+        // the last entry.
         let heard_ms = end_ms.saturating_sub_unsigned(tenure.active_ms);
         let was_down_before = heard_ms > last_ms.saturating_add_unsigned(pause_ms_max);
         let start_ms = if was_down_before { last_ms } else { heard_ms };
@@ -216,7 +222,8 @@ impl Uptime {
         self.ahead_ms = ahead_ms;
     }
 
-    /// Handles a step of the wall clock. Skipped time is unknown. After a step back, records must not lie in the future.
+    /// Handles a step of the wall clock. Skipped time is unknown. After a step back, records must not lie in
+    /// the future.
     fn step(&mut self, from_ms: i64, to_ms: i64, term: u64) {
         let by_ms = from_ms.abs_diff(to_ms);
         if by_ms <= CLOCK_STEP_MS {

@@ -1,7 +1,7 @@
 //! Applies commands on users, rights and access tokens. A rejected command changes nothing.
 //!
-//! Each applied command is written to the audit history, with the rights of the user before and after it. `api/src/access` turns
-//! a rejection into an error.
+//! Each applied command is written to the audit history, with the rights of the user before and after it.
+//! `api/src/access` turns a rejection into an error.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Records the [`Activity`] of a command, if the caller has asked for it. Nothing here changes the replicated state.
+//! Records the [`Activity`] of a command, if the caller has asked for it. Nothing here changes the replicated
+//! state.
 //!
 //! An activity is a change or a refusal that becomes a log line or a count. A command is *observed* while
 //! `State::activity` is `Some`.
@@ -12,7 +13,8 @@ use crate::trading::Total;
 use crate::{Action, Answer, Command, Key, Outcome, Position};
 
 impl State {
-    /// Applies a command as [`State::apply`] does, and also returns its activity. A repeated command has none.
+    /// Applies a command as [`State::apply`] does, and also returns its activity. A repeated command has
+    /// none.
     pub fn apply_observed(&mut self, at: Position, command: Command) -> (Outcome, Vec<Activity>) {
         self.activity = Some(Vec::new());
         let outcome = self.apply(at, command);

@@ -34,7 +34,8 @@ pub enum Advice {
 }
 
 impl State {
-    /// Returns the advice for an order that was refused for these reasons. `replaced` is the order that it was to replace.
+    /// Returns the advice for an order that was refused for these reasons. `replaced` is the order that it
+    /// was to replace.
     pub fn advice(&self, intent: &Intent, replaced: Option<OrderId>, reasons: &[Reason]) -> Vec<Advice> {
         if self.level < level::RISK_RULES {
             return Vec::new();
@@ -93,7 +94,8 @@ impl State {
         advice
     }
 
-    /// Names the first open orders without which an order would be an exit. Those that look closed come first.
+    /// Names the first open orders without which an order would be an exit. Those that look closed come
+    /// first.
     fn competing_orders(&self, intent: &Intent, replaced: Option<OrderId>) -> Vec<Advice> {
         let key = PositionKey::of(intent);
         let mut open = self.orders.open_in(&key.account, &key.symbol);

@@ -1,4 +1,5 @@
-//! Applies the amendment of an order. It is checked like a new order of that size, beside which the present size does not count.
+//! Applies the amendment of an order. It is checked like a new order of that size, beside which the present
+//! size does not count.
 //!
 //! An amendment gives a resting limit order on futures a new price or quantity, which together are its
 //! *size*.
@@ -110,8 +111,8 @@ impl State {
         if faults.is_empty() { checked } else { Err([checked.err().unwrap_or_default(), faults].concat()) }
     }
 
-    /// Returns the reasons against an authorised amendment that have come up since, as [`State::reasons_against_sending`] does for
-    /// an order.
+    /// Returns the reasons against an authorised amendment that have come up since, as
+    /// [`State::reasons_against_sending`] does for an order.
     pub fn reasons_against_amending(&self, order: &Order, present: TermAndTime) -> Vec<Reason> {
         let Some((intent, amendment)) = order.intent().zip(order.pending_amendment()) else {
             return vec![Reason::NotInState];

@@ -100,7 +100,8 @@ impl State {
     }
 }
 
-/// Returns the time of the last renewal of a lease that has just expired. Each change of leader since has extended it.
+/// Returns the time of the last renewal of a lease that has just expired. Each change of leader since has
+/// extended it.
 fn last_renewal_ms(uptime: &Uptime, expired_ms: i64, ttl_ms: u64) -> i64 {
     let mut renewed_ms = expired_ms.saturating_sub_unsigned(ttl_ms);
 

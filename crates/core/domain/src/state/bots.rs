@@ -1,4 +1,5 @@
-//! Applies the commands on the state of leases and on hand-overs, and finds the strategies that lack a working bot.
+//! Applies the commands on the state of leases and on hand-overs, and finds the strategies that lack a
+//! working bot.
 //!
 //! Only the present token of a lease writes its state, so a frozen former holder cannot.
 //!
@@ -128,7 +129,8 @@ impl State {
         self.trading.position_keys().any(|key| self.is_traded_under(key, lease) && self.is_open_position(key))
     }
 
-    /// Returns whether a strategy must have a bot now: it has a position beyond dust or open orders, and no operator has stopped it.
+    /// Returns whether a strategy must have a bot now: it has a position beyond dust or open orders, and no
+    /// operator has stopped it.
     pub fn needs_bot(&self, strategy: &Strategy) -> bool {
         let keys = self.trading.position_keys().chain(self.exposures.positions());
         let mut own_keys = keys.filter(|key| key.holder.strategy() == Some(&strategy.id));
@@ -137,14 +139,16 @@ impl State {
             && own_keys.any(|key| self.is_open_position(key) || self.exposures.own(key).orders > 0)
     }
 
-    /// Returns whether a strategy with `standbys_min` needs a bot, and its lease has been free for [`BOT_MISSING_MS`].
+    /// Returns whether a strategy with `standbys_min` needs a bot, and its lease has been free for
+    /// [`BOT_MISSING_MS`].
     pub fn is_bot_missing(&self, strategy: &Strategy) -> bool {
         let Some(grants) = self.trading.bots.grants.get(&strategy.id) else { return false };
         let is_overdue = grants.present.is_none() && grants.ended_at.plus_ms(BOT_MISSING_MS) <= self.now;
         is_overdue && self.needs_bot(strategy)
     }
 
-    /// Returns whether the bots of a strategy with `standbys_min` keep failing, although no operator has stopped it.
+    /// Returns whether the bots of a strategy with `standbys_min` keep failing, although no operator has
+    /// stopped it.
     pub fn is_in_crash_loop(&self, strategy: &Strategy) -> bool {
         let grants = self.trading.bots.grants.get(&strategy.id);
         grants.is_some_and(|grants| grants.is_looping(self.now)) && !self.is_stopped_by_operator(strategy)

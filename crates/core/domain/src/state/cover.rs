@@ -1,7 +1,8 @@
-//! Cover: the part of a position that confirmed stop-loss orders would close. The checks, the problems and every list of positions
-//! get it from here.
+//! Cover: the part of a position that confirmed stop-loss orders would close. The checks, the problems and
+//! every list of positions get it from here.
 //!
-//! A take-profit is no cover. Neither is a stop that is being canceled, or a stop-limit whose limit the market has passed.
+//! A take-profit is no cover. Neither is a stop that is being canceled, or a stop-limit whose limit the
+//! market has passed.
 //!
 //! A position has a *holder*: a strategy, the orders placed by hand, or the *restored* orders. Those were
 //! placed after the backup from which the cluster was restored, so their strategy is unknown. A stop is
@@ -28,7 +29,8 @@ pub struct Cover {
 }
 
 impl State {
-    /// Returns the cover of a position. That of the restored orders is the cover of all strategies on their account.
+    /// Returns the cover of a position. That of the restored orders is the cover of all strategies on their
+    /// account.
     pub fn cover(&self, key: &PositionKey) -> Cover {
         self.cover_by(key, &|stop| stop.venue.is_alive())
     }
@@ -103,8 +105,9 @@ impl State {
         cover
     }
 
-    /// Returns the part of the restored stops that counts for a strategy. Nobody knows whose they are, so each counts only once:
-    /// for restored purchases, then for the strategies whose stop has ended, because these have probably moved it.
+    /// Returns the part of the restored stops that counts for a strategy. Nobody knows whose they are, so
+    /// each counts only once: for restored purchases, then for the strategies whose stop has ended, because
+    /// these have probably moved it.
     fn share_of_restored_stops(&self, key: &PositionKey, counts: &dyn Fn(&Order) -> bool) -> Cover {
         let desk = self.desk();
         let restored = key.held_by(Holder::Restored);
@@ -126,8 +129,8 @@ impl State {
         Cover { quantity: stops.quantity.minus(taken), ..stops }
     }
 
-    /// Returns the plain restored stops on Spot that can only be this strategy's: no other has an uncovered position of their size.
-    /// A plain stop is in no OCO list.
+    /// Returns the plain restored stops on Spot that can only be this strategy's: no other has an uncovered
+    /// position of their size. A plain stop is in no OCO list.
     pub(super) fn restored_stops_of(&self, key: &PositionKey) -> Vec<Row> {
         let restored = key.held_by(Holder::Restored);
         if self.exposures.own(&restored).orders == 0 || !self.protects(key) {
@@ -151,8 +154,8 @@ impl State {
         plain.filter(|stop| stop.side() == Some(Side::Sell) && fits_no_other(stop)).cloned().collect()
     }
 
-    /// Returns the open stop-loss orders against a position that nobody has canceled. The venue has one futures position for the
-    /// account, so there every such stop closes it.
+    /// Returns the open stop-loss orders against a position that nobody has canceled. The venue has one
+    /// futures position for the account, so there every such stop closes it.
     pub(super) fn stop_losses(&self, key: &PositionKey) -> impl Iterator<Item = &Row> {
         let side = self.desk().closing_side(key);
         let belongs = |order: &Order| match order.market {
@@ -166,8 +169,9 @@ impl State {
         })
     }
 
-    /// Returns the position that the stops of a holder protect. That is its own, unless the position has moved to another strategy
-    /// and left its orders behind: on futures to the new owner of its symbol, and on Spot by an adjustment after a renaming.
+    /// Returns the position that the stops of a holder protect. That is its own, unless the position has
+    /// moved to another strategy and left its orders behind: on futures to the new owner of its symbol, and
+    /// on Spot by an adjustment after a renaming.
     pub(super) fn heir_of(&self, key: PositionKey) -> PositionKey {
         let configuration = &self.trading.configuration;
         if configuration.market_of(&key.account) == Market::Linear {
@@ -191,8 +195,8 @@ impl State {
         heir.unwrap_or(key)
     }
 
-    /// Returns whether the market has passed both the trigger and the limit of a stop-limit, which then rests unfilled.
-    /// Returns false for a stop without a limit, and without a market price.
+    /// Returns whether the market has passed both the trigger and the limit of a stop-limit, which then rests
+    /// unfilled. Returns false for a stop without a limit, and without a market price.
     pub(super) fn is_passed(&self, stop: &Order) -> bool {
         let Some(limit) = stop.size().map(|size| size.price) else { return false };
         let trigger = stop.conditions().stop_price.unwrap_or(limit);

@@ -1,4 +1,5 @@
-//! Keeps the way out of a position open: waives controls for the stops and exits that it needs. `docs/protection.md` has the rules.
+//! Keeps the way out of a position open: waives controls for the stops and exits that it needs.
+//! `docs/protection.md` has the rules.
 //!
 //! A waiver must never let an entry pass.
 //!
@@ -55,7 +56,8 @@ impl State {
 
 // Orders.
 impl State {
-    /// Runs the check of a new order, and once more with its waivers if that fails. Most orders pass, and pay nothing for them.
+    /// Runs the check of a new order, and once more with its waivers if that fails. Most orders pass, and pay
+    /// nothing for them.
     pub(super) fn check_with_waivers(
         &self,
         (intent, overlap): (&Intent, Overlap),
@@ -98,7 +100,8 @@ impl State {
         }
     }
 
-    /// Returns whether an authorised order may be sent although failed requests have opened the venue's circuit breaker.
+    /// Returns whether an authorised order may be sent although failed requests have opened the venue's
+    /// circuit breaker.
     pub fn passes_failed_breaker(&self, order: &Order) -> bool {
         // The cluster has made such an order itself, for a flatten.
         if order.is_closing {
@@ -131,15 +134,16 @@ impl State {
                 .is_some_and(|least| distance >= least.into())
     }
 
-    /// Returns whether a stop is for the part of a position that no other stop covers, not even an unconfirmed one.
-    /// `id` is that of the stop itself, once it is authorised.
+    /// Returns whether a stop is for the part of a position that no other stop covers, not even an
+    /// unconfirmed one. `id` is that of the stop itself, once it is authorised.
     fn fits_uncovered_part(&self, key: &PositionKey, stop: &Intent, id: Option<OrderId>) -> bool {
         let cover = self.cover_by(key, &|other| Some(other.id) != id);
         if !self.is_closed_by(key, stop.side) || self.is_dust(key, cover.uncovered) {
             return false;
         }
 
-        // A Spot stop is an exit only if it fits, with its fees. The venue cuts a futures stop to the position.
+        // A Spot stop is an exit only if it fits, with its fees. The venue cuts a futures stop to the
+        // position.
         let is_spot = self.trading.configuration.market_of(&key.account) == Market::Spot;
         is_spot || cover.quantity.is_zero() || Total::from(stop.quantity) <= cover.uncovered
     }
@@ -165,7 +169,8 @@ impl State {
         EXIT_ALLOWANCE.wait_ms(clock, 1, self.now)
     }
 
-    /// Counts an order that is about to be authorised against its strategy's allowance, if no message rate has room for it.
+    /// Counts an order that is about to be authorised against its strategy's allowance, if no message rate
+    /// has room for it.
     pub(super) fn use_allowance(&mut self, order: &Order) {
         let Some(intent) = order.intent().filter(|_| !order.is_closing) else { return };
         if self.protects(&order.position_key())
@@ -176,7 +181,8 @@ impl State {
         }
     }
 
-    /// Returns whether an order closes a one-way futures position or a part of it, and only lacks `reduce_only` to be an exit.
+    /// Returns whether an order closes a one-way futures position or a part of it, and only lacks
+    /// `reduce_only` to be an exit.
     pub(super) fn can_be_made_reducing(&self, intent: &Intent) -> bool {
         let is_one_way = self.trading.configuration.market_of(&intent.account) == Market::Linear
             && intent.options.position_side == PositionSide::Both;
@@ -192,7 +198,8 @@ impl State {
 
 // Old fees.
 impl State {
-    /// Counts the amount by which a sale has exceeded its strategy's position as old fees, at the moment when the sale is settled.
+    /// Counts the amount by which a sale has exceeded its strategy's position as old fees, at the moment when
+    /// the sale is settled.
     pub(super) fn write_off_fees(&mut self, before: &Order, order: &Order) {
         let has_settled = before.settled_at.is_none() && order.settled_at.is_some();
         let is_sale =

@@ -1,6 +1,7 @@
 //! Counts what becomes of valid orders, so that failures without a known obstacle are a stop, too.
 //!
-//! The counts must never change the answer to a command. While no order fails, the report of a placed one needs no look-up here.
+//! The counts must never change the answer to a command. While no order fails, the report of a placed one
+//! needs no look-up here.
 //!
 //! An *attempt* is one try to place an order. A *streak* is a series of failed attempts without a success
 //! between them. An account has one for all its orders, and one for each *kind*: a symbol with an order type.
@@ -208,7 +209,8 @@ fn is_placed(order: &Order) -> bool {
     if is_market { order.venue.filled().is_positive() } else { order.venue.is_alive() }
 }
 
-/// Returns why an order was not placed, unless the venue has rejected it. The words are in the digest, so they must never change.
+/// Returns why an order was not placed, unless the venue has rejected it. The words are in the digest, so
+/// they must never change.
 fn failure_of(order: &Order) -> Option<String> {
     let evidence = &order.venue;
     if let Some(reason) = &evidence.withheld {
@@ -222,8 +224,8 @@ fn failure_of(order: &Order) -> Option<String> {
     Some(format!("the exchange gave no definite answer: {cause}"))
 }
 
-/// Returns why the cluster has refused a valid order; `None` for the reasons of a bot, a limit or a known obstacle. The words are in
-/// the digest, unlike the message of the reason.
+/// Returns why the cluster has refused a valid order; `None` for the reasons of a bot, a limit or a known
+/// obstacle. The words are in the digest, unlike the message of the reason.
 fn fault_of_cluster(reason: &Reason) -> Option<&'static str> {
     match reason {
         Reason::NoReferencePrice => Some("a limit needs a market price, and the cluster has none"),

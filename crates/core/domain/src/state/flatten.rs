@@ -1,7 +1,8 @@
 //! Closing orders for a kill switch that flattens.
 //!
-//! The elected node chooses their quantities, and `apply` checks each again, so that one from a leader with an old view is refused.
-//! On a spot market nothing else keeps a sale within the position, so it must never exceed what the strategy certainly holds.
+//! The elected node chooses their quantities, and `apply` checks each again, so that one from a leader with
+//! an old view is refused. On a spot market nothing else keeps a sale within the position, so it must never
+//! exceed what the strategy certainly holds.
 //!
 //! A *flatten* closes the positions in the scope (`subject`) of a kill switch. Each position gets a limited
 //! number of *rounds* of market orders. An account ends with its *rests*, the residual positions that could
@@ -106,8 +107,8 @@ impl State {
         }
     }
 
-    /// Ends the flatten of an account. Its kept stops are canceled now, except those that still have a position to protect.
-    /// Answers [`TradingAnswer::Stale`] unless the account's flatten is still running.
+    /// Ends the flatten of an account. Its kept stops are canceled now, except those that still have a
+    /// position to protect. Answers [`TradingAnswer::Stale`] unless the account's flatten is still running.
     pub(super) fn end_flatten(
         &mut self,
         at: Position,
@@ -147,7 +148,8 @@ impl State {
         Ok(TradingAnswer::Switched(SwitchResult::Changed))
     }
 
-    /// Ends the flatten of each account for which the cluster no longer sends orders. Nothing else would ever end it.
+    /// Ends the flatten of each account for which the cluster no longer sends orders. Nothing else would ever
+    /// end it.
     pub(super) fn drop_unconfigured_flattens(&mut self) {
         let configuration = &self.trading.configuration;
         let is_gateway = |id: &AccountId| {
@@ -168,7 +170,8 @@ impl State {
 
 // Reads.
 impl State {
-    /// Returns the strategies' open positions in a scope, also those on direct accounts, which the cluster cannot close.
+    /// Returns the strategies' open positions in a scope, also those on direct accounts, which the cluster
+    /// cannot close.
     pub fn positions_to_flatten(&self, subject: &Subject) -> Vec<PositionKey> {
         let keys = self.trading.counters.positions.keys();
         keys.filter(|key| self.covers_position(subject, key) && !self.trading.held(key).is_zero())
@@ -176,8 +179,9 @@ impl State {
             .collect()
     }
 
-    /// Returns the key under which a position that a futures venue shows is closed: that of the symbol's owner, or else that of a
-    /// strategy that has left it behind. `None`: no strategy in the scope has the position.
+    /// Returns the key under which a position that a futures venue shows is closed: that of the symbol's
+    /// owner, or else that of a strategy that has left it behind. `None`: no strategy in the scope has the
+    /// position.
     pub fn position_to_flatten(
         &self,
         subject: &Subject,
@@ -194,8 +198,8 @@ impl State {
         candidates.find(|key| self.covers_position(subject, key)).cloned()
     }
 
-    /// Returns the open positions of an account that a scope does not cover. A futures symbol can have got another owner, whose
-    /// position the stops of the former one still protect.
+    /// Returns the open positions of an account that a scope does not cover. A futures symbol can have got
+    /// another owner, whose position the stops of the former one still protect.
     fn positions_beyond(&self, subject: &Subject, account: &AccountId) -> BTreeSet<(Symbol, PositionSide)> {
         if self.level < level::PROTECTION {
             return BTreeSet::new();
@@ -226,7 +230,8 @@ impl State {
         reasons
     }
 
-    /// Returns the reasons why the cluster can send no order of its own for a position, whichever flatten asks for it.
+    /// Returns the reasons why the cluster can send no order of its own for a position, whichever flatten
+    /// asks for it.
     pub fn obstacles_to_closing(
         &self,
         key: &PositionKey,
@@ -249,7 +254,8 @@ impl State {
         }
     }
 
-    /// Returns the reasons against an authorised closing order that have come up since, such as the release of its kill switch.
+    /// Returns the reasons against an authorised closing order that have come up since, such as the release
+    /// of its kill switch.
     pub(super) fn reasons_against_closing_order(
         &self,
         order: &Order,
@@ -277,8 +283,8 @@ impl State {
         reasons
     }
 
-    /// Returns a reason unless a closing order can only make its position smaller. `added` is the part of its quantity that the
-    /// open orders do not contain yet.
+    /// Returns a reason unless a closing order can only make its position smaller. `added` is the part of its
+    /// quantity that the open orders do not contain yet.
     fn check_reduces(&self, subject: &Subject, intent: &Intent, added: Total) -> Option<Reason> {
         let key = PositionKey::of(intent);
         let reduces = match self.trading.configuration.market_of(&intent.account) {
@@ -309,8 +315,8 @@ impl State {
             || to_cancel.any(|order| *order.symbol() == key.symbol && self.delays_closing(order))
     }
 
-    /// Returns whether closing orders wait for the cancel of an open order. One that the venue has forgotten needs an operator, and
-    /// must not keep the position open.
+    /// Returns whether closing orders wait for the cancel of an open order. One that the venue has forgotten
+    /// needs an operator, and must not keep the position open.
     pub fn delays_closing(&self, order: &Order) -> bool {
         !order.flags().forgotten
             && (self.orders.is_resting(order) || self.awaits_unknown_orders(order.account()))
@@ -361,7 +367,8 @@ impl State {
         }
     }
 
-    /// Returns the market order that closes a part of a strategy's position; `None` for a position of another holder.
+    /// Returns the market order that closes a part of a strategy's position; `None` for a position of another
+    /// holder.
     pub(super) fn closing_intent(
         &self,
         key: &PositionKey,

@@ -1,7 +1,8 @@
 //! The sale with which a flatten closes a spot position: its quantity, and the stops that lock its coins.
 //!
-//! Unless the flatten is that of one strategy, a sale must never take the account's position below zero. Example: one strategy is
-//! long 5, and another is short 2. The flatten sells 3, because the other 2 would come from the holdings.
+//! Unless the flatten is that of one strategy, a sale must never take the account's position below zero.
+//! Example: one strategy is long 5, and another is short 2. The flatten sells 3, because the other 2 would
+//! come from the holdings.
 //!
 //! A *flatten* closes the positions in the scope of a kill switch. *Holdings* are coins of the account that
 //! belong to no strategy. A *restored* order was placed after the backup from which the cluster was restored,
@@ -30,8 +31,9 @@ pub struct FlattenSale {
 }
 
 impl State {
-    /// Returns what a flatten may sell of a spot position: what the strategy holds after fees, less its open and unknown sales, the
-    /// sales that nobody has assigned, and the coins that have left through another symbol.
+    /// Returns what a flatten may sell of a spot position: what the strategy holds after fees, less its open
+    /// and unknown sales, the sales that nobody has assigned, and the coins that have left through another
+    /// symbol.
     pub fn flatten_sale(&self, subject: &Subject, key: &PositionKey) -> FlattenSale {
         let mass_cancel = self.trading.switches.mass_cancels.get(subject);
         let kept = mass_cancel.into_iter().flat_map(|mass_cancel| &mass_cancel.kept_stops);
@@ -69,8 +71,8 @@ impl State {
         FlattenSale { unlocked, held, stops }
     }
 
-    /// Returns the restored stops in a symbol that fit a strategy's position, under which they could be placed again. The others
-    /// protect restored trades, which no flatten closes.
+    /// Returns the restored stops in a symbol that fit a strategy's position, under which they could be
+    /// placed again. The others protect restored trades, which no flatten closes.
     fn assign_restored_stops(
         &self,
         key: &PositionKey,
@@ -103,7 +105,8 @@ impl State {
         assigned
     }
 
-    /// Returns the coins of a spot position that no open sale needs. Below zero, the open sales exceed the position.
+    /// Returns the coins of a spot position that no open sale needs. Below zero, the open sales exceed the
+    /// position.
     pub(super) fn unlocked(&self, key: &PositionKey) -> Total {
         let held = self.desk().certainly_held(key);
         if self.level < level::PROTECTION {
@@ -127,8 +130,8 @@ impl State {
         is_limited.then(|| self.net_position(key, planned))
     }
 
-    /// Returns the account's position after the open and the `planned` sales of flattens: that in the symbol, or that in all symbols
-    /// of its coin if it is smaller.
+    /// Returns the account's position after the open and the `planned` sales of flattens: that in the symbol,
+    /// or that in all symbols of its coin if it is smaller.
     fn net_position(&self, key: &PositionKey, planned: &BTreeMap<PositionKey, Total>) -> Total {
         let coin = self.trading.base_of(key);
         let mut in_symbol = Total::ZERO;

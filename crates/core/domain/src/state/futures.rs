@@ -1,4 +1,5 @@
-//! Applies what the elected node has learned about a futures account, and follows up on the facts that only futures orders have.
+//! Applies what the elected node has learned about a futures account, and follows up on the facts that only
+//! futures orders have.
 //!
 //! A command that names no followed futures account changes nothing.
 //!
@@ -66,7 +67,8 @@ impl State {
         let logged = logged.map(|key| (key.symbol.clone(), key.position_side));
         let names: BTreeSet<PositionName> = logged.chain(shown.keys().cloned()).collect();
 
-        // The mark prices are one reading. Taken one by one, they would show a loss between the legs of a hedge.
+        // The mark prices are one reading. Taken one by one, they would show a loss between the legs of a
+        // hedge.
         if self.level >= level::PROTECTION
             && let Some(venue) =
                 self.trading.configuration.account(account).map(|account| account.venue.clone())
@@ -79,7 +81,8 @@ impl State {
             let (symbol, side) = name;
             let position = shown.get(name);
 
-            // The mark price comes first. A position that was valued at an older price would count the move for today.
+            // The mark price comes first. A position that was valued at an older price would count the move
+            // for today.
             if let Some(position) = position {
                 self.record_mark_price(account, name, MarketPrice { price: position.mark_price, venue_ms });
             }
@@ -99,7 +102,8 @@ impl State {
         self.revalue(&venue, symbol, |_| None);
     }
 
-    /// Ends the finding of a symbol with an id, and books it if it is a difference. Returns the subject for the audit history.
+    /// Ends the finding of a symbol with an id, and books it if it is a difference. Returns the subject for
+    /// the audit history.
     pub(super) fn accept_symbol_finding(&mut self, id: Serial) -> Option<String> {
         let (account, finding) = self.trading.take_finding(id)?;
         if let FindingKind::Position(side, difference) = finding.kind {
@@ -109,14 +113,16 @@ impl State {
         Some(format!("finding {id} of account {account}: {finding}"))
     }
 
-    /// Books the amount by which a position differs. The venue's entry price is its cost only if the log has none of the position.
+    /// Books the amount by which a position differs. The venue's entry price is its cost only if the log has
+    /// none of the position.
     fn book_difference(&mut self, account: &AccountId, name: &PositionName, found: PositionDifference) {
         let PositionDifference { difference, entry_price } = found;
         let cost = entry_price.filter(|_| difference.expected.is_zero());
         self.book_position(account, name, difference.amount(), cost);
     }
 
-    /// Changes the position of a symbol's owner without a fill. Without a `cost`, each unit costs the mark price.
+    /// Changes the position of a symbol's owner without a fill. Without a `cost`, each unit costs the mark
+    /// price.
     fn book_position(
         &mut self,
         account: &AccountId,
@@ -137,7 +143,8 @@ impl State {
         self.follow_position(&key);
     }
 
-    /// Records the consequences of a new fact about an order: a forced order is a finding, and a failed stop an incident.
+    /// Records the consequences of a new fact about an order: a forced order is a finding, and a failed stop
+    /// an incident.
     pub(super) fn note_futures_fact(&mut self, order: OrderId, report: &Report) {
         match report.fact {
             // A settlement ends the contract, and leaves nothing to decide.

@@ -18,7 +18,8 @@ pub struct GatewayAccount {
     /// Whether the account takes orders in the current term.
     pub is_reconciled: bool,
     pub blocks: TradingBlocks,
-    /// Number of orders whose state at the exchange is unknown; [`UNRESOLVED_COUNT_MAX`] means that many or more.
+    /// Number of orders whose state at the exchange is unknown; [`UNRESOLVED_COUNT_MAX`] means that many or
+    /// more.
     pub unresolved: usize,
 }
 

@@ -1,4 +1,5 @@
-//! Records the incidents of positions, and drops them when their cause is gone. Below feature level 6 there are none.
+//! Records the incidents of positions, and drops them when their cause is gone. Below feature level 6 there
+//! are none.
 //!
 //! An *incident* is an event that an operator must hear of, and that nothing else in the state would show: a
 //! refused exit, a canceled or failed stop, an ignored price. An *exit* makes its strategy's position

@@ -1,6 +1,8 @@
-//! Key store: archives settled orders, keeps their keys as tombstones, and refuses a new order whose key cannot be kept or checked.
+//! Key store: archives settled orders, keeps their keys as tombstones, and refuses a new order whose key
+//! cannot be kept or checked.
 //!
-//! It must never accept a key that was used before. It advances with each timestamp, and checks each order with an unknown key.
+//! It must never accept a key that was used before. It advances with each timestamp, and checks each order
+//! with an unknown key.
 //!
 //! The key is the order's idempotency key. A *tombstone* remembers it after the order has left the memory. A
 //! full store evicts the keys with the oldest timestamps, and a strategy's *watermark* is the newest
@@ -34,7 +36,8 @@ impl State {
         Err(too_old.into_iter().chain(checked.err().unwrap_or_default()).chain(full).collect())
     }
 
-    /// Returns whether there is room for an order, and later for its tombstone: in the stores, or in its strategy's reserves.
+    /// Returns whether there is room for an order, and later for its tombstone: in the stores, or in its
+    /// strategy's reserves.
     fn has_room_for(&self, intent: &Intent, overlap: Overlap) -> bool {
         let count = overlap.recorded_orders();
         let has_place = self.orders.len() + count <= ORDERS_MAX;
@@ -50,8 +53,8 @@ impl State {
             && (has_key || reserves.has_room_for_keys(&intent.strategy, class, count))
     }
 
-    /// Returns whether there is room for an order that the venue has shown. It exists whatever its class, so it can use the whole
-    /// reserve of its account.
+    /// Returns whether there is room for an order that the venue has shown. It exists whatever its class, so
+    /// it can use the whole reserve of its account.
     pub(super) fn has_room_for_external(&self, order: &Order) -> bool {
         let owner = Owner::Account(order.account().clone());
         self.orders.len() < ORDERS_MAX
@@ -59,7 +62,8 @@ impl State {
                 && self.trading.reserves.has_room_for_orders(&owner, Class::Exit, 1)
     }
 
-    /// Returns whether there is room for the tombstones of `count` new orders with keys like that of `intent`.
+    /// Returns whether there is room for the tombstones of `count` new orders with keys like that of
+    /// `intent`.
     fn has_room_for_keys(&self, intent: &Intent, count: usize) -> bool {
         let orders = self.orders.len() + count;
         let tombstones = &self.orders.tombstones;
@@ -96,8 +100,8 @@ impl State {
         }
     }
 
-    /// Moves orders that were settled a day ago to the history, a limited number with each entry. Surplus orders move with each
-    /// command: one entry can add hundreds.
+    /// Moves orders that were settled a day ago to the history, a limited number with each entry. Surplus
+    /// orders move with each command: one entry can add hundreds.
     fn archive_settled(&mut self, at: Position) {
         let begins_entry = at.offset == 0;
         if !begins_entry && self.level < level::KEY_EVICTION {

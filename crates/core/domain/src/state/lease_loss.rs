@@ -1,6 +1,8 @@
-//! Follows the leases that the desk names: keeps room for them, and times how long each strategy has had no working bot.
+//! Follows the leases that the desk names: keeps room for them, and times how long each strategy has had no
+//! working bot.
 //!
-//! Any command on keys can grant or free such a lease, so the keyspace notes each change, and `apply` looks at it afterwards.
+//! Any command on keys can grant or free such a lease, so the keyspace notes each change, and `apply` looks
+//! at it afterwards.
 //!
 //! The *desk* is the trading configuration. With `cancel_after_lease_loss_ms`, the cluster cancels a
 //! strategy's orders once its timer has run for that long.
@@ -21,7 +23,8 @@ impl State {
         }
     }
 
-    /// Updates the timers and watches if a lease of the desk has changed. `end` is the way in which the last command frees a lease.
+    /// Updates the timers and watches if a lease of the desk has changed. `end` is the way in which the last
+    /// command frees a lease.
     pub(super) fn follow_desk_leases(&mut self, end: GrantEnd) {
         let changed = std::mem::take(&mut self.keys.changed_desk_leases);
         if !changed.is_empty() {
@@ -52,8 +55,8 @@ impl State {
         self.follow_grants(end);
     }
 
-    /// Returns whether the cluster may cancel a strategy's orders for its lost lease. Below feature level 6 the log has no timer,
-    /// and the leader alone waits for the delay.
+    /// Returns whether the cluster may cancel a strategy's orders for its lost lease. Below feature level 6
+    /// the log has no timer, and the leader alone waits for the delay.
     pub fn has_lost_lease(&self, strategy: &Strategy) -> bool {
         let Some(delay_ms) = strategy.cancel_after_lease_loss_ms else { return false };
         match self.trading.lease_losses.get(&strategy.id) {

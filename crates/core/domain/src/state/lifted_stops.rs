@@ -1,11 +1,13 @@
-//! Spot stops that make room for a sale. A stop locks its coins, so it must be canceled before they can be sold.
+//! Spot stops that make room for a sale. A stop locks its coins, so it must be canceled before they can be
+//! sold.
 //!
 //! ```text
 //! kept ──the sale can be sent──▶ lifted ──the position remains──▶ reinstated
 //!                                   ▲──the strategy's next stop or exit──┘
 //! ```
 //!
-//! The cancel that lifts a stop must never be repeated without a new check: by then the sale may be impossible.
+//! The cancel that lifts a stop must never be repeated without a new check: by then the sale may be
+//! impossible.
 //!
 //! To *lift* a stop is to cancel it for a sale, and to *reinstate* it is to place it again as a new order. A
 //! *flatten* closes the positions of a kill switch. A bot does not know a reinstated stop, a *restored* one
@@ -83,7 +85,8 @@ impl State {
         })
     }
 
-    /// Places a lifted stop again, for what is left of its position. One whose cancel has failed stays as it is.
+    /// Places a lifted stop again, for what is left of its position. One whose cancel has failed stays as it
+    /// is.
     fn reinstate(
         &mut self,
         at: Position,
@@ -115,7 +118,8 @@ impl State {
         Ok(self.authorize_closing(at, intent, wall_ms))
     }
 
-    /// Takes back the cancel of a lifted stop that is still open. A reinstated one keeps its record, so that it gives way later.
+    /// Takes back the cancel of a lifted stop that is still open. A reinstated one keeps its record, so that
+    /// it gives way later.
     fn leave_in_place(&mut self, stop: &Order) {
         if stop.is_closing {
             self.trading.switches.lifted_stops.entry(stop.id).and_modify(|lifted| lifted.cancel = None);
@@ -180,8 +184,9 @@ impl State {
         (intent.faults().is_empty() && self.known(&intent).is_none()).then_some(intent)
     }
 
-    /// Runs `submit` for a strategy's order. If the order is an exit that needs the coins of stops that its bot does not know, it is
-    /// checked without them, and its authorisation lifts them. The bot would never cancel them.
+    /// Runs `submit` for a strategy's order. If the order is an exit that needs the coins of stops that its
+    /// bot does not know, it is checked without them, and its authorisation lifts them. The bot would never
+    /// cancel them.
     pub(super) fn submit_past_stops(
         &mut self,
         at: Position,
@@ -306,7 +311,8 @@ impl State {
         stop.market == Market::Linear || giving_way.iter().any(|other| other.id == stop.id)
     }
 
-    /// Returns the plain Spot stops that an earlier bot has placed for a protected position, and has not saved.
+    /// Returns the plain Spot stops that an earlier bot has placed for a protected position, and has not
+    /// saved.
     fn unclaimed_stops_of(&self, key: &PositionKey) -> Vec<Row> {
         if self.unclaimed_orders().all(|(_, position)| position != key) || !self.protects(key) {
             return Vec::new();
@@ -316,13 +322,14 @@ impl State {
         plain.filter(|stop| stop.venue.is_alive() && self.is_unclaimed(stop.id)).cloned().collect()
     }
 
-    /// Returns whether a flatten has placed a stop, a restore has lost the id under which its bot knew it, or that bot has ended
-    /// before it saved the stop.
+    /// Returns whether a flatten has placed a stop, a restore has lost the id under which its bot knew it, or
+    /// that bot has ended before it saved the stop.
     fn is_unknown_to_bot(&self, stop: &Order) -> bool {
         stop.is_closing || stop.restored_id().is_some() || self.is_unclaimed(stop.id)
     }
 
-    /// Returns the stops that must be canceled before a strategy's order is sent, each with the serial of its cancel.
+    /// Returns the stops that must be canceled before a strategy's order is sent, each with the serial of its
+    /// cancel.
     pub fn stops_giving_way(&self, order: &Order) -> Vec<(OrderId, Serial)> {
         if self.trading.switches.lifted_stops.is_empty()
             || order.is_closing

@@ -1,4 +1,5 @@
-//! Finds the positions that have lost their stop, whatever the cause, and applies an operator's acknowledgement.
+//! Finds the positions that have lost their stop, whatever the cause, and applies an operator's
+//! acknowledgement.
 //!
 //! Only confirmed cover ends such a problem. A stop that is merely authorised can still be rejected.
 //!
@@ -87,14 +88,16 @@ impl State {
         (is_overdue && acknowledged.is_none()).then_some(LostStop::Missing)
     }
 
-    /// Returns whether the market has passed the limit of a confirmed stop. An acknowledgement hides that, but not for a later stop.
+    /// Returns whether the market has passed the limit of a confirmed stop. An acknowledgement hides that,
+    /// but not for a later stop.
     pub(super) fn is_lost_to_market(&self, key: &PositionKey, stop: &Order) -> bool {
         let acknowledged = self.trading.protection.watches.get(key).and_then(|watch| watch.acknowledged);
         // The id of an order is a serial, like the acknowledgement. Any `Some` is greater than `None`.
         stop.venue.is_alive() && self.is_passed(stop) && Some(stop.id.0) > acknowledged
     }
 
-    /// Returns whether a protected position has no stop at all while the kill switch of a restore is engaged, for no known cause.
+    /// Returns whether a protected position has no stop at all while the kill switch of a restore is engaged,
+    /// for no known cause.
     fn is_bare_after_recovery(&self, key: &PositionKey) -> bool {
         if !self.trading.switches.is_recovering || self.is_unread_since_recovery(&key.account, &key.symbol) {
             return false;
@@ -107,7 +110,8 @@ impl State {
         is_open && !is_explained && self.protects(key) && self.cover(key).quantity.is_zero()
     }
 
-    /// Ends the problem of a lost stop on an operator's word. Answers [`TradingAnswer::Unknown`] if the position has none.
+    /// Ends the problem of a lost stop on an operator's word. Answers [`TradingAnswer::Unknown`] if the
+    /// position has none.
     pub(super) fn acknowledge_lost_stop(
         &mut self,
         at: Position,
@@ -119,7 +123,8 @@ impl State {
         }
         self.audit(at, audit)?;
 
-        // A stop whose cancel is deferred can still be there. The operator accepts its loss, but does not ask for it.
+        // A stop whose cancel is deferred can still be there. The operator accepts its loss, but does not ask
+        // for it.
         let open = self.orders.open_in(&key.account, &key.symbol);
         let is_deferred =
             open.iter().any(|stop| self.position_awaiting_successor(stop).as_ref() == Some(key));
@@ -134,7 +139,8 @@ impl State {
         Ok(TradingAnswer::Switched(SwitchResult::Changed))
     }
 
-    /// Returns whether an operator could take a strategy's lease and close its position, as no bot, switch or mode is in the way.
+    /// Returns whether an operator could take a strategy's lease and close its position, as no bot, switch or
+    /// mode is in the way.
     pub fn can_be_closed_by_hand(&self, key: &PositionKey) -> bool {
         let switches = &self.trading.switches;
         let stops_exits =

@@ -1,7 +1,7 @@
 //! Cancels that the cluster makes by itself for a kill switch.
 //!
-//! The elected node finds the orders here, and `apply` checks each cancel again, so that one from a leader with an old view is
-//! refused. Orders that were placed by hand are never among them.
+//! The elected node finds the orders here, and `apply` checks each cancel again, so that one from a leader
+//! with an old view is refused. Orders that were placed by hand are never among them.
 //!
 //! A *mass cancel* lists the open orders in the scope (`subject`) of one kill switch. Its *kept stops* are
 //! protective stops that stay while they fit their positions; to *give up* one is to add it to the orders to
@@ -23,8 +23,8 @@ use crate::trading::{Class, Configuration, Market, PositionKey};
 use crate::{AccountId, Serial, Symbol, level};
 
 impl State {
-    /// Begins the mass cancel of an engaged kill switch. One that is under way goes on with its counts, and loses the spot stops that
-    /// it has kept unless `keep_stops` is given again. A flatten begins anew.
+    /// Begins the mass cancel of an engaged kill switch. One that is under way goes on with its counts, and
+    /// loses the spot stops that it has kept unless `keep_stops` is given again. A flatten begins anew.
     pub(super) fn begin_mass_cancel(&mut self, subject: Subject, keep_stops: bool, flatten: bool) {
         let list_legs = self.unsettled_in(&subject).filter(|order| order.list().is_some());
         let symbols: BTreeSet<_> =
@@ -146,7 +146,8 @@ impl State {
                 || mass_cancel.kept_stops.contains(&order.stop_leg());
             let is_added = !is_listed && is_gateway_order && covers(configuration, subject, order);
 
-            // A stop can appear later: it has passed the switch, or was found after a restore. `judge_kept_stops` follows.
+            // A stop can appear later: it has passed the switch, or was found after a restore.
+            // `judge_kept_stops` follows.
             if is_added && is_open_stop && !cancels_stop(order, mass_cancel.keeps_stops) {
                 mass_cancel.kept_stops.insert(order.id);
             } else if is_listed || is_added {
@@ -180,8 +181,8 @@ impl State {
         self.keep_restored_lists_whole(account, symbol);
     }
 
-    /// Lets the target of a restored list stay for as long as its stop is kept, because the venue cancels both for either. The reports
-    /// that link the legs arrive in any order.
+    /// Lets the target of a restored list stay for as long as its stop is kept, because the venue cancels
+    /// both for either. The reports that link the legs arrive in any order.
     fn keep_restored_lists_whole(&mut self, account: &AccountId, symbol: &Symbol) {
         if self.trading.switches.mass_cancels.is_empty() || !self.is_under_protection(account) {
             return;
@@ -202,13 +203,14 @@ impl State {
         }
     }
 
-    /// Returns the open orders of a scope that the cluster cannot cancel, because bots send the requests of their account.
+    /// Returns the open orders of a scope that the cluster cannot cancel, because bots send the requests of
+    /// their account.
     pub fn direct_orders_in(&self, subject: &Subject) -> impl Iterator<Item = &Row> {
         self.unsettled_in(subject).filter(|order| !self.is_gateway_order(order) && order.is_open())
     }
 
-    /// Returns whether the cluster sends the requests about an order. It also does for its own orders on an account that has left
-    /// the desk, because nobody else could cancel them.
+    /// Returns whether the cluster sends the requests about an order. It also does for its own orders on an
+    /// account that has left the desk, because nobody else could cancel them.
     pub fn is_gateway_order(&self, order: &Order) -> bool {
         match self.trading.configuration.account(order.account()) {
             Some(account) => account.mode == AccountMode::Gateway,
@@ -222,7 +224,8 @@ impl State {
         mass_cancels.values().any(|mass_cancel| mass_cancel.contains(order.account(), order.id))
     }
 
-    /// Returns whether a scope can have a kill switch: the desk has its name, or orders or positions are left under it.
+    /// Returns whether a scope can have a kill switch: the desk has its name, or orders or positions are left
+    /// under it.
     pub(super) fn is_known_subject(&self, subject: &Subject) -> bool {
         self.trading.configuration.has_subject(subject)
             || self.level >= level::RISK_RULES && self.unsettled_in(subject).next().is_some()
@@ -236,13 +239,15 @@ impl State {
     }
 }
 
-/// Returns whether a mass cancel takes a protective stop. It never takes one of futures: a leveraged position would be unprotected.
+/// Returns whether a mass cancel takes a protective stop. It never takes one of futures: a leveraged position
+/// would be unprotected.
 pub(super) fn cancels_stop(stop: &Order, keep_stops: bool) -> bool {
     let choices = Choices { keep_stops: keep_stops || stop.market == Market::Linear, ..Choices::default() };
     Control::MassCancel.applies_to(Class::ProtectiveStop, choices)
 }
 
-/// Records the state of an order in a mass cancel. The target leg of a list stays for as long as its stop leg is kept.
+/// Records the state of an order in a mass cancel. The target leg of a list stays for as long as its stop leg
+/// is kept.
 fn note(mass_cancel: &mut MassCancel, orders: &Orders, order: &Order) {
     let was_kept = mass_cancel.kept_stops.contains(&order.stop_leg());
     if was_kept && order.is_target() && !planted::is_active(Bug::KeptListLosesTarget) {
@@ -269,8 +274,9 @@ fn note_other_leg(mass_cancel: &mut MassCancel, orders: &Orders, stop: &Order) {
     }
 }
 
-/// Returns whether an order is of this cluster and in a scope. A restored order is of no trader, and on a spot account of no
-/// strategy. The market order of a flatten is in no scope, because a kill switch has asked for it.
+/// Returns whether an order is of this cluster and in a scope. A restored order is of no trader, and on a
+/// spot account of no strategy. The market order of a flatten is in no scope, because a kill switch has asked
+/// for it.
 fn covers(configuration: &Configuration, subject: &Subject, order: &Order) -> bool {
     (order.authorization.is_some() || order.restored_id().is_some())
         && (!order.is_closing || order.is_stop())

@@ -36,7 +36,8 @@ impl State {
         self.switch_obstacles(&Subject::Symbol(symbol.clone())).chain(block).chain(restrictions).collect()
     }
 
-    /// Returns the limits to reducing orders that are set for exactly this symbol, or without one for the whole account.
+    /// Returns the limits to reducing orders that are set for exactly this symbol, or without one for the
+    /// whole account.
     fn restrictions_of(&self, account: &AccountId, symbol: Option<&Symbol>) -> Vec<Obstacle<'static>> {
         let restrictions = self.trading.restrictions(account).filter(|(restricted, _)| *restricted == symbol);
         restrictions.map(|(_, block)| Obstacle::Restriction(block)).collect()

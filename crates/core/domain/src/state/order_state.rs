@@ -1,10 +1,12 @@
 //! Keeps a bot's state in step with its orders.
 //!
-//! An order can carry a change of its lease's state, which happens when the order is authorised, and so exactly once.
+//! An order can carry a change of its lease's state, which happens when the order is authorised, and so
+//! exactly once.
 //!
-//! A bot with state files learns of an order only from the answer, and can end before it has written that down. So its order is
-//! *unsaved* until a saved version of the files follows it, and *unclaimed* if the grant ends first. The successor could place such
-//! an order again, so the strategy takes no entries in that symbol meanwhile.
+//! A bot with state files learns of an order only from the answer, and can end before it has written that
+//! down. So its order is *unsaved* until a saved version of the files follows it, and *unclaimed* if the
+//! grant ends first. The successor could place such an order again, so the strategy takes no entries in that
+//! symbol meanwhile.
 //!
 //! A *grant* is one holding of a lease, under one fencing token. An *exit* makes its strategy's position
 //! smaller, and any other order is an *entry*.
@@ -50,7 +52,8 @@ impl State {
         Ok(answer)
     }
 
-    /// Refuses an entry whose bot may not know all of its orders, or whose successor would not. The state of an exit can use a reserve.
+    /// Refuses an entry whose bot may not know all of its orders, or whose successor would not. The state of
+    /// an exit can use a reserve.
     pub(super) fn with_saved_state(
         &self,
         (intent, overlap): (&Intent, Overlap),
@@ -95,7 +98,8 @@ impl State {
             unsaved.insert(leg, record.clone());
         }
 
-        // A bot that never writes its files must not fill the memory. Unclaimed orders stay: they stop its entries.
+        // A bot that never writes its files must not fill the memory. Unclaimed orders stay: they stop its
+        // entries.
         let same_grant = unsaved.iter().filter(|(_, other)| other.token == record.token);
         let surplus = Vec::from_iter(same_grant.rev().skip(UNSAVED_ORDERS_MAX).map(|(id, _)| *id));
         for id in surplus {
@@ -126,7 +130,8 @@ impl State {
 
 // Claims.
 impl State {
-    /// Returns the unsaved orders whose grants have ended, each with its position. A strategy that has left the desk has none.
+    /// Returns the unsaved orders whose grants have ended, each with its position. A strategy that has left
+    /// the desk has none.
     pub fn unclaimed_orders(&self) -> impl Iterator<Item = (OrderId, &PositionKey)> {
         let is_unclaimed = |order: &UnsavedOrder| {
             let Some(strategy) = self.strategy_of(&order.position) else { return false };

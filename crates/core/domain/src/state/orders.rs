@@ -1,10 +1,10 @@
 //! Authorises and cancels orders, and keeps keys, limits, positions and history in step with them.
 //!
-//! Every order changes in one function, [`State::put_order_with`], so that every sum over orders matches them. A rejected
-//! request leaves the orders as they are.
+//! Every order changes in one function, [`State::put_order_with`], so that every sum over orders matches
+//! them. A rejected request leaves the orders as they are.
 //!
-//! `State::apply` calls it for each request, and with each timestamp for held orders that are due. The API returns the reasons of
-//! a rejection to the bot.
+//! `State::apply` calls it for each request, and with each timestamp for held orders that are due. The API
+//! returns the reasons of a rejection to the bot.
 //!
 //! To *authorise* an order is to record that it may be sent. A *held* order is recorded, but not authorised
 //! yet. The *desk* is the trading configuration. `exposures` are the sums of the open orders, against which
@@ -51,7 +51,8 @@ impl State {
         Order { market, epoch: self.epoch, recorded_ms: Some(wall_ms), ..recorded }
     }
 
-    /// Returns a reason while the digests of nodes differ and no majority decides: nobody knows then what is authorised.
+    /// Returns a reason while the digests of nodes differ and no majority decides: nobody knows then what is
+    /// authorised.
     pub(super) fn disagreement(&self) -> Option<Reason> {
         self.checkpoint.is_undecided(&self.members).then_some(Reason::NodesDiffer)
     }
@@ -156,11 +157,11 @@ impl State {
         Ok(Answer::Order(Box::new(OrderAnswer::Canceling { order: id, attempt: self.serial, signing })))
     }
 
-    /// Cancels an order whose status allows it, and the other leg of its list unless that is closed. Returns whether the order was
-    /// held, and is withdrawn. `end` is recorded if a position loses its stop by that.
+    /// Cancels an order whose status allows it, and the other leg of its list unless that is closed. Returns
+    /// whether the order was held, and is withdrawn. `end` is recorded if a position loses its stop by that.
     ///
-    /// The venue cancels a whole list for either leg. But the named leg may just have expired, and the cancel fail for that. So the
-    /// other leg gets the cancel too, which is repeated until that leg is closed.
+    /// The venue cancels a whole list for either leg. But the named leg may just have expired, and the cancel
+    /// fail for that. So the other leg gets the cancel too, which is repeated until that leg is closed.
     pub(super) fn cancel_with_other_leg(&mut self, at: Position, order: Order, end: StopEnd) -> bool {
         let other_leg = self.other_leg(&order).map(|row| (**row).clone());
         let is_withdrawn =
@@ -182,8 +183,8 @@ impl State {
         is_withdrawn
     }
 
-    /// Returns the reasons against a cancel. An operator needs no lease, so that the orders of a halted desk can still be
-    /// canceled.
+    /// Returns the reasons against a cancel. An operator needs no lease, so that the orders of a halted desk
+    /// can still be canceled.
     pub(super) fn reasons_against_cancel(
         &self,
         present: TermAndTime,

@@ -1,7 +1,8 @@
 //! Takes the prices of reported fills, and values positions anew.
 //!
-//! A price moves limits, so its reach follows the trust in its source: the exchange's counts for all its accounts, a trusted
-//! bot's for its own account, and an untrusted bot's for none. Below feature level 6 a trusted bot's counted like the exchange's.
+//! A price moves limits, so its reach follows the trust in its source: the exchange's counts for all its
+//! accounts, a trusted bot's for its own account, and an untrusted bot's for none. Below feature level 6 a
+//! trusted bot's counted like the exchange's.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -20,10 +21,12 @@ use crate::trading::{MarketPrice, PositionKey, SwitchResult, Trading};
 use crate::{Decimal, Symbol, VenueId, level};
 
 impl State {
-    /// Returns a report as it goes into its order: with the exchange's price in the place of a bot's that is too far from it.
+    /// Returns a report as it goes into its order: with the exchange's price in the place of a bot's that is
+    /// too far from it.
     ///
-    /// A slip of the decimal point would be a profit that lifts the loss limit, or a loss that stops the account. The order keeps
-    /// the corrected price, so that the fill is taken back at the price at which it was counted, whatever the market does.
+    /// A slip of the decimal point would be a profit that lifts the loss limit, or a loss that stops the
+    /// account. The order keeps the corrected price, so that the fill is taken back at the price at which it
+    /// was counted, whatever the market does.
     pub(super) fn screen_prices<'a>(&mut self, order: &Order, report: &'a Report) -> Cow<'a, Report> {
         if self.level < level::RISK_RULES || report.by != ReportSource::Bot || report.trades().is_empty() {
             return Cow::Borrowed(report);
@@ -33,7 +36,8 @@ impl State {
         let evidence = order.evidence();
         let mut trades = report.trades().to_vec();
         for (key, fill) in &mut trades {
-            // A known fill was judged when it first came. The market may have moved since, and a repetition must change nothing.
+            // A known fill was judged when it first came. The market may have moved since, and a repetition
+            // must change nothing.
             let corrected = match order.hints.fills.get(key).or(evidence.fills.get(key)) {
                 Some(known) => known.price.bound(fill.price, REPORTED_PRICE_BPS_MAX).map(|_| known.price),
                 None => self.refute(order.id, &position, fill.price),
@@ -43,9 +47,9 @@ impl State {
         Cow::Owned(Report { fact: Fact::Trades(trades), ..report.clone() })
     }
 
-    /// Updates prices from the fills of a report, new or not, because the result must not depend on the order of reports.
-    /// `screened` is the same report after [`Self::screen_prices`].
-    /// `is_news` is whether the report has changed its order.
+    /// Updates prices from the fills of a report, new or not, because the result must not depend on the order
+    /// of reports. `screened` is the same report after [`Self::screen_prices`]. `is_news` is whether the
+    /// report has changed its order.
     pub(super) fn take_prices(
         &mut self,
         order: OrderId,
@@ -81,7 +85,8 @@ impl State {
             self.trading_touched.records = true;
         }
 
-        // Without any market price a position is valued at its own last fill: its profit would be unknown otherwise.
+        // Without any market price a position is valued at its own last fill: its profit would be unknown
+        // otherwise.
         let Some(venue) =
             self.trading.configuration.account(&report.account).map(|account| account.venue.clone())
         else {
@@ -118,7 +123,8 @@ impl State {
         TradingAnswer::Switched(SwitchResult::Changed)
     }
 
-    /// Values the positions in a symbol at their market price, or without one at the price that `fallback` returns.
+    /// Values the positions in a symbol at their market price, or without one at the price that `fallback`
+    /// returns.
     pub(super) fn revalue(
         &mut self,
         venue: &VenueId,
@@ -141,8 +147,8 @@ impl State {
         Some(exchange)
     }
 
-    /// Dates a bot's fill that has no time in milliseconds by its first arrival. Otherwise it would outlast all later fills, or
-    /// none would count after it.
+    /// Dates a bot's fill that has no time in milliseconds by its first arrival. Otherwise it would outlast
+    /// all later fills, or none would count after it.
     fn dated(&self, trade: LastTrade, report: &Report, is_news: bool) -> LastTrade {
         let Some(now_ms) = self.arrival_ms(report) else { return trade };
         if (TRADE_MS_MIN..=now_ms.saturating_add(TRADE_AHEAD_MS_MAX)).contains(&trade.venue_ms) {
@@ -153,7 +159,8 @@ impl State {
         LastTrade { venue_ms: if is_news { now_ms } else { i64::MIN }, ..trade }
     }
 
-    /// Drops the last trades in a report's symbol that are from the future. A build before 0.3.0 may have kept one.
+    /// Drops the last trades in a report's symbol that are from the future. A build before 0.3.0 may have
+    /// kept one.
     fn drop_future_trades(&mut self, report: &Report) {
         let has_trade = report.trades().iter().any(|(_, fill)| !fill.is_bust);
         let Some(now_ms) = self.arrival_ms(report).filter(|_| has_trade) else { return };

@@ -1,4 +1,5 @@
-//! Problems of positions and limits, for `tenure status`. They are computed from the present state, so each ends with its cause.
+//! Problems of positions and limits, for `tenure status`. They are computed from the present state, so each
+//! ends with its cause.
 //!
 //! An *exit* makes its strategy's position smaller. An *incident* is a recorded event of a position, such as
 //! a refused exit. *Unassigned* trades belong to no strategy. A position is *stranded* if the desk, the
@@ -147,7 +148,8 @@ impl State {
         stranded
     }
 
-    /// Returns the trading day if it is ahead of a clock, as after a time in which a majority of the clocks was wrong.
+    /// Returns the trading day if it is ahead of a clock, as after a time in which a majority of the clocks
+    /// was wrong.
     pub fn day_ahead(&self, wall_ms: i64) -> Option<RiskProblem> {
         let configuration = &self.trading.configuration;
         let day = self.trading.counters.day;
@@ -181,7 +183,8 @@ impl State {
         problems
     }
 
-    /// Returns the positions whose exits keep failing, without those for which a problem names the limit already.
+    /// Returns the positions whose exits keep failing, without those for which a problem names the limit
+    /// already.
     fn failing_exits(&self, known: &[RiskProblem]) -> Vec<RiskProblem> {
         let mut problems = Vec::new();
         for (key, watch) in &self.trading.protection.watches {
@@ -197,7 +200,8 @@ impl State {
         problems
     }
 
-    /// Returns the stops that `long_only` would refuse today. Unassigned trades and stranded orders are problems of their own.
+    /// Returns the stops that `long_only` would refuse today. Unassigned trades and stranded orders are
+    /// problems of their own.
     fn oversized_stops(&self) -> Vec<RiskProblem> {
         let desk = self.desk();
         let has_no_other_problem = |key: &&PositionKey| {

@@ -1,7 +1,7 @@
 //! Read access to the state for edges and the controller, and the events for subscribers.
 //!
-//! An answer to a client is read only after a quorum round. The controller calls it at any time. Only a lease can fail: its key
-//! may hold another type of value.
+//! An answer to a client is read only after a quorum round. The controller calls it at any time. Only a lease
+//! can fail: its key may hold another type of value.
 
 use crate::Key;
 use crate::Lease;
@@ -29,8 +29,9 @@ impl State {
         self.keys.get(key)
     }
 
-    /// Returns the lease of this name at the log time `clock`, which a leader's live clock may have moved past [`State::now`]:
-    /// the remaining time shrinks, but the lease is there until the log ends it. A key that holds no string is an error.
+    /// Returns the lease of this name at the log time `clock`, which a leader's live clock may have moved
+    /// past [`State::now`]: the remaining time shrinks, but the lease is there until the log ends it. A key
+    /// that holds no string is an error.
     pub fn lease(&self, key: &Key, clock: LogTime) -> Result<Option<Lease>, Refusal> {
         self.keys.lease(key, clock)
     }
@@ -51,13 +52,14 @@ impl State {
         self.keys.iter()
     }
 
-    /// Returns the keys of one database from a name on, in the order of names, so that a long list can be read in several steps.
+    /// Returns the keys of one database from a name on, in the order of names, so that a long list can be
+    /// read in several steps.
     pub fn keys_from(&self, database: u8, from: Bound<&[u8]>) -> impl Iterator<Item = (&Key, &Entry)> {
         self.keys.range(database, from)
     }
 
-    /// Returns the keys of one database in the order of `SCAN`: those at `position` whose names are greater than `after`, then
-    /// all at greater [positions](crate::scan_position).
+    /// Returns the keys of one database in the order of `SCAN`: those at `position` whose names are greater
+    /// than `after`, then all at greater [positions](crate::scan_position).
     pub fn scan(
         &self,
         database: u8,
@@ -121,7 +123,8 @@ impl State {
         &self.exposures
     }
 
-    /// Returns the tag that distinguishes the orders of this cluster from those of any other, since the first configuration.
+    /// Returns the tag that distinguishes the orders of this cluster from those of any other, since the first
+    /// configuration.
     pub fn tag(&self) -> Option<Tag> {
         self.tag
     }
@@ -136,7 +139,8 @@ impl State {
         self.outcomes.bytes()
     }
 
-    /// Returns whether there is room for `more` deduplication entries, as far as that is known before the commands have run.
+    /// Returns whether there is room for `more` deduplication entries, as far as that is known before the
+    /// commands have run.
     pub fn has_room_for_outcomes(&self, more: usize) -> bool {
         self.outcomes.has_room(more)
     }
@@ -163,7 +167,8 @@ impl State {
         self.epoch
     }
 
-    /// Returns the feature level of the group, which decides what commands may do: see [`level`](crate::level).
+    /// Returns the feature level of the group, which decides what commands may do: see
+    /// [`level`](crate::level).
     pub fn level(&self) -> FeatureLevel {
         self.level
     }

@@ -1,7 +1,7 @@
 //! Trading after a restore or a recovery, until an operator releases the kill switch of all.
 //!
-//! The log has lost its end, so a command in it may have been taken back, and its positions may be wrong. The cluster must never
-//! send an order or cancel a stop because of such a command.
+//! The log has lost its end, so a command in it may have been taken back, and its positions may be wrong. The
+//! cluster must never send an order or cancel a stop because of such a command.
 //!
 //! A restore starts from a backup, and a recovery from the one node that survived. A *mass cancel* cancels
 //! the orders of a kill switch, and a *flatten* also closes its positions.
@@ -39,7 +39,8 @@ impl State {
         }
     }
 
-    /// Drops the cancels of an open order, so that they are not repeated. The venue reports one that it has carried out.
+    /// Drops the cancels of an open order, so that they are not repeated. The venue reports one that it has
+    /// carried out.
     pub(super) fn take_back_cancels(&mut self, id: OrderId) {
         let Some(order) = self.orders.get(id) else { return };
         if order.end_at_venue().is_some() || order.cancels.is_empty() {
@@ -64,7 +65,8 @@ impl State {
         }
     }
 
-    /// Returns whether only a new command may cancel an order: a stop that can protect a position, or the other leg of one.
+    /// Returns whether only a new command may cancel an order: a stop that can protect a position, or the
+    /// other leg of one.
     pub fn is_spared_by_recovery(&self, order: &Order) -> bool {
         let can_protect = || match order.market {
             Market::Spot => order.side() == Some(self.desk().closing_side(&order.position_key())),
@@ -76,7 +78,8 @@ impl State {
             && can_protect()
     }
 
-    /// Returns whether the exchange can have open orders of a scope that the log has lost, and has not found again yet.
+    /// Returns whether the exchange can have open orders of a scope that the log has lost, and has not found
+    /// again yet.
     pub fn may_lack_orders(&self, subject: &Subject) -> bool {
         let configuration = &self.trading.configuration;
         // `begin_recovery` has emptied `terms`, so an account in it has been reconciled since.

@@ -1,5 +1,5 @@
-//! The part of `apply` that records outages, stops of trading, lost voters, backups and drills. Only a text that is too long is
-//! refused.
+//! The part of `apply` that records outages, stops of trading, lost voters, backups and drills. Only a text
+//! that is too long is refused.
 //!
 //! An *outage* is a period in which the log committed nothing. A *stop* is a period in which an account or a
 //! symbol took no orders; it has nothing to do with stop orders. A *tenure* is the record with which a new
@@ -97,8 +97,8 @@ impl State {
         }
     }
 
-    /// Returns the present stops of the accounts whose records differ from them, and the wall time. That is unknown from the
-    /// beginning of a term until its tenure.
+    /// Returns the present stops of the accounts whose records differ from them, and the wall time. That is
+    /// unknown from the beginning of a term until its tenure.
     fn changed_stops(&self) -> Option<(Vec<PresentStops>, i64)> {
         let uptime = self
             .uptime()
@@ -130,8 +130,9 @@ impl State {
         Some((changes, at_ms))
     }
 
-    /// Returns for how long a stop has lasted before the leader noticed it. Silence and halts show only after some seconds, but the stop
-    /// begins with the first of the orders that have failed since the last one that did not.
+    /// Returns for how long a stop has lasted before the leader noticed it. Silence and halts show only after
+    /// some seconds, but the stop begins with the first of the orders that have failed since the last one
+    /// that did not.
     fn unnoticed_ms(&self, account: &Account, stop: &StopKey) -> u64 {
         // An order without a venue's id was not placed. If it was not refused either, the exchange has not
         // answered.
@@ -221,7 +222,8 @@ impl State {
         Ok(Answer::Done)
     }
 
-    /// Records an outage if the entry at `time` begins a term, or follows its predecessor too late. Runs for every command.
+    /// Records an outage if the entry at `time` begins a term, or follows its predecessor too late. Runs for
+    /// every command.
     pub(super) fn check_for_gap(&mut self, term: u64, time: LogTime) {
         let Some(uptime) = self.uptime().filter(|uptime| uptime.interruption.is_none()) else { return };
         let now = self.now;
@@ -248,7 +250,8 @@ impl State {
         }
     }
 
-    /// Records a tenure, which ends the outage of leases and begins the stops of the accounts. Returns whether it is new.
+    /// Records a tenure, which ends the outage of leases and begins the stops of the accounts. Returns
+    /// whether it is new.
     pub(super) fn record_tenure(&mut self, at: Position, tenure: Tenure) -> bool {
         let now = self.now;
         if tenure.term == at.term {
@@ -263,7 +266,8 @@ impl State {
         is_new
     }
 
-    /// Names the cause of the present interruption. A recovered node takes a share of the epochs, and a restore all of them.
+    /// Names the cause of the present interruption. A recovered node takes a share of the epochs, and a
+    /// restore all of them.
     pub(super) fn note_new_epoch(&mut self, share: EpochShare) {
         let cause = if share == EpochShare::ALL { OutageCause::Restore } else { OutageCause::Recovery };
         self.change_uptime(|uptime| {
@@ -289,7 +293,8 @@ impl State {
         Answer::Changed(true)
     }
 
-    /// Changes the records of outages, if they have begun. The stops and the gaps follow a step back of their wall clock.
+    /// Changes the records of outages, if they have begun. The stops and the gaps follow a step back of their
+    /// wall clock.
     fn change_uptime(&mut self, change: impl FnOnce(&mut Uptime)) {
         let now = self.now;
         let Some(before_ms) = self.uptime().map(|uptime| uptime.last_entry_ms(now)) else { return };

@@ -1,8 +1,9 @@
 //! Applies the replacement of an order: both the cancel and the new order are authorised, or neither.
 //!
-//! As a rule both orders count, because the old one can be filled before its cancel arrives. Where that would refuse the request,
-//! and for a protective stop, a gateway account gets a conditional replacement instead: the venue places the new order only if the
-//! old one has no fills. So a stop over a whole position can be moved, and is never lost to a replacement that was not sent.
+//! As a rule both orders count, because the old one can be filled before its cancel arrives. Where that would
+//! refuse the request, and for a protective stop, a gateway account gets a conditional replacement instead:
+//! the venue places the new order only if the old one has no fills. So a stop over a whole position can be
+//! moved, and is never lost to a replacement that was not sent.
 //!
 //! An [`Overlap`] is the rule by which the two orders count towards limits: `Both`, only the `Greater`, or
 //! `None` beside a held order, which was never sent. On a *gateway* account the cluster sends the orders.
@@ -83,8 +84,9 @@ impl State {
         Ok(Answer::Order(Box::new(answer)))
     }
 
-    /// Checks a replacement, and returns how the two orders count. One that passes with both is made conditional only for a
-    /// protective stop, because a conditional one fails at the venue after the smallest fill.
+    /// Checks a replacement, and returns how the two orders count. One that passes with both is made
+    /// conditional only for a protective stop, because a conditional one fails at the venue after the
+    /// smallest fill.
     fn check_replacement(
         &self,
         at: Position,
@@ -128,8 +130,8 @@ impl State {
         }
     }
 
-    /// Returns how a conditional replacement would count; `None` if the order cannot have one. The cluster must send it itself, to
-    /// be sure of the condition, and only a spot market has it.
+    /// Returns how a conditional replacement would count; `None` if the order cannot have one. The cluster
+    /// must send it itself, to be sure of the condition, and only a spot market has it.
     pub(super) fn conditional_overlap(&self, old: &Order, intent: &Intent) -> Option<Overlap> {
         let is_possible = self.level >= level::RISK_RULES
             && old.market == Market::Spot
@@ -144,8 +146,8 @@ impl State {
         Some(Overlap::Greater { quantity, notional })
     }
 
-    /// Takes back the cancel of an order whose conditional replacement was never placed. If the venue has canceled the order all
-    /// the same, its reports will say so.
+    /// Takes back the cancel of an order whose conditional replacement was never placed. If the venue has
+    /// canceled the order all the same, its reports will say so.
     pub(super) fn keep_replaced_order(&mut self, replacement: &Order) {
         let Some(old) = replacement.chain.as_ref().and_then(|chain| self.orders.get(chain.replaces?)) else {
             return;
@@ -169,8 +171,8 @@ impl State {
         }
     }
 
-    /// Returns whether an order has a cancel that must be repeated until the order is closed. The cancel of a conditional
-    /// replacement is none until the venue shows the new order, nor is one that lifts a stop.
+    /// Returns whether an order has a cancel that must be repeated until the order is closed. The cancel of a
+    /// conditional replacement is none until the venue shows the new order, nor is one that lifts a stop.
     pub fn has_firm_cancel(&self, order: &Order) -> bool {
         // A replacement and its cancel are authorised under one serial.
         let is_conditional = |cancel: &Serial| {

@@ -1,10 +1,10 @@
 //! Applies reports about orders: finds the order, and adds the evidence.
 //!
-//! A venue's report about a known order is rejected only for invalid fields, never for what it says. One about an unknown order
-//! may create an external order. Bots report only on direct accounts.
+//! A venue's report about a known order is rejected only for invalid fields, never for what it says. One
+//! about an unknown order may create an external order. Bots report only on direct accounts.
 //!
-//! `State::apply` calls it for each report, which the API proposes for bots and the elected node for venues. An external order
-//! beyond the limit of orders is refused.
+//! `State::apply` calls it for each report, which the API proposes for bots and the elected node for venues.
+//! An external order beyond the limit of orders is refused.
 //!
 //! An *external* order is one that the venue shows, and that was not submitted here. On a *direct* account
 //! bots send their orders, and on a *gateway* account the cluster does. A report of the venue or of a trusted
@@ -25,8 +25,8 @@ use crate::orders::table::Row;
 use crate::{Answer, Asset, Decimal, Lease, Refusal, VenueOrderId, level};
 
 impl State {
-    /// Applies a report. A report about an unknown order is rejected unless it creates an external one: only a venue knows orders
-    /// that were not submitted here, so a bot's report never does.
+    /// Applies a report. A report about an unknown order is rejected unless it creates an external one: only
+    /// a venue knows orders that were not submitted here, so a bot's report never does.
     pub(super) fn report_order(&mut self, report: &Report) -> Result<Answer, Refusal> {
         let faults = report.faults();
         if !faults.is_empty() {
@@ -55,8 +55,8 @@ impl State {
         Ok(Answer::Order(Box::new(OrderAnswer::Reported { order: id })))
     }
 
-    /// Returns the reason why a bot may not make a report. The cluster follows the orders of a gateway account itself, and a
-    /// report needs no lease: any client could close a live order otherwise.
+    /// Returns the reason why a bot may not make a report. The cluster follows the orders of a gateway
+    /// account itself, and a report needs no lease: any client could close a live order otherwise.
     fn reason_against_report(&self, order: &Order, report: &Report) -> Option<Reason> {
         if report.by == ReportSource::Venue || self.level < level::RISK_RULES {
             return None;
@@ -108,8 +108,8 @@ impl State {
         is_news
     }
 
-    /// Returns whether nobody follows an open order of a direct account: its bot has lost the lease, and the next holder has not
-    /// reported it.
+    /// Returns whether nobody follows an open order of a direct account: its bot has lost the lease, and the
+    /// next holder has not reported it.
     pub fn is_orphaned(&self, order: &Order) -> bool {
         let Some(intent) = order.intent().filter(|_| order.is_sent_by(Sender::Bot)) else { return false };
 
@@ -160,7 +160,8 @@ impl State {
         }
     }
 
-    /// Gives a new external order what the state knows about it: its market, its owner, and whether it is a restored order.
+    /// Gives a new external order what the state knows about it: its market, its owner, and whether it is a
+    /// restored order.
     fn attribute(&self, order: &mut Order, report: &Report) {
         let configuration = &self.trading.configuration;
         order.market = configuration.market_of(&report.account);
@@ -177,8 +178,9 @@ impl State {
         }
     }
 
-    /// Returns whether a report is about an external order: the venue reports it with an id by which it can be found again, and
-    /// it was not recorded here. An order of this cluster that is not in memory is in the history, with all its trades.
+    /// Returns whether a report is about an external order: the venue reports it with an id by which it can
+    /// be found again, and it was not recorded here. An order of this cluster that is not in memory is in the
+    /// history, with all its trades.
     fn may_be_external(&self, report: &Report) -> bool {
         let is_ours = match &report.order {
             OrderName::Id(_) => true,
@@ -189,7 +191,8 @@ impl State {
         report.by == ReportSource::Venue && !is_ours && report.venue_order_ids().next().is_some()
     }
 
-    /// Finds the order of a report by the name in the report, or by the venue's id, and only on its account and in its symbol.
+    /// Finds the order of a report by the name in the report, or by the venue's id, and only on its account
+    /// and in its symbol.
     pub fn find_reported(&self, report: &Report) -> Option<&Row> {
         let named = match &report.order {
             OrderName::Id(id) => self.orders.get(*id),
@@ -223,8 +226,8 @@ fn is_triggered_by(stop: &Order, report: &Report) -> bool {
 
 /// Returns the fault of a fee that would loosen a limit by more than any exchange's fee can.
 ///
-/// A fee in the base asset moves the position like a fill, but no authorisation bounds it. A rebate in the base or the quote
-/// asset lowers the loss of the day.
+/// A fee in the base asset moves the position like a fill, but no authorisation bounds it. A rebate in the
+/// base or the quote asset lowers the loss of the day.
 fn implausible_fee(
     fill: &Fill,
     price: Decimal,

@@ -1,7 +1,7 @@
 //! Applies an operator's resolution of an order, together with its audit record.
 //!
-//! The order is judged as it is now, not as the operator saw it, so a report that came in between is never overruled. A refused
-//! resolution changes nothing.
+//! The order is judged as it is now, not as the operator saw it, so a report that came in between is never
+//! overruled. A refused resolution changes nothing.
 //!
 //! A resolution is an operator's decision about an order whose outcome is unknown, or whose reports
 //! contradict each other. *Stray reports* are those of bots about an order that they did not send.
@@ -48,7 +48,8 @@ impl State {
         Ok(Answer::Order(Box::new(OrderAnswer::Reported { order: id })))
     }
 
-    /// Returns the valuation by which an order without any price, such as an external market order, is booked.
+    /// Returns the valuation by which an order without any price, such as an external market order, is
+    /// booked.
     fn market_valuation(&self, order: &Order) -> Option<Valuation> {
         let configuration = &self.trading.configuration;
         let venue = &configuration.account(order.account())?.venue;

@@ -1,6 +1,7 @@
 //! Follows the *rests* of a flatten: the positions that it has reported as left.
 //!
-//! A rest shrinks with each trade against it, and never grows. So a retry never closes a position that was opened later.
+//! A rest shrinks with each trade against it, and never grows. So a retry never closes a position that was
+//! opened later.
 //!
 //! A *flatten* closes the positions in the scope of a kill switch. A rest is a residual position; below zero
 //! it is short. *Dust* is a quantity below the symbol's minimum order.
@@ -14,7 +15,8 @@ use crate::trading::{Market, PositionKey, Subject, Total};
 use crate::{AccountId, level};
 
 impl State {
-    /// Takes the new fills of an order off the rests in its symbol. The table must still have the order as it was before.
+    /// Takes the new fills of an order off the rests in its symbol. The table must still have the order as it
+    /// was before.
     pub(super) fn reduce_rests(&mut self, order: &Order) {
         let before = self.orders.get(order.id).map(|row| row.filled_quantity()).unwrap_or_default();
         let filled = Total::from(order.filled_quantity()).minus(before.into());
@@ -47,7 +49,8 @@ impl State {
         }
     }
 
-    /// Returns whether a kept stop of futures has lost its position since the flatten has ended on its account.
+    /// Returns whether a kept stop of futures has lost its position since the flatten has ended on its
+    /// account.
     pub(super) fn has_outlived_rest(&self, mass_cancel: &MassCancel, stop: &Order) -> bool {
         let Some(flatten) = &mass_cancel.flatten else { return false };
         let key = stop.position_key();
@@ -58,7 +61,8 @@ impl State {
             && self.trading.account_position(&key.account, &key.symbol, key.position_side).is_zero()
     }
 
-    /// Returns the quantity that retries may still close of a position, by orders on a side. Below zero, the open ones exceed it.
+    /// Returns the quantity that retries may still close of a position, by orders on a side. Below zero, the
+    /// open ones exceed it.
     pub fn retry_room(&self, subject: &Subject, key: &PositionKey, side: Side) -> Total {
         let rest = self.flatten_of(subject).and_then(|flatten| flatten.retried_rest_of(key));
         rest.map_or(Total::ZERO, |rest| rest.closable_by(side)).minus(self.closing_quantity(key))

@@ -1,6 +1,8 @@
-//! Last check of an order before it is sent, and of a report before it is logged. The controller calls both; they change nothing.
+//! Last check of an order before it is sent, and of a report before it is logged. The controller calls both;
+//! they change nothing.
 //!
-//! An order with a reason against it is not sent, and is recorded as not sent. A report without news is dropped.
+//! An order with a reason against it is not sent, and is recorded as not sent. A report without news is
+//! dropped.
 
 use super::State;
 use crate::level;
@@ -12,8 +14,8 @@ use crate::orders::report::{Fact, Report};
 use crate::trading::CheckContext;
 
 impl State {
-    /// Returns the reasons against an authorised order that have come up since: a lost lease, a kill switch, a mode, a breaker, a
-    /// change of leadership.
+    /// Returns the reasons against an authorised order that have come up since: a lost lease, a kill switch,
+    /// a mode, a breaker, a change of leadership.
     pub fn reasons_against_sending(&self, order: &Order, present: TermAndTime) -> Vec<Reason> {
         let Some((intent, authorization)) = order.intent().zip(order.authorization) else {
             return vec![Reason::NotInState];
@@ -47,8 +49,8 @@ impl State {
         reasons
     }
 
-    /// Returns whether a report by an exchange would change anything, so that known facts are not logged again.
-    /// A report that the feature level does not allow yet cannot be logged, and is no news.
+    /// Returns whether a report by an exchange would change anything, so that known facts are not logged
+    /// again. A report that the feature level does not allow yet cannot be logged, and is no news.
     pub fn is_news(&self, report: &Report) -> bool {
         let can_be_logged = (self.level >= level::UNICODE_NAMES || report.has_ascii_names())
             && (self.level >= level::EXTERNAL_ORIGINS || !matches!(report.fact, Fact::Listed(_)));

@@ -1,7 +1,8 @@
-//! The size of the state in memory, and what a command can add to it. Nodes refuse new data by these figures before they propose it;
-//! `apply` never uses them, because the memory of a node is no part of the log.
+//! The size of the state in memory, and what a command can add to it. Nodes refuse new data by these figures
+//! before they propose it; `apply` never uses them, because the memory of a node is no part of the log.
 //!
-//! The size is computed and not measured. So it is the same on every node and after a restart, and falls as soon as a key is deleted.
+//! The size is computed and not measured. So it is the same on every node and after a restart, and falls as
+//! soon as a key is deleted.
 //!
 //! The *desk* is the trading configuration, and its leases are those of the bots. An *exit* makes its
 //! strategy's position smaller. The questions about exits, stops and a bot's state decide which commands may
@@ -17,7 +18,8 @@ use crate::trading::{Overlap, PositionKey};
 use crate::{Action, Answer, BotAction, LeaseName, Scratch, StateWrite};
 
 impl State {
-    /// Returns the memory of the keys, the state of leases, and the orders with their tombstones. All other tables are small.
+    /// Returns the memory of the keys, the state of leases, and the orders with their tombstones. All other
+    /// tables are small.
     pub fn size(&self) -> usize {
         let orders = self.orders.len() * ORDER_ROW_BYTES + self.orders.tombstone_count() * TOMBSTONE_BYTES;
         self.keys.memory_bytes() + self.lease_states.size() + orders
@@ -81,7 +83,8 @@ impl State {
         class.is_exit() || self.can_be_made_reducing(intent)
     }
 
-    /// Returns whether a command is a stop-loss against an open position. Its quantity can exceed the position, which makes it no exit.
+    /// Returns whether a command is a stop-loss against an open position. Its quantity can exceed the
+    /// position, which makes it no exit.
     pub fn submits_stop(&self, action: &Action) -> bool {
         let Action::Order(action) = action else { return false };
         action.submit().is_some_and(|Submit { intent, .. }| {
@@ -118,8 +121,8 @@ impl State {
 }
 
 impl Action {
-    /// Returns about the most that a client's command adds to [`State::size`]. Reports, cancels and the commands of operators and of
-    /// the cluster count as nothing: they must never be refused.
+    /// Returns about the most that a client's command adds to [`State::size`]. Reports, cancels and the
+    /// commands of operators and of the cluster count as nothing: they must never be refused.
     pub fn growth_max(&self) -> usize {
         match self {
             Self::Set { .. } | Self::Acquire { .. } | Self::Increment { .. } => KEY_ROW_BYTES + self.bytes(),

@@ -1,7 +1,7 @@
 //! Copies of the state: its digest, its snapshot image, and the rows that have changed since the last call.
 //!
-//! `consensus` keeps an applied copy on disk from these, sends snapshots to other nodes, and compares digests between them. An
-//! image whose digest differs from the recorded one is refused.
+//! `consensus` keeps an applied copy on disk from these, sends snapshots to other nodes, and compares digests
+//! between them. An image whose digest differs from the recorded one is refused.
 //!
 //! The *digest* is a hash of the whole state, equal on all nodes at one position of the log. An *image* is
 //! the state as flat data. A *row* is one entry of a table, such as a key or an order.
@@ -63,8 +63,8 @@ impl State {
         self.freeze().image()
     }
 
-    /// Returns the parts from which an image can be made on another thread. Takes as long as copying the keys, about 10 ms at
-    /// their limit. Orders, tombstones and outcomes are shared.
+    /// Returns the parts from which an image can be made on another thread. Takes as long as copying the
+    /// keys, about 10 ms at their limit. Orders, tombstones and outcomes are shared.
     pub fn freeze(&self) -> StateSnapshot {
         let image = Image {
             keys: self.keys.iter().map(|(key, entry)| (key.clone(), entry.clone())).collect(),

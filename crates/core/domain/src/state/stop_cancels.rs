@@ -1,7 +1,7 @@
 //! Keeps a position's stop from cancels that would leave it unprotected. `docs/protection.md` has the rules.
 //!
-//! A cancel can fail, and reach the exchange minutes later. So that of a bot must pass its check at every repetition, whether the
-//! bot or the cluster makes it. That of a kill switch ends with the switch.
+//! A cancel can fail, and reach the exchange minutes later. So that of a bot must pass its check at every
+//! repetition, whether the bot or the cluster makes it. That of a kill switch ends with the switch.
 //!
 //! *Cover* is the part of a position that confirmed stop-loss orders would close. The *successor* of a stop
 //! is the bot's next stop or sale. A *restored* stop was placed after the backup from which the cluster was
@@ -30,8 +30,8 @@ pub enum CancelRepetition {
 
 // First cancels.
 impl State {
-    /// Returns the reasons why a bot must keep a stop for now. Bots cancel first, and then place the next stop or the sale, so
-    /// whatever would refuse that order refuses the cancel.
+    /// Returns the reasons why a bot must keep a stop for now. Bots cancel first, and then place the next
+    /// stop or the sale, so whatever would refuse that order refuses the cancel.
     pub(super) fn reasons_to_keep_stop(&self, order: &Order, request: &CheckContext<'_>) -> Vec<Reason> {
         let Some(stop) = self.orders.get(self.orders.stop_leg_of(order)) else { return Vec::new() };
         let Some(key) = self.position_behind(stop) else { return Vec::new() };
@@ -81,8 +81,8 @@ impl State {
         if !reasons.is_empty() && self.is_needed(&key, stop) { reasons } else { Vec::new() }
     }
 
-    /// Returns the controls that would refuse the next stop as an entry, because the position is smaller than its bot believes, or
-    /// trades by hand may have made it so.
+    /// Returns the controls that would refuse the next stop as an entry, because the position is smaller than
+    /// its bot believes, or trades by hand may have made it so.
     fn reasons_against_successor(
         &self,
         key: &PositionKey,
@@ -118,7 +118,8 @@ impl State {
             .collect()
     }
 
-    /// Returns the quantity that the exits of a protected Spot position can have, if that is less than its stop would sell.
+    /// Returns the quantity that the exits of a protected Spot position can have, if that is less than its
+    /// stop would sell.
     fn sellable_below_stop(&self, stop: &Order) -> Option<Total> {
         let key = &self.heir_of(stop.position_key());
         if stop.market != Market::Spot || stop.side() != Some(Side::Sell) || !self.protects(key) {
@@ -129,7 +130,8 @@ impl State {
         (sellable < stop.open_quantity().unwrap_or_default().into()).then_some(sellable)
     }
 
-    /// Returns the message rates without room for a cancel and an order. They pass at the latest when the allowance has room again.
+    /// Returns the message rates without room for a cancel and an order. They pass at the latest when the
+    /// allowance has room again.
     fn rates_without_room(&self, intent: &Intent) -> Vec<Reason> {
         // Two messages: the cancel, and the order after it.
         let mut reasons = self.desk().check_message_rate(intent, 2, self.now);
@@ -141,7 +143,8 @@ impl State {
         reasons
     }
 
-    /// Returns whether the cancel of an order would take cover from a position. For a list, either leg stands for the stop.
+    /// Returns whether the cancel of an order would take cover from a position. For a list, either leg stands
+    /// for the stop.
     pub fn gives_needed_cover(&self, order: &Order) -> bool {
         let Some(stop) = self.orders.get(self.orders.stop_leg_of(order)) else { return false };
         self.position_behind(stop).is_some_and(|key| self.is_needed(&key, stop))
@@ -177,8 +180,8 @@ impl State {
         CancelRepetition::Deferred
     }
 
-    /// Returns whether a protected position still depends on a stop that its bot has tried to cancel. For a list, either leg stands
-    /// for the stop.
+    /// Returns whether a protected position still depends on a stop that its bot has tried to cancel. For a
+    /// list, either leg stands for the stop.
     pub fn awaits_successor(&self, order: &Order) -> bool {
         self.position_awaiting_successor(order).is_some()
     }
@@ -189,8 +192,8 @@ impl State {
         matches!(end, StopEnd::ByBot | StopEnd::NotReplaced | StopEnd::Passed).then_some(key)
     }
 
-    /// Returns the protected position that a pending cancel would leave without a stop, and who has asked for that. A mass cancel
-    /// that is in force decides by itself.
+    /// Returns the protected position that a pending cancel would leave without a stop, and who has asked for
+    /// that. A mass cancel that is in force decides by itself.
     fn position_losing_stop(&self, order: &Order) -> Option<(PositionKey, StopEnd)> {
         let watches = &self.trading.protection.watches;
         if watches.is_empty() || order.end_at_venue().is_some() || !self.has_firm_cancel(order) {
@@ -206,8 +209,8 @@ impl State {
         (!has_successor && !self.is_in_mass_cancel(stop)).then_some((key, end))
     }
 
-    /// Takes back the cancels of the stops among the open orders of a released mass cancel. The other cancels that it has sent go
-    /// on: bots have seen them as pending, and count those orders as gone.
+    /// Takes back the cancels of the stops among the open orders of a released mass cancel. The other cancels
+    /// that it has sent go on: bots have seen them as pending, and count those orders as gone.
     pub(super) fn spare_stops(&mut self, orders: impl Iterator<Item = OrderId>) {
         let is_spared = |order: &&Row| {
             let is_by_cluster = matches!(self.position_losing_stop(order), Some((_, StopEnd::ByCluster)));
@@ -220,7 +223,8 @@ impl State {
         }
     }
 
-    /// Records that an operator has canceled an order, so that the cancel is not deferred like one of the bot.
+    /// Records that an operator has canceled an order, so that the cancel is not deferred like one of the
+    /// bot.
     pub(super) fn note_forced_cancel(&mut self, order: OrderId) {
         let Some(key) = self.orders.get(order).and_then(|order| self.position_awaiting_successor(order))
         else {

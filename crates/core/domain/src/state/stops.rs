@@ -1,7 +1,8 @@
-//! Protective stops: finds the stops that cover a position, for the cancels that must leave them or say that they do not.
+//! Protective stops: finds the stops that cover a position, for the cancels that must leave them or say that
+//! they do not.
 //!
-//! A stop that stays must not sell much more than the position, so the choice is made again whenever the position shrinks. On
-//! futures the venue enforces that, so every reducing stop is a protective one.
+//! A stop that stays must not sell much more than the position, so the choice is made again whenever the
+//! position shrinks. On futures the venue enforces that, so every reducing stop is a protective one.
 //!
 //! A *list* is an OCO pair of a stop leg and a target leg. An order is *covered* if the cancel in question
 //! applies to it.
@@ -16,13 +17,15 @@ use crate::orders::table::Row;
 use crate::trading::{Market, PositionKey, Total};
 
 impl State {
-    /// Returns the oldest stops against a position that together do not exceed it, if all its other orders are canceled.
-    /// A take-profit limits no loss, so it gets only what the stop-loss orders leave. An OCO list is in it with its stop leg.
+    /// Returns the oldest stops against a position that together do not exceed it, if all its other orders
+    /// are canceled. A take-profit limits no loss, so it gets only what the stop-loss orders leave. An OCO
+    /// list is in it with its stop leg.
     pub fn protective_stops(&self, key: &PositionKey) -> BTreeSet<OrderId> {
         self.protective_stops_among(key, |_| true)
     }
 
-    /// Returns the same for a cancel that covers only some orders of the position. The others stay, and use up the position first.
+    /// Returns the same for a cancel that covers only some orders of the position. The others stay, and use
+    /// up the position first.
     pub(super) fn protective_stops_among(
         &self,
         key: &PositionKey,
@@ -37,7 +40,8 @@ impl State {
             order.position_key() == *key && !is_leaving
         });
 
-        // Many futures bots omit `reduce_only`. With `protect_positions` such a stop stays as long as it fits, as on Spot.
+        // Many futures bots omit `reduce_only`. With `protect_positions` such a stop stays as long as it
+        // fits, as on Spot.
         let is_protected = self.protects(key);
         let must_fit = |order: &&Row| order.market == Market::Spot || is_protected && !order.is_reducing();
         let (to_fit, futures): (Vec<_>, Vec<_>) = open.into_iter().partition(must_fit);
@@ -62,7 +66,8 @@ impl State {
         let protectable = self.desk().protectable(key, side);
         open.retain(|order| order.side() == Some(side));
 
-        // A list counts with its stop leg. That is the greater one until it trades, and then the venue ends the target.
+        // A list counts with its stop leg. That is the greater one until it trades, and then the venue ends
+        // the target.
         let open_ids: BTreeSet<_> = open.iter().map(|order| order.id).collect();
         open.retain(|order| {
             let stop_leg = self.orders.stop_leg_of(order);
@@ -83,7 +88,8 @@ impl State {
             let is_by_hand = order.is_external() && order.restored_id().is_none();
             let Some(exposure) = order.exposure().filter(|_| !is_by_hand) else { continue };
 
-            // A stop that is being moved counts once, and both its orders stay: either may be the one at the venue.
+            // A stop that is being moved counts once, and both its orders stay: either may be the one at the
+            // venue.
             let counted: &mut Total =
                 by_alternatives.entry(order.first_alternative().unwrap_or(order.id)).or_default();
             let added = Total::from(exposure.remaining).minus(*counted).max(Total::ZERO);
@@ -91,7 +97,8 @@ impl State {
             if is_covered(order) {
                 let fits = protectable > Total::ZERO && committed.plus(added) <= protectable;
 
-                // A position that has shrunk keeps its only stop, as long as that would leave it nearer to zero.
+                // A position that has shrunk keeps its only stop, as long as that would leave it nearer to
+                // zero.
                 let is_only_stop = order.is_stop_loss() && committed.is_zero() && self.protects(key);
                 let is_better_than_none = is_only_stop && added < protectable.plus(protectable);
                 if !order.is_stop() || !(fits || is_better_than_none) {

@@ -1,7 +1,8 @@
 //! Stray reports: what bots have said about orders of gateway accounts that they did not send.
 //!
-//! Up to feature level 5 the log took such reports, and counted their fills. They give way to the venue: when it has closed the
-//! order, or when an operator resolves it. Each order changes under a serial of its own, so that watches see the correction.
+//! Up to feature level 5 the log took such reports, and counted their fills. They give way to the venue: when
+//! it has closed the order, or when an operator resolves it. Each order changes under a serial of its own, so
+//! that watches see the correction.
 
 use super::State;
 use crate::Serial;
@@ -31,7 +32,8 @@ impl State {
         }
     }
 
-    /// Corrects the orders that were closed before the feature level was raised. No further report will come for them.
+    /// Corrects the orders that were closed before the feature level was raised. No further report will come
+    /// for them.
     pub(super) fn correct_closed_orders(&mut self) {
         let closed = self.orders_with_stray_reports().filter(|order| order.end_at_venue().is_some());
         for mut order in closed.cloned().collect::<Vec<_>>() {

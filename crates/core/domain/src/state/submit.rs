@@ -1,6 +1,7 @@
 //! Applies the submission of an order, or of an OCO list: authorises it, holds it, denies it or refuses it.
 //!
-//! A submission has one *leg*, or two. They must never part: all get the same handling, and the answer names the first.
+//! A submission has one *leg*, or two. They must never part: all get the same handling, and the answer names
+//! the first.
 //!
 //! A *held* order is recorded, and a retry under its key can still authorise it. A *denied* order is recorded
 //! in the history, and a *refused* one nowhere. An OCO list has a stop leg and a target leg, in that order.
@@ -55,7 +56,8 @@ impl State {
         self.submit(at, oco.legs().into(), &oco.stop)
     }
 
-    /// Returns the reasons against an order if it were submitted now. Its key is not looked up, and nothing is recorded.
+    /// Returns the reasons against an order if it were submitted now. Its key is not looked up, and nothing
+    /// is recorded.
     pub fn reasons_against(
         &self,
         intent: Intent,
@@ -101,7 +103,8 @@ impl State {
         Ok(Answer::Order(Box::new(answer)))
     }
 
-    /// Gives an order by amount its quantity, and adds `reduce_only` to a futures exit that would be refused for the lack of it.
+    /// Gives an order by amount its quantity, and adds `reduce_only` to a futures exit that would be refused
+    /// for the lack of it.
     fn prepared(&self, present: TermAndTime, mut submission: Submission) -> Submission {
         let wall_ms = submission.wall_ms;
         submission.legs = submission.legs.into_iter().map(|leg| self.desk().sized(leg, wall_ms)).collect();
@@ -194,7 +197,8 @@ impl State {
         }
     }
 
-    /// Makes an order of each leg, each under a serial of its own, and passes it to `record`. Returns the result for the first.
+    /// Makes an order of each leg, each under a serial of its own, and passes it to `record`. Returns the
+    /// result for the first.
     fn record_legs<T>(&mut self, submission: Submission, mut record: impl FnMut(&mut Self, Order) -> T) -> T {
         let oco = (submission.legs.len() > 1).then_some(Oco { stop: OrderId(self.serial) });
 
@@ -253,7 +257,8 @@ impl State {
         // The checks that follow that of the desk: displaced stops, the bot's state, and the agreement of the
         // nodes.
         let check_beyond_desk = |leg: &Intent, mut checked: Checked| {
-            // Whatever keeps a stop from its bot's cancel also keeps it from this one, although a waiver may let the order pass.
+            // Whatever keeps a stop from its bot's cancel also keeps it from this one, although a waiver may
+            // let the order pass.
             if *displaces_stops && checked.is_ok() {
                 let obstacles =
                     self.desk().obstacles_to_exit(&PositionKey::of(leg), Some(&leg.trader), &request);

@@ -1,9 +1,11 @@
-//! Applies commands on the trading records: configuration, kill switches, trading modes, circuit breakers, ledgers and prices.
+//! Applies commands on the trading records: configuration, kill switches, trading modes, circuit breakers,
+//! ledgers and prices.
 //!
-//! A rejected command changes none of them. Every change by a person, and every change of a breaker, is written to the audit.
+//! A rejected command changes none of them. Every change by a person, and every change of a breaker, is
+//! written to the audit.
 //!
-//! `State::apply` calls it for each `Action::Trading`, which the API or the elected node proposes. The answer contains the cause
-//! of a rejection, which the operator gets as an error.
+//! `State::apply` calls it for each `Action::Trading`, which the API or the elected node proposes. The answer
+//! contains the cause of a rejection, which the operator gets as an error.
 //!
 //! A *subject* is the scope of a kill switch or a mode. The answer `Stale` means that the command was made
 //! for a state that has changed since, and `Unknown` that it names nothing that is configured.
@@ -168,7 +170,8 @@ impl State {
         Ok(TradingAnswer::Configured { changes: changes.len() as u64, revision })
     }
 
-    /// Carries the day, the positions and the leases over to a new configuration, so that it resets and strands nothing.
+    /// Carries the day, the positions and the leases over to a new configuration, so that it resets and
+    /// strands nothing.
     fn carry_over(&mut self, before: &Configuration, wall_ms: i64) {
         self.trading.renumber_day(before, wall_ms);
         self.trading.keep_former_bases(before, self.exposures.positions());
@@ -266,7 +269,8 @@ impl State {
             return Ok(TradingAnswer::Unknown);
         }
 
-        // Checked here, because an edge does not know the current mode. A mode that allows less needs no reason.
+        // Checked here, because an edge does not know the current mode. A mode that allows less needs no
+        // reason.
         if mode < present_mode && audit.reason.trim().is_empty() {
             return Ok(TradingAnswer::Unexplained);
         }

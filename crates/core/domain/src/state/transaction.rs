@@ -1,8 +1,9 @@
 //! Applies a transaction: several actions as one command, if all its guards hold.
 //!
-//! `State::apply` calls it for transactions and scripts of Redis clients, and for batches of orders and reports from the API. If
-//! a guard fails, the answer is a conflict, and nothing is done. A transaction beyond a limit is refused before its first action
-//! runs. After that, a refused action does not undo the others.
+//! `State::apply` calls it for transactions and scripts of Redis clients, and for batches of orders and
+//! reports from the API. If a guard fails, the answer is a conflict, and nothing is done. A transaction
+//! beyond a limit is refused before its first action runs. After that, a refused action does not undo the
+//! others.
 //!
 //! A *guard* holds if a key that the client has read is unchanged, like `WATCH` in Redis.
 
@@ -16,8 +17,8 @@ use crate::limits::{
 use crate::{Action, Answer, Entry, Guard, Key, Position, Refusal, level};
 
 impl State {
-    /// Runs all actions, or none. Every fault of the transaction itself is found before the first action runs; after that, an
-    /// action may still be refused by itself, and its answer says so.
+    /// Runs all actions, or none. Every fault of the transaction itself is found before the first action
+    /// runs; after that, an action may still be refused by itself, and its answer says so.
     pub(super) fn transaction(
         &mut self,
         at: Position,
@@ -52,15 +53,17 @@ impl State {
             return Err(Refusal::Full);
         }
 
-        // A script's client gets the replies of a scratch copy, which is never full. So no action may be refused for room now.
+        // A script's client gets the replies of a scratch copy, which is never full. So no action may be
+        // refused for room now.
         self.keys.is_room_reserved = self.level >= level::TRANSACTIONS_RESERVE_ROOM;
         let answers = actions.into_iter().map(|action| self.run_next(at, action)).collect();
         self.keys.is_room_reserved = false;
         Ok(Answer::All(answers))
     }
 
-    /// Returns an upper bound of what the answers count for. An answer with a value counts for the longest value that its key has
-    /// or gets. All answers with removed elements count together for no more than the key has and gets.
+    /// Returns an upper bound of what the answers count for. An answer with a value counts for the longest
+    /// value that its key has or gets. All answers with removed elements count together for no more than the
+    /// key has and gets.
     fn answer_bytes_max(&self, actions: &[Action]) -> usize {
         let mut longest: BTreeMap<&Key, usize> = BTreeMap::new();
         let present = |key: &Key| self.keys.get(key).map_or(0, |entry| entry.value.bytes());
@@ -89,8 +92,9 @@ impl State {
         sum.saturating_add(self.popped_bytes_max(actions))
     }
 
-    /// Returns an upper bound of what popped elements count for. A pop returns at most its number of the longest elements, and
-    /// all pops of a key together return no more than the key has and gets: a popped element is gone.
+    /// Returns an upper bound of what popped elements count for. A pop returns at most its number of the
+    /// longest elements, and all pops of a key together return no more than the key has and gets: a popped
+    /// element is gone.
     fn popped_bytes_max(&self, actions: &[Action]) -> usize {
         let mut available: BTreeMap<&Key, Elements> = BTreeMap::new();
         let mut requested: BTreeMap<&Key, usize> = BTreeMap::new();

@@ -1,4 +1,5 @@
-//! Keeps the [`Watch`] of each position up to date: which stop has ended and how, and whether its exits keep failing.
+//! Keeps the [`Watch`] of each position up to date: which stop has ended and how, and whether its exits keep
+//! failing.
 //!
 //! A watch must never outlive its position, or its problems would return with the next one.
 //!
@@ -31,7 +32,8 @@ impl State {
         let end = order.end_at_venue();
         let is_unfilled = end.is_some_and(|end| end != Status::Filled);
         if is_unfilled && order.venue.is_alive() {
-            // A cancel by an operator or by the cluster was recorded when it was authorised. A stop can expire while one is pending.
+            // A cancel by an operator or by the cluster was recorded when it was authorised. A stop can
+            // expire while one is pending.
             let is_by_cancel = end == Some(Status::Canceled) && !order.cancels.is_empty();
             self.note_ended_order(order, if is_by_cancel { StopEnd::ByBot } else { StopEnd::AtExchange });
         }
@@ -54,7 +56,8 @@ impl State {
 
     /// Records that the cluster has refused an order.
     pub(super) fn watch_refusal(&mut self, intent: &Intent, overlap: Overlap, reasons: &[Reason]) {
-        // The exits of a fenced bot must fail. Its lease can still have expired between its cancel and its next stop.
+        // The exits of a fenced bot must fail. Its lease can still have expired between its cancel and its
+        // next stop.
         let has_lease = |reason: &&Reason| {
             !matches!(reason, Reason::LeaseFree | Reason::Fenced { .. } | Reason::WrongLease { .. })
         };
@@ -65,7 +68,8 @@ impl State {
         self.note_failure(intent, overlap.added_quantity(intent.quantity.into()), name.map(Text::new));
     }
 
-    /// Records that an order has ended unfilled, or is being canceled. It can be a stop, or the exit for which a bot gave one up.
+    /// Records that an order has ended unfilled, or is being canceled. It can be a stop, or the exit for
+    /// which a bot gave one up.
     pub(super) fn note_ended_order(&mut self, order: &Order, end: StopEnd) {
         if order.is_stop_loss() {
             self.note_ended_stop(order, end);
@@ -116,8 +120,8 @@ impl State {
         (key.holder != Holder::ByHand && self.is_closed_by(&key, stop.side()?)).then_some(key)
     }
 
-    /// Records that an order has failed, if it is against its position. `added` is the part of its quantity that the open orders do
-    /// not contain. Without a `cause` it does not count as a failed exit.
+    /// Records that an order has failed, if it is against its position. `added` is the part of its quantity
+    /// that the open orders do not contain. Without a `cause` it does not count as a failed exit.
     fn note_failure(&mut self, intent: &Intent, added: Total, cause: Option<Text>) {
         self.note_not_replaced(intent);
 
@@ -154,8 +158,8 @@ impl State {
         }
     }
 
-    /// Records that the bots under these leases have ended. One that had canceled its stop will not place the next, and its
-    /// successor may not know that it must.
+    /// Records that the bots under these leases have ended. One that had canceled its stop will not place the
+    /// next, and its successor may not know that it must.
     pub(super) fn note_ended_bots(&mut self, leases: &BTreeSet<Key>) {
         let is_affected = |key: &&PositionKey| {
             self.strategy_of(key).is_some_and(|strategy| leases.contains(&strategy.lease.key()))
@@ -268,7 +272,8 @@ impl State {
         self.strategy_of(key).is_some_and(|strategy| strategy.stop_required)
     }
 
-    /// Changes the watch of a position. One that is empty afterwards is dropped, and so is that of a closed position.
+    /// Changes the watch of a position. One that is empty afterwards is dropped, and so is that of a closed
+    /// position.
     pub(super) fn change_watch(&mut self, key: &PositionKey, change: impl FnOnce(&mut Watch)) {
         let side = self.desk().closing_side(key);
         let is_open = self.is_under_protection(&key.account) && self.is_closed_by(key, side);
@@ -285,7 +290,8 @@ impl State {
     }
 }
 
-/// Returns why an authorised order has done nothing for its position, or may have; `None` if it has not failed.
+/// Returns why an authorised order has done nothing for its position, or may have; `None` if it has not
+/// failed.
 fn failure_of(order: &Order, intent: &Intent, end: Option<Status>) -> Option<Text> {
     let evidence = &order.venue;
     if evidence.is_alive() {
@@ -301,7 +307,8 @@ fn failure_of(order: &Order, intent: &Intent, end: Option<Status>) -> Option<Tex
     Some(Text::new(words.unwrap_or(status.as_str()).trim()))
 }
 
-/// Returns whether the exchange has just taken an order. A market order can still expire, so only its fill counts.
+/// Returns whether the exchange has just taken an order. A market order can still expire, so only its fill
+/// counts.
 fn has_succeeded(before: &Order, order: &Order, intent: &Intent) -> bool {
     match intent.order_type {
         OrderType::Market => order.end_at_venue() == Some(Status::Filled),

@@ -1,7 +1,8 @@
 //! An account at a venue: who sends its orders, the lease of its strategies, and its limits.
 //!
-//! The cluster sends the orders of a *gateway* account. Bots send those of a *direct* account themselves, once they are authorised.
-//! An invalid account is never stored: it is rejected together with its whole configuration.
+//! The cluster sends the orders of a *gateway* account. Bots send those of a *direct* account themselves,
+//! once they are authorised. An invalid account is never stored: it is rejected together with its whole
+//! configuration.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +48,8 @@ pub enum AccountMode {
     Direct,
 }
 
-/// Effect on the account's trading of a finding: a lasting difference between a balance in the log and at the venue.
+/// Effect on the account's trading of a finding: a lasting difference between a balance in the log and at the
+/// venue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum OnDifference {
     #[default]
@@ -69,8 +71,8 @@ words! {
 }
 
 impl AccountMode {
-    /// Returns whether an account of this mode must be reconciled if its configuration leaves that open. Only the cluster can
-    /// compare what the cluster sends; only bots know what they sent.
+    /// Returns whether an account of this mode must be reconciled if its configuration leaves that open. Only
+    /// the cluster can compare what the cluster sends; only bots know what they sent.
     pub fn reconciliation_default(self) -> bool {
         self == Self::Gateway
     }

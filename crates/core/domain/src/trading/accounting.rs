@@ -1,12 +1,13 @@
-//! Accounting: counts each fill into positions, profits and balances, values positions at the market, and applies the adjustments
-//! of operators.
+//! Accounting: counts each fill into positions, profits and balances, values positions at the market, and
+//! applies the adjustments of operators.
 //!
-//! A position belongs to one holder in one symbol of an account: a strategy, the trades by hand, or the restored orders. Its
-//! quantity is in the counters; its cost, fees and price are its [`PositionSums`]. Coins that are in no position are the account's
-//! *holdings*. A sale by hand is *covered* as far as the holdings had the coins, and then neither gains nor loses with the market.
+//! A position belongs to one holder in one symbol of an account: a strategy, the trades by hand, or the
+//! restored orders. Its quantity is in the counters; its cost, fees and price are its [`PositionSums`]. Coins
+//! that are in no position are the account's *holdings*. A sale by hand is *covered* as far as the holdings
+//! had the coins, and then neither gains nor loses with the market.
 //!
-//! A fill must never count twice, and an adjustment must never change a balance or the profit of the day. Below feature level 5
-//! a fill changes only the counters.
+//! A fill must never count twice, and an adjustment must never change a balance or the profit of the day.
+//! Below feature level 5 a fill changes only the counters.
 //!
 //! The *feature level* is the version of the rules that all nodes apply. A *third asset* is neither the base
 //! nor the quote asset of a symbol. *Old fees* are fees in the base asset that earlier sales have taken from
@@ -49,7 +50,8 @@ impl Trading {
 
     /// Counts an execution into the cost and the fees of its position, and into the profit of the day.
     ///
-    /// Must run before the counters and the balances have the change: it reads the position and the holdings from before it.
+    /// Must run before the counters and the balances have the change: it reads the position and the holdings
+    /// from before it.
     fn count_profit(&mut self, change: &ExecutionChange, level: FeatureLevel) {
         let Execution { key, price, .. } = &change.execution;
         let covered_after = self.covered_quantity(key, change.bought(), level);
@@ -70,16 +72,17 @@ impl Trading {
             sums.add_fee(asset, fee);
         }
 
-        // Covered coins are carried at the position's price, so that their sale is neither a profit nor a loss.
+        // Covered coins are carried at the position's price, so that their sale is neither a profit nor a
+        // loss.
         sums.cost = sums.cost.plus(newly_covered.times(*price)).minus(newly_covered.times(sums.price));
 
         // A symbol outside the desk has no known quote asset, and so no profit.
         let Some((instrument, profit_before)) = instrument.zip(profit_before) else { return };
         let profit_after = sums.profit(quantity.plus(change.bought()), instrument);
 
-        // A fee in a third asset is pending until that asset has a price, and then counts for the day. A rebate is left out:
-        // the fill does not bound its worth, and it would lower the loss of the day. The limit on the assets of a position's
-        // fees also bounds the pending ones.
+        // A fee in a third asset is pending until that asset has a price, and then counts for the day. A
+        // rebate is left out: the fill does not bound its worth, and it would lower the loss of the day. The
+        // limit on the assets of a position's fees also bounds the pending ones.
         if let Some((asset, fee)) = change.fee()
             && level >= level::RISK_RULES
             && !change.is_rebate()
@@ -108,7 +111,8 @@ impl Trading {
         let PositionKey { account, symbol, .. } = &change.execution.key;
         let Some(balances) = self.balances.get_mut(account) else { return };
 
-        // The assets of a symbol outside the desk are unknown, so its trades show up as differences from the venue's balances.
+        // The assets of a symbol outside the desk are unknown, so its trades show up as differences from the
+        // venue's balances.
         let Some(instrument) = self.configuration.instrument_of(account, symbol) else { return };
 
         for (asset, amount) in change.flows(instrument) {
@@ -118,7 +122,8 @@ impl Trading {
             balances.change(asset, |balance| balance.fees = balance.fees.plus(fee));
         }
 
-        // The count saturates: a fill from before this level, or from before the opening, is taken back without having counted.
+        // The count saturates: a fill from before this level, or from before the opening, is taken back
+        // without having counted.
         if level >= level::QUOTE_QUANTITIES && change.is_unrounded() {
             let step = if change.is_undone { -1 } else { 1 };
             balances.change(&instrument.quote, |balance| {
@@ -127,8 +132,9 @@ impl Trading {
         }
     }
 
-    /// Values the positions in symbols of a venue, each at the market price of its account, and counts the change into the profit
-    /// of the day. A position without a market price is valued at the price that `fallback` returns for it.
+    /// Values the positions in symbols of a venue, each at the market price of its account, and counts the
+    /// change into the profit of the day. A position without a market price is valued at the price that
+    /// `fallback` returns for it.
     pub(crate) fn revalue<'a>(
         &mut self,
         venue: &VenueId,
@@ -158,11 +164,13 @@ impl Trading {
             }
         }
 
-        // The day's low is taken only now: the loss of one strategy or symbol may be the gain of another under the same limit.
+        // The day's low is taken only now: the loss of one strategy or symbol may be the gain of another
+        // under the same limit.
         self.profits.keep_lowest(day_keys);
     }
 
-    /// Returns the positions in a symbol of an account. A closed one has only sums, and one without a price only a quantity.
+    /// Returns the positions in a symbol of an account. A closed one has only sums, and one without a price
+    /// only a quantity.
     fn position_keys_in(&self, account: &AccountId, symbol: &Symbol) -> BTreeSet<PositionKey> {
         let with_quantity =
             PositionKey::rows_in(&self.counters.positions, account, symbol).map(|(key, _)| key);
@@ -191,8 +199,8 @@ impl Trading {
         sums.profit(quantity, instrument).minus(before)
     }
 
-    /// Moves a quantity from the holdings or from unassigned trades to a strategy or to the holdings, together with its cost. The
-    /// profit of the day stays as it is.
+    /// Moves a quantity from the holdings or from unassigned trades to a strategy or to the holdings,
+    /// together with its cost. The profit of the day stays as it is.
     pub(crate) fn adjust(&mut self, adjustment: &Adjustment, market_price: Option<Decimal>) {
         let Adjustment { quantity, price, .. } = adjustment;
         let quantity = Total::from(*quantity);
@@ -201,7 +209,8 @@ impl Trading {
         let source = adjustment.source();
         let target = adjustment.target();
 
-        // Without a market price, the price at which the source or else the target was last valued takes its place.
+        // Without a market price, the price at which the source or else the target was last valued takes its
+        // place.
         let market_price =
             market_price.or_else(|| source.iter().chain(&target).find_map(|key| self.valued_at(key)));
         let unit_cost = price.or(market_price);
@@ -222,7 +231,8 @@ impl Trading {
         unit_cost: Option<Decimal>,
         market_price: Option<Decimal>,
     ) {
-        // Without any price only the quantity moves. A position that has no sums gets its cost from its first price.
+        // Without any price only the quantity moves. A position that has no sums gets its cost from its first
+        // price.
         if let Some(unit_cost) = unit_cost {
             let sums = self.sums_to_adjust(&key, unit_cost, market_price);
             sums.cost = sums.cost.plus(change.times(unit_cost));
@@ -236,7 +246,8 @@ impl Trading {
         price.is_positive().then_some(price)
     }
 
-    /// Returns the sums of a position, and creates them if it has none. Must run before the counters have the adjustment.
+    /// Returns the sums of a position, and creates them if it has none. Must run before the counters have the
+    /// adjustment.
     fn sums_to_adjust(
         &mut self,
         key: &PositionKey,
@@ -290,8 +301,8 @@ impl Trading {
         }
     }
 
-    /// Remembers the base assets of the positions that a new configuration no longer describes. `open` are the positions that
-    /// have open orders.
+    /// Remembers the base assets of the positions that a new configuration no longer describes. `open` are
+    /// the positions that have open orders.
     pub(crate) fn keep_former_bases<'a>(
         &mut self,
         before: &Configuration,
@@ -312,7 +323,8 @@ impl Trading {
         self.profits.former_bases = bases;
     }
 
-    /// Moves the fills that were booked under a wrong name of an asset to the name that a new configuration gives it.
+    /// Moves the fills that were booked under a wrong name of an asset to the name that a new configuration
+    /// gives it.
     pub(crate) fn correct_asset_names(&mut self, before: &Configuration) {
         for (account, balances) in &mut self.balances {
             let Some(old_venue) = before.venue_of(account) else { continue };

@@ -10,12 +10,14 @@ use crate::trading::switch::SwitchResult;
 /// Answer to a command on the trading records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TradingAnswer {
-    /// The configuration was replaced. `changes` is the number of lines of the difference, `revision` is the current revision.
+    /// The configuration was replaced. `changes` is the number of lines of the difference, `revision` is the
+    /// current revision.
     Configured {
         changes: u64,
         revision: Revision,
     },
-    /// Nothing was set. `problems` are the first problems, at most [`PROBLEMS_MAX`](crate::limits::PROBLEMS_MAX).
+    /// Nothing was set. `problems` are the first problems, at most
+    /// [`PROBLEMS_MAX`](crate::limits::PROBLEMS_MAX).
     Misconfigured {
         problems: Vec<Problem>,
     },

@@ -1,7 +1,9 @@
-//! Balances of an account: what the log expects of each asset, what the venue has shown, and each *finding* where they differ.
+//! Balances of an account: what the log expects of each asset, what the venue has shown, and each *finding*
+//! where they differ.
 //!
-//! For each asset: opening + fills − fees + transfers + adjustments = the venue's balance. Fills and fees count as they are
-//! logged. The elected node records the rest, and an operator accepts findings, which makes them adjustments.
+//! For each asset: opening + fills − fees + transfers + adjustments = the venue's balance. Fills and fees
+//! count as they are logged. The elected node records the rest, and an operator accepts findings, which makes
+//! them adjustments.
 //!
 //! An account never keeps more than [`BALANCE_ASSETS_MAX`] assets: a further one is left out.
 //!
@@ -17,9 +19,11 @@ use crate::{Asset, Decimal, Serial};
 /// Balances of one account, with its findings and its latest transfers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Balances {
-    /// Venue's time of the opening balances, in milliseconds since 1970. A symbol without a cursor is read from here.
+    /// Venue's time of the opening balances, in milliseconds since 1970. A symbol without a cursor is read
+    /// from here.
     pub opened_ms: i64,
-    /// Whether the account was trading when they were read. Until they are confirmed, a difference corrects them.
+    /// Whether the account was trading when they were read. Until they are confirmed, a difference corrects
+    /// them.
     pub is_provisional: bool,
     /// An asset without a row is zero.
     pub assets: BTreeMap<Asset, Balance>,
@@ -62,7 +66,8 @@ pub struct Difference {
     pub since_ms: i64,
 }
 
-/// Deposit, or withdrawal if the amount is negative. Venues give it no id: equal transfers in one millisecond count once.
+/// Deposit, or withdrawal if the amount is negative. Venues give it no id: equal transfers in one millisecond
+/// count once.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Transfer {
     pub venue_ms: i64,
@@ -127,8 +132,8 @@ impl Balances {
         }
     }
 
-    /// Moves the fills of an asset to another name, if they are all that the asset has. An asset that the venue has shown exists
-    /// there, so its own fills cannot be separated from those under the wrong name.
+    /// Moves the fills of an asset to another name, if they are all that the asset has. An asset that the
+    /// venue has shown exists there, so its own fills cannot be separated from those under the wrong name.
     pub(crate) fn rename(&mut self, wrong: &Asset, right: &Asset) {
         let Balance { fills, unrounded_fills, .. } = self.of(wrong);
         let only_fills = Balance { fills, unrounded_fills, ..Balance::default() };
@@ -186,7 +191,8 @@ impl Balances {
     fn record_transfer(&mut self, transfer: Transfer) {
         let Transfer { venue_ms, asset, amount } = transfer.clone();
 
-        // A transfer counts once: one from before the opening is in the opening balances, and a listed one is in the sum.
+        // A transfer counts once: one from before the opening is in the opening balances, and a listed one is
+        // in the sum.
         if venue_ms >= self.opened_ms && self.transfers.insert(transfer) {
             self.change(&asset, |balance| balance.transfers = balance.transfers.plus(amount));
         }
@@ -197,7 +203,8 @@ impl Balances {
         }
     }
 
-    /// Ends a finding, and books its amount as an adjustment. Returns it; `None` if the account has none with this id.
+    /// Ends a finding, and books its amount as an adjustment. Returns it; `None` if the account has none with
+    /// this id.
     pub(crate) fn accept(&mut self, id: Serial) -> Option<(Asset, Finding)> {
         let (asset, finding) = self.findings.extract_if(.., |_, finding| finding.id == id).next()?;
 

@@ -1,4 +1,5 @@
-//! Rules for exits of the feature levels up to 5. An *exit* is an order that makes its strategy's position smaller.
+//! Rules for exits of the feature levels up to 5. An *exit* is an order that makes its strategy's position
+//! smaller.
 //!
 //! Old logs and unfinished upgrades must be applied by these rules, so they never change.
 //!
@@ -13,8 +14,8 @@ use crate::trading::scope::{Holder, PositionKey};
 use crate::trading::total::Total;
 
 impl DeskView<'_> {
-    /// Returns the quantity that exits can have together: the position before all fees that were ever paid, less unassigned
-    /// trades against it.
+    /// Returns the quantity that exits can have together: the position before all fees that were ever paid,
+    /// less unassigned trades against it.
     pub(super) fn closable_before_level_6(&self, key: &PositionKey, side: Side) -> Total {
         // This side does not close the position, or there is none.
         if closed_by(side, self.trading.quantity(key)) <= Total::ZERO {
@@ -32,8 +33,8 @@ impl DeskView<'_> {
         position
     }
 
-    /// Returns the greater of a position before and after its fees, as seen from the side that would close it. A position that is
-    /// zero after fees is closed, and counts as zero.
+    /// Returns the greater of a position before and after its fees, as seen from the side that would close
+    /// it. A position that is zero after fees is closed, and counts as zero.
     fn position_before_fees(&self, key: &PositionKey, side: Side) -> Total {
         let after_fees = closed_by(side, self.trading.quantity(key));
         if after_fees.is_zero() {

@@ -1,6 +1,7 @@
 //! Trading blocks: why a gateway account, or one symbol of it, takes no new orders.
 //!
-//! A block must never hold back a cancel. A *take-over* is the reconciliation of an account by a newly elected leader.
+//! A block must never hold back a cancel. A *take-over* is the reconciliation of an account by a newly
+//! elected leader.
 //!
 //! A fault stops the smallest thing that it concerns:
 //!
@@ -190,7 +191,8 @@ impl TradingBlocks {
         self.account.is_none() && self.symbols.is_empty()
     }
 
-    /// Sets or removes the block of a symbol, or without one that of the account. Returns whether it has changed.
+    /// Sets or removes the block of a symbol, or without one that of the account. Returns whether it has
+    /// changed.
     pub fn set(&mut self, symbol: Option<Symbol>, block: Option<TradingBlock>) -> bool {
         let before = match (symbol, block.clone()) {
             (None, block) => std::mem::replace(&mut self.account, block),

@@ -1,5 +1,5 @@
-//! Records about the bots behind the leases: how their grants have ended, and which orders their successors would not know.
-//! They are empty below feature level 7.
+//! Records about the bots behind the leases: how their grants have ended, and which orders their successors
+//! would not know. They are empty below feature level 7.
 //!
 //! A *grant* is the time for which one bot holds a lease under one fencing token. It *fails* if it ends other
 //! than by an orderly release. A *crash loop* is a series of failed grants in a short time. A bot's *state

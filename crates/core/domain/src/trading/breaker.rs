@@ -9,11 +9,13 @@
 //!    └──418──▶ banned ──pause over, probe answered──▶ half-open
 //! ```
 //!
-//! Example: five failed orders in a row open it for about 30 s. If the venue then answers a probe, three trial orders pass; once
-//! all three are answered, the breaker closes. If one fails, it opens for 60 s, then 120 s, at most 300 s.
+//! Example: five failed orders in a row open it for about 30 s. If the venue then answers a probe, three
+//! trial orders pass; once all three are answered, the breaker closes. If one fails, it opens for 60 s, then
+//! 120 s, at most 300 s.
 //!
-//! The log holds the phase, so that it survives a change of leadership. Only the elected node counts the answers that lead to it,
-//! in [`venue_failures`]. Cancels pass in every phase except a ban, during which nothing is sent.
+//! The log holds the phase, so that it survives a change of leadership. Only the elected node counts the
+//! answers that lead to it, in [`venue_failures`]. Cancels pass in every phase except a ban, during which
+//! nothing is sent.
 //!
 //! A *probe* is a request that only tests whether the venue answers. The *elected node* is the Raft leader.
 
@@ -116,7 +118,8 @@ impl Breaker {
         matches!(self.phase, Phase::Open | Phase::Banned) && now >= self.until && !self.is_outage()
     }
 
-    /// Returns whether the breaker is open because cancels or queries fail. The venue may still answer probes, as in maintenance.
+    /// Returns whether the breaker is open because cancels or queries fail. The venue may still answer
+    /// probes, as in maintenance.
     pub fn is_outage(&self) -> bool {
         // An opening by failed orders sets `openings` to at least one.
         self.phase == Phase::Open && self.openings == 0 && !self.is_unreachable()
@@ -128,7 +131,8 @@ impl Breaker {
         self.phase == Phase::Open && self.until == self.since
     }
 
-    /// Returns how long a client should wait before it retries a rejected order; `None` if only a person can end the phase.
+    /// Returns how long a client should wait before it retries a rejected order; `None` if only a person can
+    /// end the phase.
     pub fn retry_after_ms(&self, now: LogTime) -> Option<u64> {
         if self.phase == Phase::Unauthorized {
             return None;

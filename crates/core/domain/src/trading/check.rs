@@ -1,10 +1,12 @@
 //! Pre-trade check: decides whether an order may be sent, and returns every reason against it at once.
 //!
-//! It classifies the order as an entry, an exit or a protective stop, and then asks each [`Control`] that applies to this class.
-//! A bot's cancel needs the lease, and here only the mode `halted` refuses it. Cancels by an operator or by the cluster itself are not
-//! checked: the orders of a halted desk can still be canceled.
+//! It classifies the order as an entry, an exit or a protective stop, and then asks each [`Control`] that
+//! applies to this class. A bot's cancel needs the lease, and here only the mode `halted` refuses it. Cancels
+//! by an operator or by the cluster itself are not checked: the orders of a halted desk can still be
+//! canceled.
 //!
-//! The check must never change the state. The order of its reasons is replicated state, so the steps must keep their order.
+//! The check must never change the state. The order of its reasons is replicated state, so the steps must
+//! keep their order.
 //!
 //! An *exit* makes its strategy's position smaller, a *protective stop* is an exit that waits for a stop
 //! price, and any other order is an *entry*. An *intent* is an order as its bot requested it. The *feature
@@ -37,8 +39,8 @@ use request::ConfiguredRecords;
 pub use request::{CheckContext, CheckedCancel, Overlap, Waivers};
 pub use usage::Usage;
 
-/// Valuation of an order that may be sent, which must be kept with it, or every reason against the order. The valuation is `None`
-/// if there is no price and no limit needs one.
+/// Valuation of an order that may be sent, which must be kept with it, or every reason against the order. The
+/// valuation is `None` if there is no price and no limit needs one.
 pub type Checked = Result<Option<Valuation>, Vec<Reason>>;
 
 impl DeskView<'_> {
@@ -91,22 +93,23 @@ impl DeskView<'_> {
         self.check_order(amended, Overlap::Amendment { quantity, notional }, request)
     }
 
-    /// Returns the reasons against an order that closes a position for a kill switch. An operator has asked for it, so no lease,
-    /// switch, mode or limit holds it back. Only the state of the exchange does.
+    /// Returns the reasons against an order that closes a position for a kill switch. An operator has asked
+    /// for it, so no lease, switch, mode or limit holds it back. Only the state of the exchange does.
     pub(crate) fn close(&self, intent: &Intent, request: &CheckContext<'_>) -> Vec<Reason> {
         let Some(account) = self.trading.configuration.account(&intent.account) else {
             return vec![Reason::Unknown(Field::Account)];
         };
 
-        // A breaker that failed requests have opened holds back only a sale on Spot. The position's stop must be canceled
-        // before that sale, and would be gone if the sale then failed.
+        // A breaker that failed requests have opened holds back only a sale on Spot. The position's stop must
+        // be canceled before that sale, and would be gone if the sale then failed.
         let passes_failed_breaker = self.level >= level::PROTECTION
             && (account.market() == Market::Linear || intent.order_type.has_stop());
         let waivers = Waivers { failed_breaker: passes_failed_breaker, ..Waivers::default() };
         let mut objections = Objections::against(Class::Exit, waivers);
         objections.add_faults(check_account_mode(Some(account), request));
 
-        // These orders do not wait for the trial orders of a half-open breaker: after a change of leader that could take a minute.
+        // These orders do not wait for the trial orders of a half-open breaker: after a change of leader that
+        // could take a minute.
         let breaker_stops = |breaker: &Breaker| breaker.stops_authorized(request.now);
         self.check_venue(account, &intent.symbol, request, breaker_stops, &mut objections);
 
@@ -116,8 +119,8 @@ impl DeskView<'_> {
         objections.reasons
     }
 
-    /// Returns the reasons against an order that have come up since it was authorised: a lost lease, a changed account mode, or a
-    /// stop of trading. Limits are not checked again.
+    /// Returns the reasons against an order that have come up since it was authorised: a lost lease, a
+    /// changed account mode, or a stop of trading. Limits are not checked again.
     pub fn send(&self, intent: &Intent, request: &CheckContext<'_>) -> Vec<Reason> {
         let (records, _) = self.records(intent);
 
@@ -132,7 +135,8 @@ impl DeskView<'_> {
         objections.reasons
     }
 
-    /// Checks a cancel. Returns every reason against it. Does not check whether the order's status allows a cancel.
+    /// Checks a cancel. Returns every reason against it. Does not check whether the order's status allows a
+    /// cancel.
     pub fn cancel(&self, cancel: &CheckedCancel<'_>, request: &CheckContext<'_>) -> Result<(), Vec<Reason>> {
         let mut reasons = self.check_cancel(cancel, request);
 
@@ -144,8 +148,9 @@ impl DeskView<'_> {
         if reasons.is_empty() { Ok(()) } else { Err(reasons) }
     }
 
-    /// Returns the reasons against the cancel of a restored order: one that the log has lost in a restore, and that was found at the
-    /// venue. Its strategy is unknown, so the holder of any strategy of its account may cancel it.
+    /// Returns the reasons against the cancel of a restored order: one that the log has lost in a restore,
+    /// and that was found at the venue. Its strategy is unknown, so the holder of any strategy of its account
+    /// may cancel it.
     pub fn cancel_restored(
         &self,
         account: &AccountId,
@@ -172,7 +177,8 @@ impl DeskView<'_> {
         let (records, name_faults) = self.records(order);
         let mut reasons = Vec::new();
 
-        // The order of a removed strategy stays under the lease that it was placed under, so that it can still be canceled.
+        // The order of a removed strategy stays under the lease that it was placed under, so that it can
+        // still be canceled.
         let has_risk_rules = self.level >= level::RISK_RULES;
         let expected_lease = match records.strategy {
             Some(strategy) => Some(&strategy.lease),
@@ -203,7 +209,8 @@ impl DeskView<'_> {
         reasons
     }
 
-    /// Runs every check of an order. `overlap` is how it counts beside the order that it replaces, or its other leg.
+    /// Runs every check of an order. `overlap` is how it counts beside the order that it replaces, or its
+    /// other leg.
     fn check_order(&self, intent: &Intent, overlap: Overlap, request: &CheckContext<'_>) -> Checked {
         let (records, name_faults) = self.records(intent);
         let added_quantity = overlap.added_quantity(intent.quantity.into());
@@ -242,7 +249,8 @@ impl DeskView<'_> {
         if objections.reasons.is_empty() { Ok(valuation) } else { Err(objections.reasons) }
     }
 
-    /// Returns the configuration records that an order names, and a reason for each one that is missing or not permitted.
+    /// Returns the configuration records that an order names, and a reason for each one that is missing or
+    /// not permitted.
     fn records(&self, intent: &Intent) -> (ConfiguredRecords<'_>, Vec<Reason>) {
         let configuration = &self.trading.configuration;
         let account = configuration.account(&intent.account);
@@ -274,8 +282,8 @@ impl DeskView<'_> {
     }
 }
 
-/// Checks the timestamp in an order's idempotency key, if it has one. The tombstone of a key is kept for a limited time: an older
-/// key could be used twice, and one from the future would be kept too long.
+/// Checks the timestamp in an order's idempotency key, if it has one. The tombstone of a key is kept for a
+/// limited time: an older key could be used twice, and one from the future would be kept too long.
 fn check_key(intent: &Intent, wall_ms: i64) -> Option<Reason> {
     let made_ms = intent.key.made_ms()?;
 

@@ -1,6 +1,7 @@
 //! Commands that change the trading records (configuration, switches, breakers, prices, ledgers).
 //!
-//! They come through the log, from an operator or from the elected node. A rejected command must change nothing.
+//! They come through the log, from an operator or from the elected node. A rejected command must change
+//! nothing.
 //!
 //! The *elected node* is the Raft leader. A *finding* is a lasting difference between the log and the venue.
 //! A *rest* is the residual position that a kill switch could not close.
@@ -32,8 +33,9 @@ const TOTAL_BYTES: usize = 68;
 /// Command on the trading records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TradingAction {
-    /// Replaces all venues, accounts and strategies. The first tag that is set stays. With an `expected` revision, the command
-    /// applies only if it is the current one, so that an operator who saw an older configuration does not overwrite a newer one.
+    /// Replaces all venues, accounts and strategies. The first tag that is set stays. With an `expected`
+    /// revision, the command applies only if it is the current one, so that an operator who saw an older
+    /// configuration does not overwrite a newer one.
     Configure { draft: Draft, expected: Option<Revision>, tag: Tag, audit: Box<Audit> },
     /// Engages or releases a kill switch. While it is engaged, it rejects every order.
     SetKillSwitch { subject: Subject, engaged: bool, audit: Box<Audit> },
@@ -48,14 +50,15 @@ pub enum TradingAction {
     },
     /// Records that the mass cancel of a kill switch has reached a stage. Sent by the elected node.
     AdvanceMassCancel { subject: Subject, stage: Stage, audit: Box<Audit> },
-    /// Records that a kill switch has closed the positions of an account, but for `rests`. Sent by the elected node.
+    /// Records that a kill switch has closed the positions of an account, but for `rests`. Sent by the
+    /// elected node.
     EndFlatten { subject: Subject, account: AccountId, rests: Vec<Rest>, audit: Box<Audit> },
     /// Sets how much trading is allowed. A mode that allows more than the current one needs a reason.
     SetMode { subject: Subject, mode: Mode, audit: Box<Audit> },
     /// Forces the circuit breaker of a venue open, or resets it.
     SetBreaker { venue: VenueId, forced_open: bool, audit: Box<Audit> },
-    /// Changes the phase of a venue's circuit breaker. Sent by the elected node. Applies only if `expected` is the serial of the
-    /// breaker's last change; 0: it has no record.
+    /// Changes the phase of a venue's circuit breaker. Sent by the elected node. Applies only if `expected`
+    /// is the serial of the breaker's last change; 0: it has no record.
     TurnBreaker { venue: VenueId, expected: Serial, turn: BreakerTransition, audit: Box<Audit> },
     /// Records a fact that the elected node has learned about an account at its venue.
     RecordLedger { account: AccountId, entry: LedgerEntry },
@@ -63,12 +66,13 @@ pub enum TradingAction {
     RecordPrice { venue: VenueId, symbol: Symbol, price: MarketPrice },
     /// Records that an account was reconciled with its venue in this term.
     RecordReconciled { account: AccountId, term: u64 },
-    /// Sets or removes the trading block of a symbol of a gateway account, or without `symbol` that of the account. Applies only in
-    /// this term.
+    /// Sets or removes the trading block of a symbol of a gateway account, or without `symbol` that of the
+    /// account. Applies only in this term.
     SetBlock { account: AccountId, symbol: Option<Symbol>, block: Option<TradingBlock>, term: u64 },
     /// Records a fact that the elected node has learned about the balances of an account.
     RecordBalance { account: AccountId, entry: BalanceEntry },
-    /// Records a fact that the elected node has learned about the positions, income or settings of a futures account.
+    /// Records a fact that the elected node has learned about the positions, income or settings of a futures
+    /// account.
     RecordFutures { account: AccountId, entry: FuturesEntry },
     /// Ends a finding. That of a balance or a position is booked as an adjustment.
     AcceptFinding { id: Serial, audit: Box<Audit> },
@@ -76,9 +80,11 @@ pub enum TradingAction {
     AdjustPosition { adjustment: Adjustment, audit: Box<Audit> },
     /// Engages a kill switch that a node could not log when it got the request.
     EngageDelayed(DelayedSwitch),
-    /// Records one reading of a venue's prices, and values the positions at all of them together. `venue_ms` is its time.
+    /// Records one reading of a venue's prices, and values the positions at all of them together. `venue_ms`
+    /// is its time.
     RecordPrices { venue: VenueId, venue_ms: i64, prices: BTreeMap<Symbol, Decimal> },
-    /// Counts the venue's rejection of an order as a failure that is not the bot's. Sent by the elected node, whose adapter knows the codes.
+    /// Counts the venue's rejection of an order as a failure that is not the bot's. Sent by the elected node,
+    /// whose adapter knows the codes.
     CountRejection(OrderId),
     /// Accepts that a position has lost its stop, which ends that problem.
     AcknowledgeLostStop { position: PositionKey, audit: Box<Audit> },
@@ -103,8 +109,8 @@ pub struct Adjustment {
 }
 
 impl TradingAction {
-    /// Returns whether the command stops trading: it engages a switch, sets a mode that allows less than everything, or opens a
-    /// breaker.
+    /// Returns whether the command stops trading: it engages a switch, sets a mode that allows less than
+    /// everything, or opens a breaker.
     pub fn stops(&self) -> bool {
         match self {
             Self::SetKillSwitch { engaged, .. } => *engaged,
@@ -182,8 +188,8 @@ impl TradingAction {
         }
     }
 
-    /// Returns whether the command runs even if disk space is low. Commands that stop trading must, and so must those of the
-    /// cluster itself. Only a new configuration is refused then.
+    /// Returns whether the command runs even if disk space is low. Commands that stop trading must, and so
+    /// must those of the cluster itself. Only a new configuration is refused then.
     pub fn frees_space(&self) -> bool {
         !matches!(self, Self::Configure { .. })
     }

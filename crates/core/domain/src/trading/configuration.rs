@@ -1,8 +1,8 @@
-//! Configuration of a desk: all venues, accounts and strategies. It is validated and replaced as a whole. A draft with a problem
-//! changes nothing, and every problem is reported at once.
+//! Configuration of a desk: all venues, accounts and strategies. It is validated and replaced as a whole. A
+//! draft with a problem changes nothing, and every problem is reported at once.
 //!
-//! A configuration is known by its *revision*, a hash of its content. The hash is part of the format of the log, and must never
-//! change for an existing configuration.
+//! A configuration is known by its *revision*, a hash of its content. The hash is part of the format of the
+//! log, and must never change for an existing configuration.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,8 +28,8 @@ pub struct Draft {
     pub venues: Vec<Venue>,
     pub accounts: Vec<Account>,
     pub strategies: Vec<Strategy>,
-    /// Minutes by which the trading day is ahead of that of UTC. The offset is fixed, because rules of summer time change and
-    /// differ between the tables of machines.
+    /// Minutes by which the trading day is ahead of that of UTC. The offset is fixed, because rules of summer
+    /// time change and differ between the tables of machines.
     pub day_offset_minutes: i32,
 }
 
@@ -68,7 +68,8 @@ impl Draft {
 /// Problem of a draft, and its place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// Path, as in `strategies.mm.symbol_limits.BTCUSDT.quantity_max`. Empty: the problem is in the draft as a whole.
+    /// Path, as in `strategies.mm.symbol_limits.BTCUSDT.quantity_max`. Empty: the problem is in the draft as
+    /// a whole.
     pub at: String,
     pub what: String,
 }
@@ -81,8 +82,8 @@ impl fmt::Display for Problem {
 
 impl std::error::Error for Problem {}
 
-/// Hash of a configuration: equal configurations have equal revisions, different ones have different revisions. A configuration
-/// that is set back has its old revision again.
+/// Hash of a configuration: equal configurations have equal revisions, different ones have different
+/// revisions. A configuration that is set back has its old revision again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Revision(pub u128);
 
@@ -125,8 +126,8 @@ pub struct Day(pub i64);
 
 /// Valid configuration. It is immutable: a change makes another one.
 ///
-/// Invariants, which [`Draft::check`] verifies: every name that is referred to is that of a record, every number can be computed
-/// with, and no two records share a name.
+/// Invariants, which [`Draft::check`] verifies: every name that is referred to is that of a record, every
+/// number can be computed with, and no two records share a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Configuration {
     venues: BTreeMap<VenueId, Venue>,
@@ -162,8 +163,8 @@ impl Configuration {
 
         let Draft { mut venues, accounts, strategies, day_offset_minutes } = draft;
 
-        // A venue's instruments are futures if any of its accounts is a futures account. Its kind alone does not decide: a
-        // stored desk can have a kind for futures with accounts that count as spot.
+        // A venue's instruments are futures if any of its accounts is a futures account. Its kind alone does
+        // not decide: a stored desk can have a kind for futures with accounts that count as spot.
         for venue in &mut venues {
             let venue_accounts = accounts.iter().filter(|account| account.venue == venue.id);
             let market = venue_accounts.map(Account::market).max().unwrap_or_default();
@@ -229,7 +230,8 @@ impl Configuration {
         symbols.filter(|symbol| self.owner_of(account, symbol).is_some())
     }
 
-    /// Returns the key of a position at the venue: that of the symbol's owner, or without one that of the trades by hand.
+    /// Returns the key of a position at the venue: that of the symbol's owner, or without one that of the
+    /// trades by hand.
     pub fn position_of_owner(
         &self,
         account: &AccountId,
@@ -240,8 +242,8 @@ impl Configuration {
         PositionKey { account: account.clone(), symbol: symbol.clone(), position_side, holder }
     }
 
-    /// Selects from a table of positions the rows on one side of one symbol: those of an account over all its holders, or of a
-    /// strategy over the accounts that it may trade on.
+    /// Selects from a table of positions the rows on one side of one symbol: those of an account over all its
+    /// holders, or of a strategy over the accounts that it may trade on.
     pub fn rows_of<'a, V>(
         &self,
         rows: &'a BTreeMap<PositionKey, V>,
@@ -324,8 +326,8 @@ impl Configuration {
         }
     }
 
-    /// Returns whether the scope of a switch exists, so that a typing error is reported to the operator. Traders are not configured: any
-    /// name may be one.
+    /// Returns whether the scope of a switch exists, so that a typing error is reported to the operator.
+    /// Traders are not configured: any name may be one.
     pub fn has_subject(&self, subject: &Subject) -> bool {
         match subject {
             Subject::All | Subject::Trader(_) => true,
@@ -336,8 +338,8 @@ impl Configuration {
         }
     }
 
-    /// Returns the trading day at a wall clock time, in milliseconds since 1970. The leader puts it into the command that begins
-    /// the day.
+    /// Returns the trading day at a wall clock time, in milliseconds since 1970. The leader puts it into the
+    /// command that begins the day.
     pub fn day_at(&self, wall_ms: i64) -> Day {
         let offset_ms = i64::from(self.day_offset_minutes) * 60 * 1000;
         Day(wall_ms.saturating_add(offset_ms).div_euclid(24 * 60 * 60 * 1000))
@@ -349,8 +351,9 @@ impl Configuration {
         hasher.u128(self.fingerprint);
     }
 
-    /// Computes the revision. It is part of the format of the log: a command names the revision that it replaces, so two releases
-    /// that computed it differently would apply the same entry differently. Changing how any record is hashed changes the format.
+    /// Computes the revision. It is part of the format of the log: a command names the revision that it
+    /// replaces, so two releases that computed it differently would apply the same entry differently.
+    /// Changing how any record is hashed changes the format.
     fn compute_revision(&self) -> u128 {
         let mut hasher = Hasher::new("configuration");
         let Self { venues, accounts, strategies, day_offset_minutes, fingerprint: _ } = self;

@@ -1,7 +1,7 @@
 //! Classes of orders, and the table that says which control applies to which class.
 //!
-//! A control must never trap a trader in a position. So every control asks this table, and none has an exception of its own. A
-//! test compares the table with the one in `docs/risk.md`.
+//! A control must never trap a trader in a position. So every control asks this table, and none has an
+//! exception of its own. A test compares the table with the one in `docs/risk.md`.
 
 use planted::Bug;
 
@@ -21,8 +21,8 @@ pub enum Class {
 }
 
 impl Class {
-    /// Classifies an order. `committed` is its quantity together with that of the other open orders on its side, and `closable`
-    /// the quantity that closes the position.
+    /// Classifies an order. `committed` is its quantity together with that of the other open orders on its
+    /// side, and `closable` the quantity that closes the position.
     pub fn of(order_type: OrderType, committed: Total, closable: Total) -> Self {
         if closable <= Total::ZERO || committed > closable {
             Self::Entry
@@ -33,7 +33,8 @@ impl Class {
         }
     }
 
-    /// Classifies an order of a futures account. Only the venue's enforcement makes it an exit, whatever the log's position is.
+    /// Classifies an order of a futures account. Only the venue's enforcement makes it an exit, whatever the
+    /// log's position is.
     pub fn of_futures(order_type: OrderType, is_reducing: bool) -> Self {
         match (is_reducing, order_type.has_stop()) {
             (false, _) => Self::Entry,
@@ -60,7 +61,8 @@ pub enum Control {
     MessageRate,
     DuplicateWindow,
     PriceCollar,
-    /// A `position_max` over several strategies or accounts, whose position the order takes further from zero.
+    /// A `position_max` over several strategies or accounts, whose position the order takes further from
+    /// zero.
     SharedPosition,
     /// The limits on the size and the number of orders.
     Size,
@@ -68,7 +70,8 @@ pub enum Control {
     Position,
     DailyLoss,
     LongOnly,
-    /// The mode `reduce-only`, also by `on_difference` or for a symbol of a futures account, and the flag `reduce_only` of an order.
+    /// The mode `reduce-only`, also by `on_difference` or for a symbol of a futures account, and the flag
+    /// `reduce_only` of an order.
     ReduceOnly,
     /// A symbol that is closed only because the outcome of an order is unknown.
     UnknownOrder,

@@ -1,8 +1,9 @@
-//! Counters that limits are checked against: positions, daily notionals, message rates and last trades. They are part of the
-//! replicated state, so a new leader finds them as they were.
+//! Counters that limits are checked against: positions, daily notionals, message rates and last trades. They
+//! are part of the replicated state, so a new leader finds them as they were.
 //!
-//! Reports arrive in any order, so no counter may depend on it: positions and notionals are sums, and the last trade is the
-//! greatest. The caller must count each fill once; it passes the difference between two versions of an order.
+//! Reports arrive in any order, so no counter may depend on it: positions and notionals are sums, and the
+//! last trade is the greatest. The caller must count each fill once; it passes the difference between two
+//! versions of an order.
 //!
 //! A *bust* is the venue's reversal of a trade. A *restored* order is one that the log has lost in a restore,
 //! and that was found at the venue.
@@ -52,7 +53,8 @@ impl LastTrade {
 pub struct Counters {
     /// Quantity bought less quantity sold, with the adjustments of operators and before fees. Never zero.
     pub positions: BTreeMap<PositionKey, Total>,
-    /// Clock of each rate limit: when the messages so far would be over at an even pace ([`rate`](super::rate)).
+    /// Clock of each rate limit: when the messages so far would be over at an even pace
+    /// ([`rate`](super::rate)).
     pub clocks: BTreeMap<LimitKey, LogTime>,
     pub day: Day,
     /// Notional traded since the day began. Never zero.
@@ -69,8 +71,8 @@ impl Counters {
         self.change_position_and_notionals(configuration, execution, Total::plus);
     }
 
-    /// Updates the last trade from a reported fill, new or not. Symbols that are not configured are ignored: no limit needs their
-    /// price.
+    /// Updates the last trade from a reported fill, new or not. Symbols that are not configured are ignored:
+    /// no limit needs their price.
     pub fn observe(
         &mut self,
         configuration: &Configuration,
@@ -97,12 +99,14 @@ impl Counters {
         }
     }
 
-    /// Removes a fill from positions and notionals as if it had never been counted, because another one takes its place.
+    /// Removes a fill from positions and notionals as if it had never been counted, because another one takes
+    /// its place.
     pub fn unfill(&mut self, configuration: &Configuration, execution: &Execution) {
         self.change_position_and_notionals(configuration, execution, Total::minus);
     }
 
-    /// Reverses the position of a fill that the venue has busted. It was traded, so the notional of the day stays.
+    /// Reverses the position of a fill that the venue has busted. It was traded, so the notional of the day
+    /// stays.
     pub fn bust(&mut self, execution: &Execution) {
         self.change_position(execution, Total::minus);
     }
@@ -124,9 +128,9 @@ impl Counters {
         update_or_remove(&mut self.positions, key, |position| position.plus(difference));
     }
 
-    /// Counts messages towards the rate limits: those that were sent, and rejected ones that were written to the history. The
-    /// caller selects them. Rejected messages without a record are not counted, nor are those that only the cluster or an
-    /// operator sends.
+    /// Counts messages towards the rate limits: those that were sent, and rejected ones that were written to
+    /// the history. The caller selects them. Rejected messages without a record are not counted, nor are
+    /// those that only the cluster or an operator sends.
     pub fn count_messages(
         &mut self,
         configuration: &Configuration,
@@ -165,7 +169,8 @@ impl Counters {
         true
     }
 
-    /// Begins a trading day and clears the daily notionals. A day that has already begun, or has passed, changes nothing.
+    /// Begins a trading day and clears the daily notionals. A day that has already begun, or has passed,
+    /// changes nothing.
     pub fn roll(&mut self, day: Day) {
         if day > self.day {
             self.day = day;
@@ -187,7 +192,8 @@ impl Counters {
         self.positions.get(key).copied().unwrap_or_default()
     }
 
-    /// Returns the position of an account over all its strategies, or of a strategy over the accounts that it may trade on.
+    /// Returns the position of an account over all its strategies, or of a strategy over the accounts that it
+    /// may trade on.
     pub fn position_of(
         &self,
         configuration: &Configuration,
@@ -203,7 +209,8 @@ impl Counters {
         self.notionals.get(&key).copied().unwrap_or_default()
     }
 
-    /// Adds an execution to its position and to the daily notionals that cover it, or subtracts it: `change` is plus or minus.
+    /// Adds an execution to its position and to the daily notionals that cover it, or subtracts it: `change`
+    /// is plus or minus.
     fn change_position_and_notionals(
         &mut self,
         configuration: &Configuration,

@@ -1,7 +1,8 @@
-//! Kill switches that reach the log late, because their node had no quorum, and the releases that they are compared with.
+//! Kill switches that reach the log late, because their node had no quorum, and the releases that they are
+//! compared with.
 //!
-//! A delayed switch engages, because its operator was promised that. It must never cancel orders after an operator has ended the
-//! incident: they can be the stops of new positions.
+//! A delayed switch engages, because its operator was promised that. It must never cancel orders after an
+//! operator has ended the incident: they can be the stops of new positions.
 //!
 //! A *serial* is the sequence number of a command. A *scope* (`Subject`) is what a switch covers: everything,
 //! or one venue, account, strategy, trader or symbol.
@@ -23,7 +24,8 @@ pub struct DelayedSwitch {
     pub keep_stops: bool,
     /// Last serial that the node had applied when it got the request.
     pub seen: Serial,
-    /// Id and fingerprint of the client's request. If that has run at another node, this command does nothing.
+    /// Id and fingerprint of the client's request. If that has run at another node, this command does
+    /// nothing.
     pub request: Option<([u8; 16], Fingerprint)>,
     pub audit: Box<Audit>,
 }
@@ -46,8 +48,8 @@ impl Releases {
     pub(crate) fn record(&mut self, subject: Subject, serial: Serial) {
         self.0.insert(subject, serial);
 
-        // A release must never be forgotten, so beyond the limit the oldest one becomes a release of everything. A later
-        // release of everything stays as it is.
+        // A release must never be forgotten, so beyond the limit the oldest one becomes a release of
+        // everything. A later release of everything stays as it is.
         let narrow_serials =
             self.0.iter().filter(|(scope, _)| **scope != Subject::All).map(|(_, serial)| *serial);
         if narrow_serials.clone().count() > RELEASED_SCOPES_MAX

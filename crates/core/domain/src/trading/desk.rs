@@ -1,4 +1,5 @@
-//! View of the trading records together with the open orders, on which every check and every figure is computed.
+//! View of the trading records together with the open orders, on which every check and every figure is
+//! computed.
 
 use crate::FeatureLevel;
 use crate::trading::exposure::Exposures;

@@ -1,7 +1,7 @@
 //! Difference between two configurations, for the operator who applies one and for the audit.
 //!
-//! Each configuration is flattened into *records*: a path such as `accounts.main`, and the fields there as texts. The audit is part
-//! of the replicated state, so the texts must never change.
+//! Each configuration is flattened into *records*: a path such as `accounts.main`, and the fields there as
+//! texts. The audit is part of the replicated state, so the texts must never change.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,7 +15,8 @@ use crate::trading::strategy::Strategy;
 use crate::trading::venue::Instrument;
 use crate::{Decimal, LeaseName, Symbol};
 
-/// Line of a difference: a record that was added or removed, with all its fields, or a field that was changed.
+/// Line of a difference: a record that was added or removed, with all its fields, or a field that was
+/// changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// Path, as in `accounts.main` or `accounts.main.symbol_limits.BTCUSDT.quantity_max`.
@@ -99,8 +100,8 @@ impl Configuration {
 fn fields_changed(at: &str, old: &Fields, new: &Fields) -> Vec<Change> {
     let mut changes = Vec::new();
 
-    // The names differ only if records of two kinds have one path, as the account `a.limits` and the limits of `a` do. The changes
-    // are a part of the digest, so such a field must count as changed.
+    // The names differ only if records of two kinds have one path, as the account `a.limits` and the limits
+    // of `a` do. The changes are a part of the digest, so such a field must count as changed.
     for ((name, from), (new_name, to)) in old.iter().zip(new) {
         if name != new_name || from != to {
             let at = if at.is_empty() { (*name).to_owned() } else { format!("{at}.{name}") };

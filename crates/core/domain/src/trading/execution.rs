@@ -1,8 +1,9 @@
-//! Executions: the fills of an order as positions and balances count them, and their difference between two versions of the order.
+//! Executions: the fills of an order as positions and balances count them, and their difference between two
+//! versions of the order.
 //!
-//! Only that difference is counted when an order changes, so a fill never counts twice. A *bust* is the venue's reversal of a
-//! trade. A *booking* is executed quantity for which the order keeps no fill. A *hinted* fill is one that only an untrusted bot has
-//! reported.
+//! Only that difference is counted when an order changes, so a fill never counts twice. A *bust* is the
+//! venue's reversal of a trade. A *booking* is executed quantity for which the order keeps no fill. A
+//! *hinted* fill is one that only an untrusted bot has reported.
 //!
 //! The code under `planted::is_active` is a deliberate bug that the checkers must find. It is absent from the
 //! product.
@@ -57,8 +58,9 @@ impl Execution {
 }
 
 impl ExecutionChange {
-    /// Returns the difference between two versions of an order: new fills, fills that others have replaced, and its booking.
-    /// `trades` were reported in between. Nothing counts while the side of the order is unknown.
+    /// Returns the difference between two versions of an order: new fills, fills that others have replaced,
+    /// and its booking. `trades` were reported in between. Nothing counts while the side of the order is
+    /// unknown.
     pub(crate) fn between(
         before: Option<&Order>,
         after: &Order,
@@ -69,7 +71,8 @@ impl ExecutionChange {
         let new = Executions::from_order(after, level);
         let keys = old.changed_keys(&new, trades);
 
-        // Executions that only the old version has are taken back, and then those that only the new one has are added.
+        // Executions that only the old version has are taken back, and then those that only the new one has
+        // are added.
         let mut changes = old.missing_from(&new, &keys);
         for change in &mut changes {
             change.is_undone = true;
@@ -133,7 +136,8 @@ impl ExecutionChange {
         instrument: &'a Instrument,
     ) -> impl Iterator<Item = (&'a Asset, Total)> + use<'a> {
         let (base_change, quote_change) = match self.market {
-            // The two assets are swapped. The venue's own amount counts if it is known, because it is rounded.
+            // The two assets are swapped. The venue's own amount counts if it is known, because it is
+            // rounded.
             Market::Spot => {
                 let reported = self.quote_quantity.filter(|_| !planted::is_active(Bug::QuoteAmountIgnored));
                 let paid = reported.map_or_else(|| self.cost(), |amount| self.paid(amount.into()));
@@ -152,7 +156,8 @@ impl ExecutionChange {
         self.signed(if self.execution.side == Side::Buy { amount } else { amount.negated() })
     }
 
-    /// Negates an amount for a bust, and for an execution that is taken back. A bust that is taken back counts like a fill.
+    /// Negates an amount for a bust, and for an execution that is taken back. A bust that is taken back
+    /// counts like a fill.
     fn signed(&self, amount: Total) -> Total {
         if self.is_bust == self.is_undone { amount } else { amount.negated() }
     }
@@ -189,7 +194,8 @@ impl<'a> Executions<'a> {
         // The listed layout keeps a fixed number of the least keys, so a new fill can displace any other.
         let are_others_kept = trades.is_empty() || self.fills.layout == Layout::Summed;
 
-        // Fills that only an untrusted bot has reported, the hints, are dropped all at once, and `trades` does not name them.
+        // Fills that only an untrusted bot has reported, the hints, are dropped all at once, and `trades`
+        // does not name them.
         let are_hints_kept = after.has_hinted_fills() || !self.has_hinted_fills();
 
         // An order can have thousands of fills, so only the reported ones are compared where that is enough.

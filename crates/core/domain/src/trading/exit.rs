@@ -1,10 +1,13 @@
-//! Room for exits: the quantity that closes a strategy's position, and the class of an order that follows from it.
+//! Room for exits: the quantity that closes a strategy's position, and the class of an order that follows
+//! from it.
 //!
-//! An *exit* makes its strategy's position smaller, even if all other open orders on its side are filled too. *Unassigned* trades
-//! belong to no strategy: they were made by hand, or by orders that the log has lost in a restore.
+//! An *exit* makes its strategy's position smaller, even if all other open orders on its side are filled too.
+//! *Unassigned* trades belong to no strategy: they were made by hand, or by orders that the log has lost in a
+//! restore.
 //!
-//! Exits pass limits, so the room must never be greater than the coins that the strategy really has. Whatever is in doubt is
-//! taken off it. A futures account needs no such room: its venue enforces that an exit reduces.
+//! Exits pass limits, so the room must never be greater than the coins that the strategy really has. Whatever
+//! is in doubt is taken off it. A futures account needs no such room: its venue enforces that an exit
+//! reduces.
 //!
 //! A position is *held by* a strategy, by the trades by hand, or by the *restored* orders, those lost in a
 //! restore. Coins in no position are the account's *holdings*. The *fee allowance* lets a bot sell all that
@@ -21,7 +24,8 @@ use crate::trading::venue::Market;
 use crate::{Decimal, level};
 
 impl DeskView<'_> {
-    /// Returns the class of an order. `added` is the part of its quantity that the open orders do not contain yet.
+    /// Returns the class of an order. `added` is the part of its quantity that the open orders do not contain
+    /// yet.
     pub fn classify(&self, intent: &Intent, added: Total) -> Class {
         match self.trading.configuration.market_of(&intent.account) {
             Market::Spot => {
@@ -40,8 +44,8 @@ impl DeskView<'_> {
         room.max(Total::ZERO)
     }
 
-    /// Returns the greatest quantity that a strategy can sell without going short. Unassigned trades do not lower it: they make
-    /// no strategy short.
+    /// Returns the greatest quantity that a strategy can sell without going short. Unassigned trades do not
+    /// lower it: they make no strategy short.
     pub fn sellable(&self, key: &PositionKey) -> Total {
         let position = self.confirmed_position(key, Side::Sell);
         let committed = self.exposures.own(key).sell.plus(self.restored_sales_of(key));
@@ -68,14 +72,15 @@ impl DeskView<'_> {
         offered.minus(sellable_by_others).max(Total::ZERO)
     }
 
-    /// Returns the coins of a spot position that are certainly left to sell, without any allowance for fees: a sale beyond them
-    /// would take from the holdings. Below zero, the open sales exceed the position.
+    /// Returns the coins of a spot position that are certainly left to sell, without any allowance for fees:
+    /// a sale beyond them would take from the holdings. Below zero, the open sales exceed the position.
     pub(crate) fn certainly_held(&self, key: &PositionKey) -> Total {
         let in_symbol = self.left_in_symbol(key);
         let venue = self.trading.configuration.venue_of(&key.account);
         let Some((venue, coin)) = venue.zip(self.trading.base_of(key)) else { return in_symbol };
 
-        // The coins can have left through another symbol: sold for another currency, or paid for another coin.
+        // The coins can have left through another symbol: sold for another currency, or paid for another
+        // coin.
         let mut elsewhere = Total::ZERO;
         for (symbol, instrument) in venue.symbols.iter().filter(|(symbol, _)| **symbol != key.symbol) {
             let other = PositionKey { symbol: symbol.clone(), ..key.clone() };
@@ -99,7 +104,8 @@ impl DeskView<'_> {
         position.minus(self.open_against(key, Side::Sell))
     }
 
-    /// Returns the quantity that exits on a side can have together; zero if that side does not close the position.
+    /// Returns the quantity that exits on a side can have together; zero if that side does not close the
+    /// position.
     pub fn closable(&self, key: &PositionKey, side: Side) -> Total {
         if self.level < level::RISK_RULES {
             return self.closable_before_level_6(key, side);
@@ -109,8 +115,9 @@ impl DeskView<'_> {
         self.with_fee_allowance(key, side, position)
     }
 
-    /// Returns the quantity that the protective stops of a position can have together. Small unassigned trades do not lower it:
-    /// one of them would cost every strategy in the symbol its whole stop. With `protect_positions` no trade by hand does.
+    /// Returns the quantity that the protective stops of a position can have together. Small unassigned
+    /// trades do not lower it: one of them would cost every strategy in the symbol its whole stop. With
+    /// `protect_positions` no trade by hand does.
     pub fn protectable(&self, key: &PositionKey, side: Side) -> Total {
         let has_restored = key.holder == Holder::Restored
             || !self.unassigned_against(key, side, Unassigned::Restored).is_zero();
@@ -121,8 +128,8 @@ impl DeskView<'_> {
         let position = self.confirmed_position(key, side);
         let is_small = self.all_unassigned_against(key, side) <= excess_max(position);
 
-        // A resting stop locks its coins, so a sale by hand has taken other coins. It counts against this position only once an
-        // operator assigns it.
+        // A resting stop locks its coins, so a sale by hand has taken other coins. It counts against this
+        // position only once an operator assigns it.
         let strategy = key.holder.strategy().and_then(|id| self.trading.configuration.strategy(id));
         let is_protected = strategy.is_some_and(|strategy| strategy.protect_positions);
 
@@ -143,11 +150,13 @@ impl DeskView<'_> {
             _ => self.confirmed_position(key, side).min(of_account),
         };
 
-        // The fees are spread over the strategies and the restored trades, so the greatest allowance stands for them.
+        // The fees are spread over the strategies and the restored trades, so the greatest allowance stands
+        // for them.
         position.plus(excess_max(position)).max(Total::ZERO)
     }
 
-    /// Returns the position that the stops of a holder protect. Restored stops protect all that the strategies have on the account.
+    /// Returns the position that the stops of a holder protect. Restored stops protect all that the
+    /// strategies have on the account.
     pub fn position_to_cover(&self, key: &PositionKey) -> Total {
         let own = self.trading.held(key);
         if key.holder != Holder::Restored {
@@ -165,8 +174,8 @@ impl DeskView<'_> {
         rows.map(|(other, _)| other).filter(is_beside)
     }
 
-    /// Returns the quantity of all unassigned trades against a position: they may have closed it. Those that would raise it prove
-    /// nothing.
+    /// Returns the quantity of all unassigned trades against a position: they may have closed it. Those that
+    /// would raise it prove nothing.
     pub(crate) fn all_unassigned_against(&self, key: &PositionKey, side: Side) -> Total {
         Unassigned::ALL.into_iter().map(|holder| self.unassigned_against(key, side, holder)).sum()
     }
@@ -183,8 +192,8 @@ impl DeskView<'_> {
         key.position_side.closing_side().unwrap_or(by_sign)
     }
 
-    /// Returns the position that orders on a side would close, without the fills that a bot has reported beyond its
-    /// authorisations. Below zero the position is on the other side.
+    /// Returns the position that orders on a side would close, without the fills that a bot has reported
+    /// beyond its authorisations. Below zero the position is on the other side.
     fn confirmed_position(&self, key: &PositionKey, side: Side) -> Total {
         let unauthorized = self.exposures.unauthorized(key).on(side.opposite());
         closed_by(side, self.trading.held(key)).minus(unauthorized)
@@ -198,7 +207,8 @@ impl DeskView<'_> {
             return Total::ZERO;
         }
 
-        // An operator assigns a restored purchase without its fee, which stays in the books of the restored trades.
+        // An operator assigns a restored purchase without its fee, which stays in the books of the restored
+        // trades.
         let mut fees = self.trading.recent_fees(key);
         if self.level >= level::PROTECTION && key.holder.strategy().is_some() {
             fees = fees.plus(self.trading.base_fee(&key.held_by(Holder::Restored)));
@@ -221,7 +231,8 @@ impl DeskView<'_> {
     }
 }
 
-/// Returns the share of a position by which an exit may exceed it, and up to which unassigned trades count as small.
+/// Returns the share of a position by which an exit may exceed it, and up to which unassigned trades count as
+/// small.
 pub(crate) fn excess_max(position: Total) -> Total {
     position.times(Decimal::ONE.basis_points(EXIT_EXCESS_BPS_MAX).expect("a share of one does not overflow"))
 }

@@ -1,11 +1,12 @@
 //! Exposure: quantity, notional and number of the open orders, summed by every key that a limit may count.
 //!
-//! The sums follow from the orders in memory and are rebuilt from them, so they are in no digest and no snapshot. The caller
-//! removes an order as it was before a change, and adds it as it is after the change. It must never remove an open order that was
-//! not added: that panics, which ends the process.
+//! The sums follow from the orders in memory and are rebuilt from them, so they are in no digest and no
+//! snapshot. The caller removes an order as it was before a change, and adds it as it is after the change. It
+//! must never remove an open order that was not added: that panics, which ends the process.
 //!
-//! *Alternatives* are orders of which the venue fills at most one: the legs of an OCO list, and an order with its conditional
-//! replacements. They count with the greatest of them. The *terms* of an order are a hash that identical orders share.
+//! *Alternatives* are orders of which the venue fills at most one: the legs of an OCO list, and an order with
+//! its conditional replacements. They count with the greatest of them. The *terms* of an order are a hash
+//! that identical orders share.
 //!
 //! A *restored* order is one that the log has lost in a restore, and that was found at the venue. An
 //! *external* order was not submitted here.
@@ -25,12 +26,14 @@ use crate::{Asset, Decimal, LogTime, Serial, VenueOrderId};
 pub struct OrderExposure<'a> {
     pub key: PositionKey,
     pub side: Side,
-    /// Quantity that is not in the positions yet: the order's quantity, or the quantity filled once the order is known to be
-    /// closed, less the fills that have been counted. Never below zero.
+    /// Quantity that is not in the positions yet: the order's quantity, or the quantity filled once the order
+    /// is known to be closed, less the fills that have been counted. Never below zero.
     pub remaining: Decimal,
-    /// Whether the venue may still fill the order. A closed order counts until all its fills are known, but not as an open order.
+    /// Whether the venue may still fill the order. A closed order counts until all its fills are known, but
+    /// not as an open order.
     pub is_open: bool,
-    /// Whether the venue keeps the order from opening or enlarging a position. Its quantity then counts towards no limit.
+    /// Whether the venue keeps the order from opening or enlarging a position. Its quantity then counts
+    /// towards no limit.
     pub is_reducing: bool,
     /// Valuation from its authorisation. `None`: it has none, and no notional.
     pub valuation: Option<&'a Valuation>,
@@ -61,7 +64,8 @@ pub struct Exposures {
     alternatives: Greatest<(PositionKey, Side, Alternatives)>,
     /// Notionals of the cluster's own alternatives, by the first of them.
     alternative_notionals: Greatest<(OrderId, Asset)>,
-    /// Fills that bots have reported beyond their authorisations, and that nothing confirms. No row counts orders.
+    /// Fills that bots have reported beyond their authorisations, and that nothing confirms. No row counts
+    /// orders.
     unauthorized: BTreeMap<PositionKey, OpenTotals>,
     /// Notionals for limits, by their quote asset.
     notional: BTreeMap<(LimitKey, Asset), Total>,
@@ -130,7 +134,8 @@ impl Exposures {
         let mut quantity = Total::from(exposure.remaining);
         let mut notional = exposure.notional();
 
-        // An order that has alternatives counts only with the amount by which it changes the greatest of them.
+        // An order that has alternatives counts only with the amount by which it changes the greatest of
+        // them.
         if let Some(list) = order.list() {
             let group = (exposure.key.clone(), exposure.side, Alternatives::External(list.clone()));
             quantity = self.alternatives.change(group, order.id, quantity, change);
@@ -140,7 +145,8 @@ impl Exposures {
             let group = (exposure.key.clone(), exposure.side, Alternatives::Own(first));
             quantity = self.alternatives.change(group, order.id, quantity, change);
 
-            // Alternatives can have different prices, so the greatest notional need not be that of the greatest quantity.
+            // Alternatives can have different prices, so the greatest notional need not be that of the
+            // greatest quantity.
             if let Some(valuation) = exposure.valuation {
                 let group = (first, valuation.quote.clone());
                 notional = self.alternative_notionals.change(group, order.id, notional, change);
@@ -150,8 +156,8 @@ impl Exposures {
         self.change_sums(&exposure, quantity, notional, change);
     }
 
-    /// Remembers the terms of an order ([`Intent::terms`](crate::orders::intent::Intent::terms)) and when it was authorised, as
-    /// long as it is in memory.
+    /// Remembers the terms of an order ([`Intent::terms`](crate::orders::intent::Intent::terms)) and when it
+    /// was authorised, as long as it is in memory.
     pub fn remember(&mut self, terms: u128, at: LogTime, order: OrderId) {
         self.authorised.insert((terms, at, order));
     }
@@ -183,7 +189,8 @@ impl Exposures {
         self.restored.get(key).copied().unwrap_or_default()
     }
 
-    /// Returns the quantities of a position that only untrusted reports show, beyond the authorised quantities of its orders.
+    /// Returns the quantities of a position that only untrusted reports show, beyond the authorised
+    /// quantities of its orders.
     pub fn unauthorized(&self, key: &PositionKey) -> OpenTotals {
         self.unauthorized.get(key).copied().unwrap_or_default()
     }
@@ -222,13 +229,15 @@ impl Exposures {
         self.authorised.range(first..=last).next_back().map(|(_, at, _)| *at)
     }
 
-    /// Changes the sums of an order's position, and of every limit that covers it, by a quantity and a notional.
+    /// Changes the sums of an order's position, and of every limit that covers it, by a quantity and a
+    /// notional.
     fn change_sums(&mut self, order: &OrderExposure<'_>, quantity: Total, notional: Total, change: Change) {
         let position = &order.key;
         let for_position = OpenTotals::on_side(order.side, quantity, order.is_open.into());
         update_or_remove(&mut self.own, position.clone(), |open| change.apply_to_orders(open, for_position));
 
-        // A reducing order cannot enlarge a position, so limits count it as an open order, but not its quantity.
+        // A reducing order cannot enlarge a position, so limits count it as an open order, but not its
+        // quantity.
         let for_limits = if order.is_reducing {
             OpenTotals { orders: for_position.orders, ..OpenTotals::default() }
         } else {
@@ -274,7 +283,8 @@ impl<K: Ord> Greatest<K> {
         self.0.get(group).and_then(|amounts| amounts.values().copied().max()).unwrap_or_default()
     }
 
-    /// Adds or removes the amount of an order. Returns by how much the greatest amount of its group has risen or fallen.
+    /// Adds or removes the amount of an order. Returns by how much the greatest amount of its group has risen
+    /// or fallen.
     fn change(&mut self, group: K, order: OrderId, amount: Total, change: Change) -> Total {
         let mut amounts = self.0.remove(&group).unwrap_or_default();
         amounts.remove(&order);

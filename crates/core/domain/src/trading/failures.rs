@@ -1,7 +1,8 @@
 //! Streaks of valid orders that have failed for a reason that is not their bot's.
 //!
-//! A *streak* is a series of failures without a success between them. An account has one for all its orders, and one for each *kind*,
-//! a symbol with an order type: limit orders that pass must not hide that every stop fails. No decision about an order depends on them.
+//! A *streak* is a series of failures without a success between them. An account has one for all its orders,
+//! and one for each *kind*, a symbol with an order type: limit orders that pass must not hide that every stop
+//! fails. No decision about an order depends on them.
 //!
 //! A streak that has enough failures over enough time is a *stop*: a time in which trading did not work.
 
@@ -42,7 +43,8 @@ impl Failures {
 
         let mut stops = Vec::new();
         for (kind, streak) in streaks {
-            // A streak that began within the stop of the whole account is a part of it, and is not listed again.
+            // A streak that began within the stop of the whole account is a part of it, and is not listed
+            // again.
             let is_in_account_stop =
                 kind.is_some() && account_stop.is_some_and(|stop| stop.first <= streak.first);
             if streak.is_stop() && !is_in_account_stop {

@@ -1,8 +1,8 @@
 //! Fees in a third asset, such as BNB, as a part of the day's loss.
 //!
 //! A fee is converted once, at the first price that is known after it was paid. Until then it is pending in
-//! [`Profits::unpriced_fees`](crate::trading::profit::Profits::unpriced_fees), and `status` notes that it is left out. The
-//! profit of a position never contains it.
+//! [`Profits::unpriced_fees`](crate::trading::profit::Profits::unpriced_fees), and `status` notes that it is
+//! left out. The profit of a position never contains it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,8 @@ enum Conversion<'a> {
 impl Trading {
     /// Moves every fee that has a price by now into the profit of the day.
     pub(crate) fn convert_fees(&mut self, wall_ms: i64) {
-        // Rates are cached: most fees of an account are in one asset, and the search for its symbol reads all symbols.
+        // Rates are cached: most fees of an account are in one asset, and the search for its symbol reads all
+        // symbols.
         let mut rates = BTreeMap::new();
         let mut converted = Vec::new();
         for ((key, asset), fee) in &self.profits.unpriced_fees {

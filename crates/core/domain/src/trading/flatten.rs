@@ -1,8 +1,10 @@
-//! Flatten: the progress of a kill switch that also closes the positions of its scope, after it has canceled their orders.
+//! Flatten: the progress of a kill switch that also closes the positions of its scope, after it has canceled
+//! their orders.
 //!
-//! The Raft leader closes each position in *rounds* of market orders, and ends each account with its *rests*: the residual
-//! positions that it could not close. The log has the rounds, so the next leader goes on from there. A closing order must never
-//! reverse a position: on futures the venue enforces that, and on a spot market `apply` does.
+//! The Raft leader closes each position in *rounds* of market orders, and ends each account with its *rests*:
+//! the residual positions that it could not close. The log has the rounds, so the next leader goes on from
+//! there. A closing order must never reverse a position: on futures the venue enforces that, and on a spot
+//! market `apply` does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,8 +51,8 @@ pub enum RestKind {
     Retried,
 }
 
-/// Spot stop that the cluster has *lifted*: canceled to free its coins for a sale. If the position remains, the cluster *reinstates*
-/// the stop as a new order, which takes over this record.
+/// Spot stop that the cluster has *lifted*: canceled to free its coins for a sale. If the position remains,
+/// the cluster *reinstates* the stop as a new order, which takes over this record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LiftedStop {
     /// Position that the stop protects. A restored stop does not name it.

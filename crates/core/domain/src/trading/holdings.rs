@@ -1,7 +1,8 @@
 //! Holdings: the coins of an account that are in no position, and the sales by hand that they cover.
 //!
-//! An owner who sells long-term coins at the exchange is not short afterwards. Such a sale stays in the position `by hand` until
-//! an operator assigns it, but it must neither use `position_max` nor gain or lose with the market.
+//! An owner who sells long-term coins at the exchange is not short afterwards. Such a sale stays in the
+//! position `by hand` until an operator assigns it, but it must neither use `position_max` nor gain or lose
+//! with the market.
 //!
 //! A trade *by hand* is one that was not placed through this cluster.
 
@@ -28,15 +29,16 @@ impl Trading {
         let Some(balances) = self.balances.get(&by_hand.account) else { return Total::ZERO };
         let Some(base) = self.base_of(by_hand) else { return Total::ZERO };
 
-        // The holdings are the balance without the positions in this asset. Taking off a sale adds its coins back.
+        // The holdings are the balance without the positions in this asset. Taking off a sale adds its coins
+        // back.
         let mut holdings = balances.of(base).expected();
         for key in self.position_keys() {
             if key.account != by_hand.account || self.base_of(key) != Some(base) {
                 continue;
             }
 
-            // Symbols with the same base asset use the holdings in the order of their names. So the coins that were sold by hand in
-            // an earlier symbol are not added back: they must not cover two sales.
+            // Symbols with the same base asset use the holdings in the order of their names. So the coins
+            // that were sold by hand in an earlier symbol are not added back: they must not cover two sales.
             let quantity = self.quantity(key);
             let is_earlier_sale =
                 key.holder == Holder::ByHand && key.symbol < by_hand.symbol && quantity < Total::ZERO;

@@ -1,6 +1,8 @@
-//! Incidents: events about a position that must be reported to an operator, and that nothing else in the state would show.
+//! Incidents: events about a position that must be reported to an operator, and that nothing else in the
+//! state would show.
 //!
-//! A position keeps only its last incident of each kind. That an incident is kept does not mean that it is still a problem.
+//! A position keeps only its last incident of each kind. That an incident is kept does not mean that it is
+//! still a problem.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Timer of `cancel_after_lease_loss_ms`: the time since a strategy last had a working bot.
 //!
-//! A bot that crashes right after each start holds the lease again and again. It must not keep its orders alive by that, so only
-//! a grant that lasts, or that is released in good order, restarts the timer.
+//! A bot that crashes right after each start holds the lease again and again. It must not keep its orders
+//! alive by that, so only a grant that lasts, or that is released in good order, restarts the timer.
 //!
 //! A *grant* is the time for which one bot holds the lease under one fencing token. When the timer is due,
 //! the leader cancels the strategy's orders.

@@ -1,7 +1,7 @@
 //! Ledger of an account: its number at the venue, and the trade up to which the log is complete.
 //!
-//! The elected node records them while it reconciles an account. A fact that contradicts a known one is ignored, so that an API
-//! key of another account is never traded with.
+//! The elected node records them while it reconciles an account. A fact that contradicts a known one is
+//! ignored, so that an API key of another account is never traded with.
 //!
 //! The *elected node* is the Raft leader. A *cursor* is a place in the venue's list of the trades in one
 //! symbol.
@@ -87,7 +87,8 @@ impl Ledgers {
         TradingAnswer::Switched(result)
     }
 
-    /// Records the number of an account. Its first number counts, and two accounts of a venue never have the same.
+    /// Records the number of an account. Its first number counts, and two accounts of a venue never have the
+    /// same.
     fn record_number(
         &mut self,
         configuration: &Configuration,

@@ -1,7 +1,8 @@
-//! Pre-trade limits. Accounts and strategies each have a set of limits, and one more for each symbol that they name. An order
-//! must pass every set that covers it.
+//! Pre-trade limits. Accounts and strategies each have a set of limits, and one more for each symbol that
+//! they name. An order must pass every set that covers it.
 //!
-//! Price collars are in basis points: 100 of them are 1 %. An *exit* is an order that makes its strategy's position smaller.
+//! Price collars are in basis points: 100 of them are 1 %. An *exit* is an order that makes its strategy's
+//! position smaller.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +11,12 @@ use crate::{Decimal, Symbol};
 
 /// Set of pre-trade limits. `None`: not limited.
 ///
-/// Notionals are in the quote asset of the symbol: a limit of 1000 allows 1000 of each quote asset. Positions are in units of
-/// quantity, and each symbol has its own.
+/// Notionals are in the quote asset of the symbol: a limit of 1000 allows 1000 of each quote asset. Positions
+/// are in units of quantity, and each symbol has its own.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Limits {
-    /// Price collar: the greatest distance of an order's price from the reference price, up or down, in basis points of the
-    /// reference price.
+    /// Price collar: the greatest distance of an order's price from the reference price, up or down, in basis
+    /// points of the reference price.
     pub price_collar_bps: Option<u32>,
     /// Greatest quantity of an order.
     pub quantity_max: Option<Decimal>,
@@ -30,7 +31,8 @@ pub struct Limits {
     pub daily_notional_max: Option<Decimal>,
     /// Greatest loss of a trading day. Beyond it only exits pass, until the next day.
     pub daily_loss_max: Option<Decimal>,
-    /// Duplicate window in milliseconds: for this long after an order, an identical one under another key is rejected.
+    /// Duplicate window in milliseconds: for this long after an order, an identical one under another key is
+    /// rejected.
     pub duplicate_window_ms: Option<u64>,
     /// Whether the limits on size apply to exits too. `None`: the desk file does not set it, and they do.
     pub limit_exits: Option<bool>,
@@ -40,8 +42,8 @@ pub struct Limits {
 
 /// Rate limit on orders and cancels: at most `count` in any `per_ms` milliseconds. A replace counts as two.
 ///
-/// The only state is one timestamp ([`rate`](super::rate)), so the allowance is divided: half of it plus one may come at once,
-/// and the rest at even distances after that.
+/// The only state is one timestamp ([`rate`](super::rate)), so the allowance is divided: half of it plus one
+/// may come at once, and the rest at even distances after that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageRate {
     pub count: u32,

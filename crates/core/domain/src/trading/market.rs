@@ -1,10 +1,10 @@
-//! Reference price of a symbol, for price collars and for limits on notionals: the newest of the venue's last price, the desk's
-//! last trade, and the price that an operator has set. For a linear instrument the venue's price is its mark price, and a trade
-//! counts only if that is outdated.
+//! Reference price of a symbol, for price collars and for limits on notionals: the newest of the venue's last
+//! price, the desk's last trade, and the price that an operator has set. For a linear instrument the venue's
+//! price is its mark price, and a trade counts only if that is outdated.
 //!
-//! The elected node asks the venue for prices, and logs one when it has moved by more than a *tolerance*. Without any price, an
-//! order that a limit needs one for is rejected. From feature level 6 on, a bot's report must never set the price for
-//! another account.
+//! The elected node asks the venue for prices, and logs one when it has moved by more than a *tolerance*.
+//! Without any price, an order that a limit needs one for is rejected. From feature level 6 on, a bot's
+//! report must never set the price for another account.
 //!
 //! A *price collar* limits the distance of an order's price from the reference price. A *linear* instrument
 //! is a perpetual future, and its *mark price* is the one at which the venue values positions. The *elected
@@ -52,7 +52,8 @@ impl MarketPrices {
             return TradingAnswer::Unknown;
         }
 
-        // The last entry counts, not the greatest time: a clock that was wrong once must not keep later prices out.
+        // The last entry counts, not the greatest time: a clock that was wrong once must not keep later
+        // prices out.
         let is_new = price.price.is_positive() && self.0.insert((venue, symbol), price) != Some(price);
         TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
     }
@@ -79,9 +80,9 @@ impl MarketPrices {
 }
 
 impl Configuration {
-    /// Returns the symbols of a venue that have a limit which needs their price, each with its tolerance in basis points: how far
-    /// the price may move before it is recorded again. The tolerance is a tenth of the narrowest collar, and at most
-    /// [`NOTIONAL_TOLERANCE_BPS`] if a notional is limited.
+    /// Returns the symbols of a venue that have a limit which needs their price, each with its tolerance in
+    /// basis points: how far the price may move before it is recorded again. The tolerance is a tenth of the
+    /// narrowest collar, and at most [`NOTIONAL_TOLERANCE_BPS`] if a notional is limited.
     pub fn price_tolerances(&self, venue: &VenueId) -> BTreeMap<Symbol, u32> {
         let Some(venue) = self.venue(venue) else { return BTreeMap::new() };
 
@@ -157,7 +158,8 @@ impl Limits {
         let of_collar = self.price_collar_bps.map(|bps| (bps / 10).max(1));
         let of_notional = self.has_notional().then_some(NOTIONAL_TOLERANCE_BPS);
 
-        // A new futures position is valued at the logged mark price. An old one would show a loss that holds for the whole day.
+        // A new futures position is valued at the logged mark price. An old one would show a loss that holds
+        // for the whole day.
         let values_at_mark = market == Market::Linear && self.daily_loss_max.is_some();
         let of_loss = values_at_mark.then_some(POSITION_TOLERANCE_BPS);
 
@@ -166,8 +168,8 @@ impl Limits {
 }
 
 impl ReferencePrice {
-    /// Returns whether the log should record the venue's `price` instead: this one is old, not a market price, or too far from
-    /// it.
+    /// Returns whether the log should record the venue's `price` instead: this one is old, not a market
+    /// price, or too far from it.
     fn should_be_replaced_by(&self, price: Decimal, tolerance_bps: u32) -> bool {
         // A price is renewed at half the age at which it would be reported as outdated.
         let is_old = self.age_ms.is_none_or(|age_ms| age_ms > MARKET_PRICE_AGE_MS_MAX / 2);
@@ -178,13 +180,14 @@ impl ReferencePrice {
 }
 
 impl Trading {
-    /// Returns the newest price of a symbol that counts for every account of a venue. `wall_ms` is the current time, in
-    /// milliseconds since 1970.
+    /// Returns the newest price of a symbol that counts for every account of a venue. `wall_ms` is the
+    /// current time, in milliseconds since 1970.
     pub fn reference_price(&self, venue: &VenueId, symbol: &Symbol, wall_ms: i64) -> Option<ReferencePrice> {
         self.newest_price(venue, symbol, None, wall_ms)
     }
 
-    /// Returns the newest price of a symbol for one account, for which the reports of its trusted bots count too.
+    /// Returns the newest price of a symbol for one account, for which the reports of its trusted bots count
+    /// too.
     pub fn account_price(
         &self,
         account: &AccountId,
@@ -230,8 +233,8 @@ impl Trading {
         false
     }
 
-    /// Returns the exchange's price if a price that a bot has reported is too far from it to be true. An outdated price of the
-    /// exchange refutes nothing.
+    /// Returns the exchange's price if a price that a bot has reported is too far from it to be true. An
+    /// outdated price of the exchange refutes nothing.
     pub(crate) fn refuting_price(
         &self,
         key: &PositionKey,
@@ -250,8 +253,8 @@ impl Trading {
         is_too_far.then_some(known.price)
     }
 
-    /// Returns the last trade if it is newer than the venue's price, or else the venue's price, or else the configured one.
-    /// `reported` is a further trade, which counts only for the caller's account.
+    /// Returns the last trade if it is newer than the venue's price, or else the venue's price, or else the
+    /// configured one. `reported` is a further trade, which counts only for the caller's account.
     fn newest_price(
         &self,
         venue: &VenueId,
@@ -329,7 +332,8 @@ mod tests {
         let is_replaced =
             |known: ReferencePrice, price: &str| known.should_be_replaced_by(price.parse().unwrap(), 50);
 
-        // The known price is 100 and the tolerance 50 basis points, so 99.5 and 100.5 are the last prices within it.
+        // The known price is 100 and the tolerance 50 basis points, so 99.5 and 100.5 are the last prices
+        // within it.
         assert!(!is_replaced(fresh, "100.5") && !is_replaced(fresh, "99.5"));
         assert!(is_replaced(fresh, "100.51") && is_replaced(fresh, "99.49"));
 

@@ -4,9 +4,10 @@
 //! engaged ──no order of the scope is being sent──▶ drained ──all are closed──▶ canceled
 //! ```
 //!
-//! The Raft leader logs the stages. A mass cancel is never `canceled` while it has an open order, and it ends with the release of
-//! the kill switch. The operator can keep *protective stops*: stop orders that make a position smaller. Those of futures
-//! accounts always stay, until a [`Flatten`] has closed their positions. On Spot a flatten cancels each right before its sale.
+//! The Raft leader logs the stages. A mass cancel is never `canceled` while it has an open order, and it ends
+//! with the release of the kill switch. The operator can keep *protective stops*: stop orders that make a
+//! position smaller. Those of futures accounts always stay, until a [`Flatten`] has closed their positions.
+//! On Spot a flatten cancels each right before its sale.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,9 +29,11 @@ pub struct MassCancel {
     pub filled: u64,
     /// Orders that were not sent, were rejected, or are proven absent.
     pub never_placed: u64,
-    /// Whether the latest command keeps the protective stops of spot accounts. Never set below feature level 7.
+    /// Whether the latest command keeps the protective stops of spot accounts. Never set below feature
+    /// level 7.
     pub keeps_stops: bool,
-    /// Protective stops that stay, as long as they fit their positions. The stop leg of an OCO list keeps the whole list.
+    /// Protective stops that stay, as long as they fit their positions. The stop leg of an OCO list keeps the
+    /// whole list.
     pub kept_stops: BTreeSet<OrderId>,
     /// Number of protective stops among the orders to cancel.
     pub canceled_stops: u64,
@@ -67,7 +70,8 @@ impl MassCancel {
         self.open.get(account).is_some_and(|open| open.contains(&order))
     }
 
-    /// Records the state of an order of the scope. `end` is its terminal status at the venue; `None`: it may still be filled.
+    /// Records the state of an order of the scope. `end` is its terminal status at the venue; `None`: it may
+    /// still be filled.
     pub(crate) fn note(&mut self, account: &AccountId, order: OrderId, end: Option<Status>) {
         // A kept stop is not being canceled, so it is in no count.
         if self.kept_stops.contains(&order) {

@@ -1,25 +1,32 @@
-//! Pre-trade risk control: configuration, kill switches, circuit breakers, positions, limits, and the check of an order against
-//! them.
+//! Pre-trade risk control: configuration, kill switches, circuit breakers, positions, limits, and the check
+//! of an order against them.
 //!
-//! * Configuration: [`venue`], [`account`], [`strategy`] and [`limits`] are its records, [`configuration`] validates them as a
-//!   whole, [`diff`] compares two configurations.
-//! * Stops: [`switch`] has kill switches, trading modes and breakers that people force open; [`breaker`] opens by itself;
-//!   [`mass_cancel`] follows the cancels of a kill switch, and [`flatten`] its closing orders; [`obstacle`] names all that stops an account.
-//! * State at the venue: [`ledger`] has account numbers and complete trade lists, [`reconciled`] the accounts that were compared
-//!   with their venue, [`block`] the causes for which an account or a symbol takes no orders.
-//! * Counters: [`total`] sums exactly, [`scope`] defines what counts together, [`rate`] limits messages, [`counters`] has trades,
-//!   [`market`] the reference prices, [`exposure`] the open orders.
-//! * Accounting: [`execution`] has the fills that [`accounting`] counts into [`profit`] and [`balance`]; [`position`] lists them.
-//!   [`holdings`] covers sales by hand, [`fees`] converts fees in a third asset, and [`old_fees`] forgives past ones.
-//! * Futures: [`futures`] has what only futures accounts have: settings, findings of symbols, income and margin.
-//! * Protection: [`reserve`] keeps room in full stores, [`lease_loss`] times the absence of a bot, [`incident`] remembers events
-//!   for `status`, [`failures`] counts valid orders that fail, and [`delayed_switch`] keeps a late kill switch from undoing a release.
-//!   [`protection`] records what became of stops and exits, and [`bots`] what became of grants.
-//! * Decision: [`records`] holds all replicated records, [`command`] changes them, and [`desk`] joins them with the open orders.
-//!   [`exit`] classifies an order, [`controls`] lists which control applies to its class, and [`check`] decides whether it may be
-//!   sent. [`before_level_6`] has the rules that old logs need.
+//! * Configuration: [`venue`], [`account`], [`strategy`] and [`limits`] are its records, [`configuration`]
+//!   validates them as a whole, [`diff`] compares two configurations.
+//! * Stops: [`switch`] has kill switches, trading modes and breakers that people force open; [`breaker`]
+//!   opens by itself; [`mass_cancel`] follows the cancels of a kill switch, and [`flatten`] its closing
+//!   orders; [`obstacle`] names all that stops an account.
+//! * State at the venue: [`ledger`] has account numbers and complete trade lists, [`reconciled`] the accounts
+//!   that were compared with their venue, [`block`] the causes for which an account or a symbol takes no
+//!   orders.
+//! * Counters: [`total`] sums exactly, [`scope`] defines what counts together, [`rate`] limits messages,
+//!   [`counters`] has trades, [`market`] the reference prices, [`exposure`] the open orders.
+//! * Accounting: [`execution`] has the fills that [`accounting`] counts into [`profit`] and [`balance`];
+//!   [`position`] lists them. [`holdings`] covers sales by hand, [`fees`] converts fees in a third asset, and
+//!   [`old_fees`] forgives past ones.
+//! * Futures: [`futures`] has what only futures accounts have: settings, findings of symbols, income and
+//!   margin.
+//! * Protection: [`reserve`] keeps room in full stores, [`lease_loss`] times the absence of a bot,
+//!   [`incident`] remembers events for `status`, [`failures`] counts valid orders that fail, and
+//!   [`delayed_switch`] keeps a late kill switch from undoing a release. [`protection`] records what became
+//!   of stops and exits, and [`bots`] what became of grants.
+//! * Decision: [`records`] holds all replicated records, [`command`] changes them, and [`desk`] joins them
+//!   with the open orders. [`exit`] classifies an order, [`controls`] lists which control applies to its
+//!   class, and [`check`] decides whether it may be sent. [`before_level_6`] has the rules that old logs
+//!   need.
 //!
-//! Everything except [`breaker::venue_failures`] is a function of the log. Only an applied command changes it.
+//! Everything except [`breaker::venue_failures`] is a function of the log. Only an applied command changes
+//! it.
 
 pub mod account;
 mod accounting;

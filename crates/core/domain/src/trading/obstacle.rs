@@ -1,7 +1,8 @@
 //! Obstacles: everything in the state that keeps valid orders within their limits from being authorised.
 //!
-//! The pre-trade check judges one order. These types answer the wider question whether an account, a symbol or a strategy can trade.
-//! An obstacle that does more than limit trading is a *stop*, and is recorded with its [`StopCause`].
+//! The pre-trade check judges one order. These types answer the wider question whether an account, a symbol
+//! or a strategy can trade. An obstacle that does more than limit trading is a *stop*, and is recorded with
+//! its [`StopCause`].
 
 use crate::VenueId;
 use crate::orders::reason::Mode;
@@ -83,7 +84,8 @@ words! {
 }
 
 impl Obstacle<'_> {
-    /// Returns the cause of the stop; `None` if the obstacle only limits trading, as the mode `reduce-only` does.
+    /// Returns the cause of the stop; `None` if the obstacle only limits trading, as the mode `reduce-only`
+    /// does.
     pub fn stop_cause(&self) -> Option<StopCause> {
         match self {
             Self::KillSwitch(..) => Some(StopCause::KillSwitch),
@@ -110,7 +112,8 @@ impl StopCause {
         Self::ALL.into_iter().find(|cause| cause.as_str() == name)
     }
 
-    /// Returns whether an operator has ordered the stop. Every other stop counts against the service level objective.
+    /// Returns whether an operator has ordered the stop. Every other stop counts against the service level
+    /// objective.
     pub fn is_planned(self) -> bool {
         matches!(self, Self::KillSwitch | Self::Mode | Self::BreakerTripped | Self::HandOver | Self::Removed)
     }

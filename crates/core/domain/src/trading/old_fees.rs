@@ -1,7 +1,8 @@
 //! Old fees: the fees in the base asset that a strategy's exits have taken from the holdings.
 //!
-//! A bot buys 1 BTC, gets 0.999 after the fee, and sells 1. Its position is then −0.001, and after a hundred round trips its next
-//! purchase would look like 0.9. So the controls add old fees back. The books never do: the coins are gone.
+//! A bot buys 1 BTC, gets 0.999 after the fee, and sells 1. Its position is then −0.001, and after a hundred
+//! round trips its next purchase would look like 0.9. So the controls add old fees back. The books never do:
+//! the coins are gone.
 //!
 //! An *exit* is an order that makes its strategy's position smaller. The *holdings* are the coins of an
 //! account that are in no position.
@@ -27,8 +28,8 @@ impl Trading {
         self.base_fee(key).minus(self.old_fees(key))
     }
 
-    /// Counts the amount by which a position is below zero as old fees, as far as fees explain it. `excess_max` is the most by which the
-    /// last sale can have exceeded the position as an exit.
+    /// Counts the amount by which a position is below zero as old fees, as far as fees explain it.
+    /// `excess_max` is the most by which the last sale can have exceeded the position as an exit.
     pub(crate) fn write_off_fees(&mut self, key: &PositionKey, excess_max: Total) {
         let deficit = self.held(key).negated();
         let explained_by_fees = deficit.min(self.recent_fees(key));
@@ -42,7 +43,8 @@ impl Trading {
         }
     }
 
-    /// Forgets the old fees of a position that an operator has set to zero. They would count as coins to sell otherwise.
+    /// Forgets the old fees of a position that an operator has set to zero. They would count as coins to sell
+    /// otherwise.
     pub(crate) fn forget_old_fees_if_flat(&mut self, key: &PositionKey) {
         if self.quantity(key).is_zero() {
             self.protection.old_fees.remove(key);

@@ -1,8 +1,9 @@
-//! Positions as people and bots read them: one for each strategy in a symbol of an account, and one for the whole account. In
-//! hedge mode each position side has its own rows.
+//! Positions as people and bots read them: one for each strategy in a symbol of an account, and one for the
+//! whole account. In hedge mode each position side has its own rows.
 //!
-//! They are never stored, but computed from the counters, the profits and the open orders. The account's row also contains the
-//! trades that belong to no strategy: those by hand, and those of orders that the log has lost in a restore.
+//! They are never stored, but computed from the counters, the profits and the open orders. The account's row
+//! also contains the trades that belong to no strategy: those by hand, and those of orders that the log has
+//! lost in a restore.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,9 +59,11 @@ impl DeskView<'_> {
         self.trading.position_keys().chain(self.exposures.positions())
     }
 
-    /// Returns the wanted positions that were ever traded or have open orders, each account's row before those of its strategies.
+    /// Returns the wanted positions that were ever traded or have open orders, each account's row before
+    /// those of its strategies.
     pub fn positions(&self, is_wanted: impl Fn(&AccountId, &Symbol) -> bool) -> Vec<Position> {
-        // The set drops repeated keys, and sorts the holders of one position of an account next to each other.
+        // The set drops repeated keys, and sorts the holders of one position of an account next to each
+        // other.
         let wanted: BTreeSet<_> =
             self.position_keys().filter(|key| is_wanted(&key.account, &key.symbol)).collect();
         let wanted = Vec::from_iter(wanted);
@@ -78,7 +81,8 @@ impl DeskView<'_> {
         positions
     }
 
-    /// Sums the holders of one position into the row of a strategy, or without one of the account. `keys` must not be empty.
+    /// Sums the holders of one position into the row of a strategy, or without one of the account. `keys`
+    /// must not be empty.
     fn sum_of(&self, keys: &[&PositionKey], strategy: Option<&StrategyId>) -> Position {
         let PositionKey { account, symbol, position_side, .. } = keys[0];
         let mut row = Position {
@@ -125,7 +129,8 @@ impl DeskView<'_> {
         row.open = row.open.plus(self.exposures.own(key));
     }
 
-    /// Adds the fees, the cost and the profit of a position to a row. The row shows the price of its first position that has one.
+    /// Adds the fees, the cost and the profit of a position to a row. The row shows the price of its first
+    /// position that has one.
     fn add_fees_and_value(&self, row: &mut Position, key: &PositionKey) {
         let trading = self.trading;
         let Some(sums) = trading.profits.sums.get(key) else { return };

@@ -1,6 +1,7 @@
 //! Cost, fees and profit of positions, and the profit of the trading day.
 //!
-//! Fills arrive in any order, so a position keeps sums and no running average. Its quantity is in the counters. Example in BTCUSDT:
+//! Fills arrive in any order, so a position keeps sums and no running average. Its quantity is in the
+//! counters. Example in BTCUSDT:
 //!
 //! | event | quantity after fees | cost | fees | price | profit |
 //! |---|---|---|---|---|---|
@@ -18,15 +19,18 @@ use crate::trading::total::Total;
 use crate::trading::venue::Instrument;
 use crate::{AccountId, Asset, Decimal, Symbol};
 
-/// Profits of a desk: of each position since it was first traded, and of each limit since the trading day began.
+/// Profits of a desk: of each position since it was first traded, and of each limit since the trading day
+/// began.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Profits {
-    /// A position has no sums until it has a price: one from before feature level 5, or one that an operator has assigned.
+    /// A position has no sums until it has a price: one from before feature level 5, or one that an operator
+    /// has assigned.
     pub sums: BTreeMap<PositionKey, PositionSums>,
     pub today: BTreeMap<NotionalKey, DayProfit>,
     /// Today's fees in a third asset that has no price yet. Never zero.
     pub unpriced_fees: BTreeMap<(PositionKey, Asset), Total>,
-    /// Base assets of traded symbols that the desk no longer has. Without them a closed position would show its fees as coins.
+    /// Base assets of traded symbols that the desk no longer has. Without them a closed position would show
+    /// its fees as coins.
     pub former_bases: BTreeMap<(AccountId, Symbol), Asset>,
 }
 
@@ -69,7 +73,8 @@ impl PositionSums {
         self.fees.get(asset).copied().unwrap_or_default()
     }
 
-    /// Adds a fee. One in a further asset is left out once the position has fees in [`FEE_ASSETS_MAX`] assets.
+    /// Adds a fee. One in a further asset is left out once the position has fees in [`FEE_ASSETS_MAX`]
+    /// assets.
     pub(crate) fn add_fee(&mut self, asset: &Asset, amount: Total) {
         let sum = self.fee(asset).plus(amount);
 
@@ -80,8 +85,8 @@ impl PositionSums {
         }
     }
 
-    /// Returns the realised and unrealised profit in the quote asset, for a quantity before fees. Fees in a third asset have no
-    /// price here, and are left out.
+    /// Returns the realised and unrealised profit in the quote asset, for a quantity before fees. Fees in a
+    /// third asset have no price here, and are left out.
     pub fn profit(&self, quantity: Total, instrument: &Instrument) -> Total {
         let base_fee = instrument.held_asset().map_or(Total::ZERO, |base| self.fee(base));
         let value = quantity.minus(base_fee).times(self.price);

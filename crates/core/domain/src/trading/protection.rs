@@ -1,7 +1,8 @@
-//! Records that the protection of positions needs, and that the orders in memory do not show. They are empty below feature level 7.
+//! Records that the protection of positions needs, and that the orders in memory do not show. They are empty
+//! below feature level 7.
 //!
-//! *Cover* is the part of a position that confirmed stop-loss orders would close. An *exit* is an order that makes a
-//! position smaller. The *holdings* are the coins of an account that are in no position.
+//! *Cover* is the part of a position that confirmed stop-loss orders would close. An *exit* is an order that
+//! makes a position smaller. The *holdings* are the coins of an account that are in no position.
 
 use std::collections::BTreeMap;
 
@@ -42,7 +43,8 @@ pub struct Watch {
 pub struct EndedStop {
     pub order: OrderId,
     pub end: StopEnd,
-    /// Parts of the position with and without cover while the stop rested. A bot may cover only a part on purpose.
+    /// Parts of the position with and without cover while the stop rested. A bot may cover only a part on
+    /// purpose.
     pub covered: Total,
     pub uncovered: Total,
 }

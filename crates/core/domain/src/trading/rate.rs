@@ -1,11 +1,12 @@
-//! Rate limit on orders and cancels: the generic cell rate algorithm (GCRA, ITU-T I.371), exact in nanoseconds of log time.
+//! Rate limit on orders and cancels: the generic cell rate algorithm (GCRA, ITU-T I.371), exact in
+//! nanoseconds of log time.
 //!
 //! Example: 50 in 10 s admits 26 at once, then one every 400 ms.
 //!
-//! The only state is one timestamp, the clock: when the messages so far would be over at an even pace of one per interval `T`. Up
-//! to `burst` messages may run ahead of that pace, so fewer than `burst + W / T` arrive in any time shorter than `W`. With a
-//! `burst` of half the count plus one, and `T` of the window divided by the rest plus one, no window ever holds more than the
-//! count.
+//! The only state is one timestamp, the clock: when the messages so far would be over at an even pace of one
+//! per interval `T`. Up to `burst` messages may run ahead of that pace, so fewer than `burst + W / T` arrive
+//! in any time shorter than `W`. With a `burst` of half the count plus one, and `T` of the window divided by
+//! the rest plus one, no window ever holds more than the count.
 
 use crate::LogTime;
 use crate::trading::limits::MessageRate;
@@ -24,15 +25,16 @@ impl MessageRate {
         self.per_ms.saturating_mul(NS_PER_MS).div_ceil(beyond_burst + 1)
     }
 
-    /// Returns the milliseconds, rounded up, until `messages` more can be sent at once. 0: they can be sent now.
+    /// Returns the milliseconds, rounded up, until `messages` more can be sent at once. 0: they can be sent
+    /// now.
     pub fn wait_ms(self, clock: LogTime, messages: u64, now: LogTime) -> u64 {
         let needed = self.clock_after(clock, messages, now);
         let allowed = self.clock_max(now);
         needed.as_ns().saturating_sub(allowed.as_ns()).div_ceil(NS_PER_MS)
     }
 
-    /// Returns the clock after `messages` more. Rejected messages move it no further than a full burst: a client that
-    /// retries is not locked out for longer.
+    /// Returns the clock after `messages` more. Rejected messages move it no further than a full burst: a
+    /// client that retries is not locked out for longer.
     pub fn count(self, clock: LogTime, messages: u64, now: LogTime) -> LogTime {
         self.clock_after(clock, messages, now).min(self.clock_max(now))
     }

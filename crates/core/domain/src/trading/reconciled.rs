@@ -1,7 +1,9 @@
-//! Reconciled accounts, whose orders and trades were compared with the venue in the current Raft term, and their trading blocks.
+//! Reconciled accounts, whose orders and trades were compared with the venue in the current Raft term, and
+//! their trading blocks.
 //!
-//! An account that must be reconciled never takes an order before it is. The leader first blocks the symbols that differ from the
-//! log, and then records the account as reconciled. Only *gateway* accounts, whose orders the cluster sends, have blocks.
+//! An account that must be reconciled never takes an order before it is. The leader first blocks the symbols
+//! that differ from the log, and then records the account as reconciled. Only *gateway* accounts, whose
+//! orders the cluster sends, have blocks.
 //!
 //! A *block* closes an account or one of its symbols to new orders. A *pause* is a block of an account that
 //! ends by itself.
@@ -14,12 +16,13 @@ use crate::trading::block::{TradingBlock, TradingBlocks};
 use crate::trading::configuration::Configuration;
 use crate::{AccountId, Symbol, VenueId};
 
-/// Last term in which each account was reconciled. A change of leadership is a new term: every account must then be reconciled
-/// again.
+/// Last term in which each account was reconciled. A change of leadership is a new term: every account must
+/// then be reconciled again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reconciled {
     pub terms: BTreeMap<AccountId, u64>,
-    /// Trading blocks of gateway accounts; never empty ones. They outlast a term: the next leader corrects them.
+    /// Trading blocks of gateway accounts; never empty ones. They outlast a term: the next leader corrects
+    /// them.
     pub blocks: BTreeMap<AccountId, TradingBlocks>,
 }
 
@@ -41,7 +44,8 @@ impl Reconciled {
         self.terms.retain(|account, _| kept(account));
     }
 
-    /// Sets or removes a block, and returns whether it has changed; `None` if the desk has no such gateway account or symbol.
+    /// Sets or removes a block, and returns whether it has changed; `None` if the desk has no such gateway
+    /// account or symbol.
     pub(crate) fn set_block(
         &mut self,
         configuration: &Configuration,
@@ -75,7 +79,8 @@ impl Reconciled {
         has_ended
     }
 
-    /// Drops the blocks of removed symbols, and of accounts that are no longer gateway accounts of the same venue.
+    /// Drops the blocks of removed symbols, and of accounts that are no longer gateway accounts of the same
+    /// venue.
     pub(crate) fn drop_unconfigured(&mut self, old: &Configuration, new: &Configuration) {
         self.blocks.retain(|id, blocks| {
             let Some(venue) = gateway_venue(new, id) else { return false };

@@ -1,7 +1,8 @@
 //! Trading records: everything that the log decides about who may trade.
 //!
-//! They are replicated state, so only an applied command may change them. In the methods that follow a change of the configuration,
-//! `before` is the one that was replaced. A *finding* is a lasting difference between a balance in the log and at the venue.
+//! They are replicated state, so only an applied command may change them. In the methods that follow a change
+//! of the configuration, `before` is the one that was replaced. A *finding* is a lasting difference between a
+//! balance in the log and at the venue.
 //!
 //! An account is *reconciled* once its orders and trades were compared with the venue, and *followed* if the
 //! leader does that. The cluster sends the orders of a *gateway* account. A *block* closes an account or a
@@ -64,15 +65,17 @@ pub struct Trading {
 }
 
 impl Trading {
-    /// Replaces the configuration and returns the changes, or changes nothing and returns every problem. An account that has
-    /// moved to another venue must be reconciled again. Positions and the notionals of the day stay. Switches stay, also those of
-    /// removed records: what was stopped does not start again when its record comes back.
+    /// Replaces the configuration and returns the changes, or changes nothing and returns every problem. An
+    /// account that has moved to another venue must be reconciled again. Positions and the notionals of the
+    /// day stay. Switches stay, also those of removed records: what was stopped does not start again when its
+    /// record comes back.
     pub fn configure(&mut self, draft: Draft) -> Result<Vec<Change>, Vec<Problem>> {
         let new = Configuration::checked(draft, Draft::check_for_digest)?;
         let old = &self.configuration;
         let changes = old.diff(&new);
 
-        // Facts that a venue has reported about an account hold only as long as the account stays there, in the same market.
+        // Facts that a venue has reported about an account hold only as long as the account stays there, in
+        // the same market.
         let venue_and_market = |account: &Account| (account.venue.clone(), account.market());
         let stays = |id: &AccountId| {
             new.account(id).is_some_and(|account| {
@@ -105,8 +108,8 @@ impl Trading {
         Ok(changes)
     }
 
-    /// Marks accounts whose mode has changed as not reconciled: from now on bots send their orders instead of the cluster, or the
-    /// reverse.
+    /// Marks accounts whose mode has changed as not reconciled: from now on bots send their orders instead of
+    /// the cluster, or the reverse.
     pub(crate) fn close_changed_modes(&mut self, before: &Configuration) {
         self.reconciled.retain(|id| {
             let old_mode = before.account(id).map(|account| account.mode);
@@ -132,15 +135,16 @@ impl Trading {
         });
     }
 
-    /// Begins the first trading day when there is an account, so that trades count even before the cluster first looks at the
-    /// clock.
+    /// Begins the first trading day when there is an account, so that trades count even before the cluster
+    /// first looks at the clock.
     pub(crate) fn begin_first_day(&mut self, wall_ms: i64) {
         if self.counters.day == Day::default() && self.configuration.accounts().next().is_some() {
             self.counters.roll(self.configuration.day_at(wall_ms));
         }
     }
 
-    /// Sets the trading day. Only a later day resets the counters of the day. Returns whether the day has changed.
+    /// Sets the trading day. Only a later day resets the counters of the day. Returns whether the day has
+    /// changed.
     pub(crate) fn set_day(&mut self, day: Day) -> bool {
         let before = self.counters.day;
         if day > before {
@@ -154,8 +158,8 @@ impl Trading {
         day != before
     }
 
-    /// Gives the present day the number that it has under a new `day_offset_minutes`. With its old number the next day would
-    /// begin at once, or a day late.
+    /// Gives the present day the number that it has under a new `day_offset_minutes`. With its old number the
+    /// next day would begin at once, or a day late.
     pub(crate) fn renumber_day(&mut self, before: &Configuration, wall_ms: i64) {
         // The default day means that none has begun yet.
         if self.counters.day != Day::default() {
@@ -164,8 +168,8 @@ impl Trading {
         }
     }
 
-    /// Closes a breaker that has opened by itself, unless the venue has banned the cluster: requests would lengthen the ban.
-    /// Returns whether it did.
+    /// Closes a breaker that has opened by itself, unless the venue has banned the cluster: requests would
+    /// lengthen the ban. Returns whether it did.
     pub(crate) fn close_breaker(&mut self, venue: &VenueId) -> bool {
         let Some(breaker) = self.breakers.get(venue) else { return false };
         if matches!(breaker.phase, Phase::Closed | Phase::Banned) {
@@ -176,8 +180,8 @@ impl Trading {
         true
     }
 
-    /// Returns how long an order of this account should wait for the circuit breaker of its venue; `None` if it need not wait, or
-    /// if only a person can end the phase.
+    /// Returns how long an order of this account should wait for the circuit breaker of its venue; `None` if
+    /// it need not wait, or if only a person can end the phase.
     pub fn breaker_pause_ms(&self, account: &AccountId, now: LogTime) -> Option<u64> {
         let venue = &self.configuration.account(account)?.venue;
         let is_forced_open = self.switches.breakers.contains_key(venue);
@@ -188,7 +192,8 @@ impl Trading {
         breaker.retry_after_ms(now)
     }
 
-    /// Returns the mode to which a finding restricts an account by its `on_difference`, with the block that names the finding.
+    /// Returns the mode to which a finding restricts an account by its `on_difference`, with the block that
+    /// names the finding.
     pub fn difference_stop(&self, account: &AccountId, level: FeatureLevel) -> Option<(Mode, TradingBlock)> {
         let mode = match self.configuration.account(account)?.on_difference {
             OnDifference::Warn => return None,
@@ -206,7 +211,8 @@ impl Trading {
         Some((mode, TradingBlock::new(BlockCause::Difference, &detail)))
     }
 
-    /// Returns whether an asset is in a symbol of the desk, or the account has paid fees in it. No order changes any other.
+    /// Returns whether an asset is in a symbol of the desk, or the account has paid fees in it. No order
+    /// changes any other.
     fn is_traded_asset(&self, account: &AccountId, asset: &Asset) -> bool {
         let has_fees = self.balances.get(account).is_some_and(|balances| !balances.of(asset).fees.is_zero());
         let Some(venue) = self.configuration.venue_of(account) else { return has_fees };
@@ -217,7 +223,8 @@ impl Trading {
     pub fn account_block(&self, account: &AccountId) -> Option<TradingBlock> {
         let venue = gateway_venue(&self.configuration, account)?;
 
-        // Without a position mode the account would be traded as a spot account. This block follows from the configuration alone.
+        // Without a position mode the account would be traded as a spot account. This block follows from the
+        // configuration alone.
         let kind = &self.configuration.venue(venue)?.kind;
         if self.configuration.market_of(account) == Market::Spot && kind.names_futures() {
             return Some(TradingBlock::new(BlockCause::Futures, kind.as_str()));
@@ -226,8 +233,8 @@ impl Trading {
         self.reconciled.blocks.get(account)?.account.clone()
     }
 
-    /// Returns the trading mode that holds for an account: the strictest of the modes that cover it, and at least cancel-only while
-    /// a kill switch does. Returns `None` for an account that is not configured.
+    /// Returns the trading mode that holds for an account: the strictest of the modes that cover it, and at
+    /// least cancel-only while a kill switch does. Returns `None` for an account that is not configured.
     pub fn account_mode(&self, account: &AccountId, level: FeatureLevel) -> Option<Mode> {
         let venue = &self.configuration.account(account)?.venue;
         let covering = [Subject::All, Subject::Venue(venue.clone()), Subject::Account(account.clone())];
@@ -243,8 +250,8 @@ impl Trading {
         Some(strictest)
     }
 
-    /// Returns the state of a venue's circuit breaker: its phase, or `forced_open`. Returns `None` for a venue that is not
-    /// configured.
+    /// Returns the state of a venue's circuit breaker: its phase, or `forced_open`. Returns `None` for a
+    /// venue that is not configured.
     pub fn breaker_state(&self, venue: &VenueId) -> Option<&'static str> {
         if !self.configuration.has_subject(&Subject::Venue(venue.clone())) {
             return None;
@@ -257,8 +264,9 @@ impl Trading {
         Some(phase.as_str())
     }
 
-    /// Returns the breakers that reject some or all orders, each with its phase and the note of its last change. The phase is
-    /// `None` if a person has forced the breaker open; otherwise the elected node has changed it.
+    /// Returns the breakers that reject some or all orders, each with its phase and the note of its last
+    /// change. The phase is `None` if a person has forced the breaker open; otherwise the elected node has
+    /// changed it.
     pub fn unclosed_breakers(&self) -> impl Iterator<Item = (&VenueId, Option<Phase>, &SwitchNote)> {
         let forced_open = &self.switches.breakers;
         let by_operators = forced_open.iter().map(|(venue, note)| (venue, None, note));

@@ -1,7 +1,8 @@
-//! Reserves: room for orders and keys beyond the limits of the stores, of which every owner has its own share.
+//! Reserves: room for orders and keys beyond the limits of the stores, of which every owner has its own
+//! share.
 //!
-//! One runaway bot can fill a store. The others then go on trading within their shares, and every strategy can still close its
-//! positions, because entries get only half of a share.
+//! One runaway bot can fill a store. The others then go on trading within their shares, and every strategy
+//! can still close its positions, because entries get only half of a share.
 //!
 //! The *stores* are those of the orders in memory and of the idempotency keys. An *owner* is a strategy, or
 //! an account for its external orders. An *exit* makes a position smaller, and any other order is an *entry*.
@@ -18,9 +19,11 @@ use crate::trading::scope::Owner;
 /// Use of the reserves. Empty until a store is full.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reserves {
-    /// Orders that came into a full store and are not settled yet: by strategy, and external ones by account. No set is empty.
+    /// Orders that came into a full store and are not settled yet: by strategy, and external ones by account.
+    /// No set is empty.
     pub orders: BTreeMap<Owner, BTreeSet<OrderId>>,
-    /// Number of keys without a timestamp that came into a full store. They are kept forever, so it never falls.
+    /// Number of keys without a timestamp that came into a full store. They are kept forever, so it never
+    /// falls.
     pub keys: BTreeMap<StrategyId, u64>,
 }
 

@@ -1,5 +1,5 @@
-//! Scopes: the orders that one switch covers ([`Subject`]), and those that one position ([`PositionKey`]) or one limit
-//! ([`LimitKey`]) counts together.
+//! Scopes: the orders that one switch covers ([`Subject`]), and those that one position ([`PositionKey`]) or
+//! one limit ([`LimitKey`]) counts together.
 //!
 //! A scope is only a name: nothing here checks that the desk has it.
 
@@ -77,7 +77,8 @@ pub struct PositionKey {
 pub enum Holder {
     /// Orders that were not placed through this cluster.
     ByHand,
-    /// Orders that this cluster placed after the backup from which it was restored. Their strategy is unknown.
+    /// Orders that this cluster placed after the backup from which it was restored. Their strategy is
+    /// unknown.
     Restored,
     Strategy(StrategyId),
 }
@@ -173,8 +174,8 @@ pub enum Owner {
     Strategy(StrategyId),
 }
 
-/// Key of a limit's counters: everything that the owner trades, or one symbol of it. Symbols of the same name count together at
-/// every venue of a strategy.
+/// Key of a limit's counters: everything that the owner trades, or one symbol of it. Symbols of the same name
+/// count together at every venue of a strategy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LimitKey {
     pub owner: Owner,

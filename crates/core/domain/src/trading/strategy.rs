@@ -1,7 +1,7 @@
 //! A trading strategy: its accounts, symbols and limits, and the lease that decides which process trades it.
 //!
-//! An order on another account or in another symbol is refused. An invalid strategy is never stored: it is rejected together with
-//! its whole configuration.
+//! An order on another account or in another symbol is refused. An invalid strategy is never stored: it is
+//! rejected together with its whole configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,8 @@ pub struct Strategy {
     pub lease: LeaseName,
     /// Symbols that the strategy may trade. Empty: all.
     pub symbols: BTreeSet<Symbol>,
-    /// Time without a holder of the lease after which the leader cancels the strategy's orders on gateway accounts.
+    /// Time without a holder of the lease after which the leader cancels the strategy's orders on gateway
+    /// accounts.
     pub cancel_after_lease_loss_ms: Option<u64>,
     /// Whether those cancels leave protective stops.
     pub keep_stops: bool,

@@ -1,8 +1,8 @@
 //! Switches that people set: kill switches, trading modes, and circuit breakers forced open.
 //!
-//! A switch holds until a person releases it, through every change of leadership and every restart. It records its scope, who set
-//! it, and why. The number of switches is limited, but the kill switch and the mode that cover everything must never be refused
-//! for lack of room.
+//! A switch holds until a person releases it, through every change of leadership and every restart. It
+//! records its scope, who set it, and why. The number of switches is limited, but the kill switch and the
+//! mode that cover everything must never be refused for lack of room.
 //!
 //! A *mass cancel* cancels the open orders in the scope of a kill switch, and a *flatten* then closes its
 //! positions. A *protective stop* is a stop order that makes a position smaller.
@@ -36,7 +36,8 @@ pub enum SwitchResult {
     Changed,
     /// The switch was already in this position, and keeps the note of the person who set it.
     Unchanged,
-    /// No room: [`TRADER_SWITCHES_MAX`] others cover traders, or [`OTHER_SWITCHES_MAX`] others cover configured records.
+    /// No room: [`TRADER_SWITCHES_MAX`] others cover traders, or [`OTHER_SWITCHES_MAX`] others cover
+    /// configured records.
     Full,
 }
 
@@ -53,8 +54,8 @@ pub struct Switches {
     pub breakers: BTreeMap<VenueId, SwitchNote>,
     /// Whether the kill switch of all has not been released since a restore or a recovery.
     pub is_recovering: bool,
-    /// Stops that the cluster must place again, or has placed again. They outlast their flatten: its release must not leave a
-    /// position without a stop.
+    /// Stops that the cluster must place again, or has placed again. They outlast their flatten: its release
+    /// must not leave a position without a stop.
     pub lifted_stops: BTreeMap<OrderId, LiftedStop>,
 }
 
@@ -124,12 +125,14 @@ impl Switches {
         self.modes.get(subject).map_or(Mode::Normal, |(mode, _)| *mode)
     }
 
-    /// Returns whether the latest mass cancel of a kill switch keeps stops. A flatten keeps each until its position is sold.
+    /// Returns whether the latest mass cancel of a kill switch keeps stops. A flatten keeps each until its
+    /// position is sold.
     pub fn keeps_stops(&self, subject: &Subject) -> bool {
         self.mass_cancels.get(subject).is_some_and(|mass_cancel| mass_cancel.keeps_stops)
     }
 
-    /// Returns whether a new protective stop may pass a kill switch. After a restore the positions in the log can be wrong.
+    /// Returns whether a new protective stop may pass a kill switch. After a restore the positions in the log
+    /// can be wrong.
     pub fn admits_stops(&self, subject: &Subject, market: Market) -> bool {
         // A switch that cancels nothing admits stops. One that cancels admits them only if it leaves stops:
         // because the operator has asked for that, or on futures. A flatten admits none.
@@ -174,8 +177,8 @@ impl Switches {
     }
 }
 
-/// Returns whether there is no room for another switch of this kind. Traders are not configured, and take no room from configured
-/// scopes.
+/// Returns whether there is no room for another switch of this kind. Traders are not configured, and take no
+/// room from configured scopes.
 fn is_full<T>(switched: &BTreeMap<Subject, T>, subject: &Subject) -> bool {
     let traders = switched.keys().filter(|scope| matches!(scope, Subject::Trader(_))).count();
     match subject {

@@ -1,5 +1,6 @@
-//! Exact sums of decimals, for positions and notionals. The result does not depend on the order of the summands, because reports
-//! arrive in any order. A sum saturates instead of overflowing: it must never panic.
+//! Exact sums of decimals, for positions and notionals. The result does not depend on the order of the
+//! summands, because reports arrive in any order. A sum saturates instead of overflowing: it must never
+//! panic.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,8 +13,9 @@ use crate::limits::DECIMAL_SCALE_MAX;
 /// Number of units of the last decimal place in 1.
 const UNITS: u64 = 10_u64.pow(DECIMAL_SCALE_MAX as u32);
 
-/// Sum of decimals. Numbers with at most [`DECIMAL_SCALE_MAX`] digits behind the point are added and subtracted exactly, in any
-/// order, where a sum of floating scale would round. It has room for 10^18 of the largest numbers, and saturates beyond that.
+/// Sum of decimals. Numbers with at most [`DECIMAL_SCALE_MAX`] digits behind the point are added and
+/// subtracted exactly, in any order, where a sum of floating scale would round. It has room for 10^18 of the
+/// largest numbers, and saturates beyond that.
 ///
 /// Invariant: `fraction` is less than one. So the order of the fields is that of the numbers.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,7 +29,8 @@ pub struct Total {
 impl Total {
     pub const ZERO: Self = Self { whole: 0, fraction: 0 };
 
-    /// Stands for a product that is too large for a decimal: greater than any limit, and small enough to be summed.
+    /// Stands for a product that is too large for a decimal: greater than any limit, and small enough to be
+    /// summed.
     pub const TOO_LARGE: Self = Self { whole: 10_i128.pow(29), fraction: 0 };
 
     pub fn is_zero(self) -> bool {
@@ -61,7 +64,8 @@ impl Total {
         self.max(self.negated())
     }
 
-    /// Returns the product, rounded up to the last digit; [`Total::TOO_LARGE`] with its sign if it is too large for a decimal.
+    /// Returns the product, rounded up to the last digit; [`Total::TOO_LARGE`] with its sign if it is too
+    /// large for a decimal.
     #[must_use]
     pub fn times(self, factor: Decimal) -> Self {
         let is_negative = (self < Self::ZERO) != (factor < Decimal::ZERO);
@@ -69,8 +73,8 @@ impl Total {
         self.decimal().times(factor).map_or(too_large, Self::from)
     }
 
-    /// Returns the sum as a decimal, for people and for answers. A sum that is too large becomes the greatest decimal of its
-    /// sign.
+    /// Returns the sum as a decimal, for people and for answers. A sum that is too large becomes the greatest
+    /// decimal of its sign.
     pub fn decimal(self) -> Decimal {
         Decimal::join(self.whole, self.fraction)
     }
@@ -193,7 +197,8 @@ mod tests {
             let totals: Vec<Total> = texts.map(|text| total(text.trim_end_matches('0').trim_end_matches('.'))).collect();
             let sum = totals.iter().fold(Total::ZERO, |sum, total| sum.plus(*total));
 
-            // The same sum in another order; zero after all are subtracted again; the same after a round trip as text.
+            // The same sum in another order; zero after all are subtracted again; the same after a round trip
+            // as text.
             let mut reordered = totals.clone();
             reordered.rotate_left(seed % totals.len());
             reordered.reverse();

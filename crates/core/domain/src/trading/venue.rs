@@ -1,8 +1,8 @@
-//! Venues and their instruments: price and quantity increments, smallest and largest orders, and the check of an order against
-//! them.
+//! Venues and their instruments: price and quantity increments, smallest and largest orders, and the check of
+//! an order against them.
 //!
-//! An order that breaks a rule of its instrument must never reach the venue. A [`Valuation`] gives the notional of an order:
-//! quantity × price × contract size.
+//! An order that breaks a rule of its instrument must never reach the venue. A [`Valuation`] gives the
+//! notional of an order: quantity × price × contract size.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,13 +22,15 @@ pub struct Venue {
     pub symbols: BTreeMap<Symbol, Instrument>,
 }
 
-/// Kind of an instrument, and of the accounts that trade it. Digests contain its position: add new ones at the end.
+/// Kind of an instrument, and of the accounts that trade it. Digests contain its position: add new ones at
+/// the end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Market {
     /// A fill swaps the base and the quote asset.
     #[default]
     Spot,
-    /// Perpetual futures that settle in the quote asset. A fill changes a position, and the wallet only by its realised profit.
+    /// Perpetual futures that settle in the quote asset. A fill changes a position, and the wallet only by
+    /// its realised profit.
     Linear,
 }
 
@@ -42,7 +44,8 @@ words! {
 /// Trading rules of a symbol at a venue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Instrument {
-    /// A draft need not set it, and it is not stored: a configuration takes it from the accounts of the venue.
+    /// A draft need not set it, and it is not stored: a configuration takes it from the accounts of the
+    /// venue.
     pub market: Market,
     pub base: Asset,
     /// Asset of prices and notionals.
@@ -62,8 +65,8 @@ pub struct Instrument {
     pub contract_size: Decimal,
 }
 
-/// Price that turns a quantity into a notional. An order keeps the valuation of its authorisation: it counts for the same
-/// notional as long as it is open, whatever is traded or configured later.
+/// Price that turns a quantity into a notional. An order keeps the valuation of its authorisation: it counts
+/// for the same notional as long as it is open, whatever is traded or configured later.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Valuation {
     pub price: Decimal,
@@ -75,7 +78,8 @@ impl VenueKind {
     pub const BINANCE_SPOT: &str = "binance-spot";
     pub const BINANCE_USDM: &str = "binance-usdm";
 
-    /// Kinds that have an adapter, each with its market. The validation of a desk uses it, so a new one needs a feature level.
+    /// Kinds that have an adapter, each with its market. The validation of a desk uses it, so a new one needs
+    /// a feature level.
     pub const KNOWN: [(&str, Market); 2] =
         [(Self::BINANCE_SPOT, Market::Spot), (Self::BINANCE_USDM, Market::Linear)];
 
@@ -84,8 +88,8 @@ impl VenueKind {
         Self::KNOWN.into_iter().find(|(kind, _)| *kind == self.as_str()).map(|(_, market)| market)
     }
 
-    /// Returns whether the name suggests derivatives. It guards accounts without a position mode, whose orders would go to Spot.
-    /// Old logs depend on the result, so it must never change.
+    /// Returns whether the name suggests derivatives. It guards accounts without a position mode, whose
+    /// orders would go to Spot. Old logs depend on the result, so it must never change.
     pub fn names_futures(&self) -> bool {
         const PARTS: [&str; 8] = ["future", "perp", "usdm", "usd-m", "coinm", "coin-m", "fapi", "dapi"];
         let name = self.as_str().to_ascii_lowercase();
@@ -94,8 +98,8 @@ impl VenueKind {
 }
 
 impl Valuation {
-    /// Returns the notional of a quantity, rounded up to the last digit of a [`Total`]. Returns [`Total::TOO_LARGE`] if the
-    /// product is too large for a decimal.
+    /// Returns the notional of a quantity, rounded up to the last digit of a [`Total`]. Returns
+    /// [`Total::TOO_LARGE`] if the product is too large for a decimal.
     pub fn notional(&self, quantity: Decimal) -> Total {
         let notional = self.price.times(quantity).and_then(|product| product.times(self.contract_size));
         notional.map_or(Total::TOO_LARGE, Total::from)
@@ -182,7 +186,8 @@ impl Instrument {
             reject(Field::Quantity, Fault::AboveMaximum { maximum: self.quantity_max });
         }
 
-        // Only the venue knows the notional of an order without a price. A reducing order may be as small as its position.
+        // Only the venue knows the notional of an order without a price. A reducing order may be as small as
+        // its position.
         let price = intent.price.filter(|_| !intent.is_reducing(market));
         let notional = price.map(|price| self.valuation(price).notional(intent.quantity));
         if notional.is_some_and(|notional| notional < self.notional_min.into()) {
@@ -199,7 +204,8 @@ impl Instrument {
         INSTRUMENT_BYTES + self.base.as_str().len() + self.quote.as_str().len() + digits
     }
 
-    /// Returns the asset that a position consists of. A linear position is no balance of its base asset, and so has none.
+    /// Returns the asset that a position consists of. A linear position is no balance of its base asset, and
+    /// so has none.
     pub fn held_asset(&self) -> Option<&Asset> {
         (self.market == Market::Spot).then_some(&self.base)
     }

@@ -1,7 +1,7 @@
 //! Mounted faulty disk: the [`Disk`] that the code under test uses, until the next crash.
 //!
-//! `FaultyDisk::mount` creates one for each start of a simulated process. A call returns an error if a fault was scheduled for it
-//! or if the disk is full. After a crash or a power loss every call returns an error.
+//! `FaultyDisk::mount` creates one for each start of a simulated process. A call returns an error if a fault
+//! was scheduled for it or if the disk is full. After a crash or a power loss every call returns an error.
 
 use super::content::Content;
 use super::{DiskState, INJECTED, NameChange, Operation, OperationResult};
@@ -172,7 +172,8 @@ impl DiskFile for OpenFile {
     }
 }
 
-/// Begins an operation: calls the hook without holding the lock, then checks that no crash has happened since the mount.
+/// Begins an operation: calls the hook without holding the lock, then checks that no crash has happened since
+/// the mount.
 fn enter(state: &Mutex<DiskState>, boot: u64, operation: Operation) -> io::Result<MutexGuard<'_, DiskState>> {
     let hook = state.lock().hook.clone();
     if let Some(hook) = hook {

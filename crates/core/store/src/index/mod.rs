@@ -1,15 +1,16 @@
 //! Inverted index over sealed history files: finds records by id, terms and time.
 //!
-//! It is a cache of the files, and `consensus` keeps it up to date in the background. Each file gets a segment, and segments are
-//! merged at fixed sizes, so that a query reads few of them. A query returns positions, and the bytes there are verified when they
-//! are read.
+//! It is a cache of the files, and `consensus` keeps it up to date in the background. Each file gets a
+//! segment, and segments are merged at fixed sizes, so that a query reads few of them. A query returns
+//! positions, and the bytes there are verified when they are read.
 //!
 //! In reading order: `table`, sorted rows in pages; `segment`, the files; `query`.
 //!
 //! Invariants:
 //! * The segments cover the history files from 1 on, without a gap or an overlap, even after a crash.
 //! * A start reads only the head of each segment. Every other page is verified when it is read.
-//! * Terms are stored as hashes of 64 bits. Two different terms with one hash would find each other's records.
+//! * Terms are stored as hashes of 64 bits. Two different terms with one hash would find each other's
+//!   records.
 
 mod query;
 mod segment;
@@ -32,7 +33,8 @@ use std::sync::Arc;
 
 const DIRECTORY: &str = "history-index";
 
-/// Time of a record without one. Only a range that begins with it finds such a record, and such a range skips no zone.
+/// Time of a record without one. Only a range that begins with it finds such a record, and such a range skips
+/// no zone.
 pub const NO_TIME: i64 = i64::MIN;
 
 /// Index keys of a record.
@@ -101,11 +103,12 @@ pub struct IndexHit {
 
 /// Index over sealed history files, implemented by [`FileIndex`].
 ///
-/// Calls can come from several threads: changes are serialised, and a query does not wait for them. Reads and changes fail with
-/// [`Error::Unfit`] until [`HistoryIndex::verify_after_start`] was called, and when they meet damage.
+/// Calls can come from several threads: changes are serialised, and a query does not wait for them. Reads and
+/// changes fail with [`Error::Unfit`] until [`HistoryIndex::verify_after_start`] was called, and when they
+/// meet damage.
 pub trait HistoryIndex: Send + Sync {
-    /// Compares the index with the latest sealed files of the replicated state, and removes what is beyond them or contradicts
-    /// them. Returns the number of files that it holds, from the first on.
+    /// Compares the index with the latest sealed files of the replicated state, and removes what is beyond
+    /// them or contradicts them. Returns the number of files that it holds, from the first on.
     fn verify_after_start(&self, latest: &[SealedFile]) -> Result<u64, Error>;
     /// Adds the next file, with the records that queries must find.
     fn add(&self, file: &SealedFile, records: &[IndexedRecord]) -> Result<(), Error>;
@@ -241,8 +244,8 @@ impl HistoryIndex for FileIndex {
     }
 }
 
-/// Returns the widest segments that cover the files from 1 on, at most up to the last of `latest`. Returns none if a segment is of
-/// another history.
+/// Returns the widest segments that cover the files from 1 on, at most up to the last of `latest`. Returns
+/// none if a segment is of another history.
 fn usable(mut found: Vec<Segment>, latest: &[SealedFile]) -> Vec<Segment> {
     // The hash chain of a file covers all files before it, so a segment is compared by its last file.
     let is_foreign = |segment: &Segment| {

@@ -1,10 +1,13 @@
-//! Query execution: intersects the posting lists of all terms (leapfrog join) in each segment, from the greatest id down.
+//! Query execution: intersects the posting lists of all terms (leapfrog join) in each segment, from the
+//! greatest id down.
 //!
-//! Each list returns its greatest id that is not above the current one. If all lists return the current id, that record is a
-//! hit. So each list is read about as often as the shortest one has entries, and no query plan or statistics are needed. Zones
-//! outside the time range of the query are skipped. The segment with the greatest current id takes the next step.
+//! Each list returns its greatest id that is not above the current one. If all lists return the current id,
+//! that record is a hit. So each list is read about as often as the shortest one has entries, and no query
+//! plan or statistics are needed. Zones outside the time range of the query are skipped. The segment with the
+//! greatest current id takes the next step.
 //!
-//! Each request for closed orders runs a query. After 10,000 index entries the page ends early and names the next id.
+//! Each request for closed orders runs a query. After 10,000 index entries the page ends early and names the
+//! next id.
 
 use super::segment::{self, Segment, Zone};
 use super::table::Reader;

@@ -8,8 +8,8 @@
 //! zones     first id | least time | greatest time                                  one for 512 records
 //! ```
 //!
-//! A record with five terms takes 121 bytes. Each file gets a segment, and segments are merged. A segment gets its name only when
-//! it is complete and durable.
+//! A record with five terms takes 121 bytes. Each file gets a segment, and segments are merged. A segment
+//! gets its name only when it is complete and durable.
 
 use super::table::{Reader, Table};
 use super::{DIRECTORY, IndexHit, IndexedRecord, NO_TIME, Term};
@@ -55,7 +55,8 @@ pub(super) struct Zone {
 type Rows<'a, const N: usize> = &'a mut dyn FnMut() -> Result<Option<[u64; N]>, Error>;
 
 impl Segment {
-    /// Reads the head of a file in the directory. Returns `None` for anything but a complete segment of this version.
+    /// Reads the head of a file in the directory. Returns `None` for anything but a complete segment of this
+    /// version.
     pub(super) fn open(disk: &dyn Disk, name: &str) -> Option<Segment> {
         let (first, last) = name.strip_suffix(".seg")?.split_once('-')?;
         let first = first.parse().ok()?;
@@ -98,7 +99,8 @@ impl Segment {
         segment.write(disk, &mut || Ok(records.next()), &mut || Ok(postings.next()))
     }
 
-    /// Writes one segment with the rows of consecutive ones, of which the last ends with `file`. Keeps one page of each in memory.
+    /// Writes one segment with the rows of consecutive ones, of which the last ends with `file`. Keeps one
+    /// page of each in memory.
     pub(super) fn merge(disk: &dyn Disk, parts: &[Segment], file: &SealedFile) -> Result<Segment, Error> {
         let mut records = merged(parts.iter().map(|part| part.records().reader(disk, &part.path)))?;
         let mut postings = merged(parts.iter().map(|part| part.postings().reader(disk, &part.path)))?;

@@ -4,8 +4,8 @@
 //! page      up to 128 rows of N u64, little-endian | xxh3 of them, seeded with the segment's name and the page's offset
 //! ```
 //!
-//! Every read verifies its page, so a start need not read the index. A page that cannot be read is [`Error::Unfit`], after which
-//! `consensus` rebuilds the index.
+//! Every read verifies its page, so a start need not read the index. A page that cannot be read is
+//! [`Error::Unfit`], after which `consensus` rebuilds the index.
 
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::error::Error;
@@ -28,7 +28,8 @@ pub(super) struct Table<const N: usize> {
     pub(super) rows: u64,
 }
 
-/// Reader of one table. It keeps one page, and no file descriptor: a query can have a reader in every segment.
+/// Reader of one table. It keeps one page, and no file descriptor: a query can have a reader in every
+/// segment.
 pub(super) struct Reader<'a, const N: usize> {
     disk: &'a dyn Disk,
     path: &'a str,

@@ -1,10 +1,10 @@
-//! Ballast file: it only takes up space, and is removed when the disk is full, so that the log can still write renewals, releases
-//! and cancels.
+//! Ballast file: it only takes up space, and is removed when the disk is full, so that the log can still
+//! write renewals, releases and cancels.
 //!
-//! The log writer grows it in small steps while it is idle, and removes it at once. Its content can be neither compressed nor
-//! deduplicated, so it takes its space on every file system. While it is missing, the disk counts as low; otherwise new writes
-//! would take the space that it needs. If there is no space to grow it, the writer tries again when it is idle. If it cannot be
-//! removed, the log waits until space is freed.
+//! The log writer grows it in small steps while it is idle, and removes it at once. Its content can be
+//! neither compressed nor deduplicated, so it takes its space on every file system. While it is missing, the
+//! disk counts as low; otherwise new writes would take the space that it needs. If there is no space to grow
+//! it, the writer tries again when it is idle. If it cannot be removed, the log waits until space is freed.
 
 use std::sync::Arc;
 

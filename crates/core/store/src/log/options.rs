@@ -1,7 +1,7 @@
 //! Options and callbacks of the log, and what it reports about its disk.
 //!
-//! The crate `node` fills the options from the configuration, and [`crate::Wal::open`] checks them at every start. With a
-//! size that the format cannot hold, the log is not opened and the node does not start.
+//! The crate `node` fills the options from the configuration, and [`crate::Wal::open`] checks them at every
+//! start. With a size that the format cannot hold, the log is not opened and the node does not start.
 
 use super::sector::SECTOR_BYTES;
 use crate::error::{Error, check_size};
@@ -10,14 +10,16 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Callback of an append. Called once: when the entries are durable, or with the error that stopped the writer. It runs on the
-/// writer's thread, so it must only pass a message on and return.
+/// Callback of an append. Called once: when the entries are durable, or with the error that stopped the
+/// writer. It runs on the writer's thread, so it must only pass a message on and return.
 pub type AppendCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// Callback that ends the process, with the reason. Called when a disk operation has failed: what is on the disk is then unknown.
+/// Callback that ends the process, with the reason. Called when a disk operation has failed: what is on the
+/// disk is then unknown.
 pub type CrashCallback = Arc<dyn Fn(&str) + Send + Sync>;
 
-/// Clock for the histogram of sync durations: the time since any fixed point. The log makes no decision by it.
+/// Clock for the histogram of sync durations: the time since any fixed point. The log makes no decision by
+/// it.
 pub type Clock = Arc<dyn Fn() -> Duration + Send + Sync>;
 
 /// Options of a log. The defaults come from [`crate::limits`].
@@ -35,7 +37,8 @@ pub struct WalOptions {
     pub queue_appends_max: usize,
     /// Payload that [`crate::Wal::purgeable`] keeps in the log.
     pub retain_bytes: u64,
-    /// Free disk space below which [`crate::Wal::disk_space`] reports it as low. 0: no reserve and no ballast file.
+    /// Free disk space below which [`crate::Wal::disk_space`] reports it as low. 0: no reserve and no ballast
+    /// file.
     pub reserve_bytes: u64,
     /// Clock for the histogram of sync durations, which stays empty without one.
     pub now: Option<Clock>,
@@ -57,7 +60,8 @@ impl Default for WalOptions {
 }
 
 impl WalOptions {
-    /// Returns the size of the ballast file: two segments, one to write and one to prepare, and at most half of the reserve.
+    /// Returns the size of the ballast file: two segments, one to write and one to prepare, and at most half
+    /// of the reserve.
     pub(super) fn ballast_bytes(&self) -> u64 {
         (2 * self.segment_bytes).min(self.reserve_bytes / 2)
     }

@@ -1,7 +1,8 @@
 //! Reads entries from disk that are no longer in memory.
 //!
-//! [`crate::Wal::read`] calls it for entries that are older than those in memory, as a follower needs them that lags. A damaged
-//! entry is an error with file and offset, never skipped. Raft stops at this error, and the process ends.
+//! [`crate::Wal::read`] calls it for entries that are older than those in memory, as a follower needs them
+//! that lags. A damaged entry is an error with file and offset, never skipped. Raft stops at this error, and
+//! the process ends.
 
 use super::record;
 use super::recovery::file_offset;

@@ -1,16 +1,17 @@
-//! Record format of the log: entries, votes, truncations and purges, each chained by checksum to the record before.
+//! Record format of the log: entries, votes, truncations and purges, each chained by checksum to the record
+//! before.
 //!
 //! ```text
 //! body     records of one write, back to back across its sectors, then zeros to the end of the last sector
 //! record   magic u16 | kind u8 | version u8 | length u32 | seq u64 | synced_seq u64 | payload crc u32 | crc u32 | payload
 //! ```
 //!
-//! All integers are little-endian. The record's crc covers the header, which contains the payload's crc, and is chained to the
-//! crc of the record before. The header, above all its length, is thus verified before the payload is read: a flipped length
-//! cannot make an acknowledged record look like an unfinished one.
+//! All integers are little-endian. The record's crc covers the header, which contains the payload's crc, and
+//! is chained to the crc of the record before. The header, above all its length, is thus verified before the
+//! payload is read: a flipped length cannot make an acknowledged record look like an unfinished one.
 //!
-//! An invalid record is an error without a position. The caller adds file and offset, and recovery decides whether it is damage
-//! or a torn write.
+//! An invalid record is an error without a position. The caller adds file and offset, and recovery decides
+//! whether it is damage or a torn write.
 
 use super::sector::{BODY_BYTES, Sectors};
 use super::{Entry, LogId, LogState, Vote};
@@ -46,7 +47,8 @@ pub(crate) enum Record {
     TruncateAfter(Option<LogId>),
     /// Removes the entries up to and including this one.
     PurgeUpto(LogId),
-    /// First record of every segment. It contains the state after all segments before it, so that they can be removed.
+    /// First record of every segment. It contains the state after all segments before it, so that they can be
+    /// removed.
     SegmentHead(Head),
     /// Proves that all records before it are durable. `closed`: the writer was closed.
     Mark {
@@ -321,8 +323,8 @@ pub(crate) fn read_record(body: &Bytes, at: usize, chain: &mut Chain) -> Result<
     Ok((record, Span { start: at as u64, len: HEADER_BYTES as u32 + header.len }))
 }
 
-/// Reads a single entry at a known position. The chain cannot be verified without the record before, but the payload's checksum
-/// is, and the caller compares the id.
+/// Reads a single entry at a known position. The chain cannot be verified without the record before, but the
+/// payload's checksum is, and the caller compares the id.
 pub(crate) fn read_entry(body: &Bytes, at: usize) -> Result<Entry, RecordError> {
     let header = Header::take(&body[at..])?;
     match read_payload(&header, body, at)? {
@@ -331,7 +333,8 @@ pub(crate) fn read_entry(body: &Bytes, at: usize) -> Result<Entry, RecordError> 
     }
 }
 
-/// Reads the head of a segment, which contains the chain that it continues. Recovery starts with it at the oldest segment.
+/// Reads the head of a segment, which contains the chain that it continues. Recovery starts with it at the
+/// oldest segment.
 pub(crate) fn read_head(body: &Bytes) -> Result<Head, RecordError> {
     let header = Header::take(body)?;
     match read_payload(&header, body, 0)? {

@@ -1,15 +1,16 @@
 //! Reads the log back, and distinguishes a write that a power cut interrupted from damage.
 //!
-//! At most one write is in flight at any time, and every sector carries the number of its write. So after the last complete write
-//! there can be some sectors of the next one, in any order, and nothing else:
+//! At most one write is in flight at any time, and every sector carries the number of its write. So after the
+//! last complete write there can be some sectors of the next one, in any order, and nothing else:
 //!
 //! * an invalid record whose sectors are all written is damage;
-//! * a write with a missing sector (a torn write) was never acknowledged: it is cut off as a whole, and its sectors are zeroed;
+//! * a write with a missing sector (a torn write) was never acknowledged: it is cut off as a whole, and its
+//!   sectors are zeroed;
 //! * a sector of any *later* write proves that the torn write had been synced: damage;
 //! * anything else that is not zero is damage.
 //!
-//! [`crate::Wal::open`] calls it at every start. Damage is refused, never repaired, and the node does not start: this node may
-//! have acknowledged entries that it can no longer read.
+//! [`crate::Wal::open`] calls it at every start. Damage is refused, never repaired, and the node does not
+//! start: this node may have acknowledged entries that it can no longer read.
 
 use super::record::{self, Chain, Head, Record, RecordError, Span};
 use super::sector::{BODY_BYTES, SECTOR_BYTES, Tag, bodies};
@@ -106,8 +107,8 @@ pub(crate) fn recover(
         None => 0,
     };
 
-    // Records that can be read need not be durable: a killed process can have left its last write in the cache of the kernel or
-    // the device.
+    // Records that can be read need not be durable: a killed process can have left its last write in the
+    // cache of the kernel or the device.
     active.file.sync().context(|| format!("syncing {}", directory.locate(active.number)))?;
 
     Ok(Recovered {
@@ -229,8 +230,8 @@ impl Scan<'_> {
         Ok(ScannedWrite { body, sectors: end - at, is_complete })
     }
 
-    /// Reads the records of a write. In a torn write, the records before the missing sector must be valid too: all their sectors
-    /// are written.
+    /// Reads the records of a write. In a torn write, the records before the missing sector must be valid
+    /// too: all their sectors are written.
     fn parse_records(
         &mut self,
         segment: u64,
@@ -362,8 +363,8 @@ impl Scan<'_> {
         Ok(())
     }
 
-    /// Returns the sectors after the last complete write that are not zero. They must all belong to the interrupted write, and to
-    /// one segment.
+    /// Returns the sectors after the last complete write that are not zero. They must all belong to the
+    /// interrupted write, and to one segment.
     fn torn_sectors(
         &self,
         segment: u64,
@@ -383,7 +384,8 @@ impl Scan<'_> {
         Ok(torn)
     }
 
-    /// Checks that all entries that the oldest head names exist, or were purged or truncated by a later record.
+    /// Checks that all entries that the oldest head names exist, or were purged or truncated by a later
+    /// record.
     fn check_no_entry_missing(&self) -> Result<(), Error> {
         if let Some(hole) = self.window.missing_entry() {
             let oldest = self.directory.numbers()?.first().copied().unwrap_or_default();

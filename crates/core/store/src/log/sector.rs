@@ -4,11 +4,12 @@
 //! sector   512 bytes   mark u8 (MORE or LAST of its write) | number of the write, 56 bits | 504 bytes of body
 //! ```
 //!
-//! Recovery uses the tags to distinguish a torn write from a complete one: a mark is never zero, so a sector that was never
-//! written is recognised. Example: a write of 1,000 bytes of body takes two sectors, MORE and LAST, with the same number.
+//! Recovery uses the tags to distinguish a torn write from a complete one: a mark is never zero, so a sector
+//! that was never written is recognised. Example: a write of 1,000 bytes of body takes two sectors, MORE and
+//! LAST, with the same number.
 //!
-//! Each write is split into sectors, and reading joins them again. A damaged tag is a value, not an error; recovery refuses the
-//! log for it.
+//! Each write is split into sectors, and reading joins them again. A damaged tag is a value, not an error;
+//! recovery refuses the log for it.
 
 use bytes::Bytes;
 

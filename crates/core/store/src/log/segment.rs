@@ -1,4 +1,5 @@
-//! Segment files of the log: zeroed before use, filled in order, and removed from the oldest on after a purge.
+//! Segment files of the log: zeroed before use, filled in order, and removed from the oldest on after a
+//! purge.
 //!
 //! ```text
 //! wal/000000000007.seg   sealed, oldest first
@@ -7,9 +8,10 @@
 //! wal/spare.tmp          being zeroed to become the next: a new file, or a purged segment
 //! ```
 //!
-//! Only the log writer uses them. It zeroes in small steps that keep pace with its writes: when a segment is half full, the next
-//! one is ready. After a failed write the file must not be written again. The writer also gets every error: it waits while there
-//! is no space for the next segment, and ends the process for any other reason.
+//! Only the log writer uses them. It zeroes in small steps that keep pace with its writes: when a segment is
+//! half full, the next one is ready. After a failed write the file must not be written again. The writer also
+//! gets every error: it waits while there is no space for the next segment, and ends the process for any
+//! other reason.
 
 use super::sector::SECTOR_BYTES;
 use crate::disk::{Disk, DiskFile, OpenMode};
@@ -171,7 +173,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Seals the active segment and activates the next one. Returns true if that was not zeroed yet, which stalls the write.
+    /// Seals the active segment and activates the next one. Returns true if that was not zeroed yet, which
+    /// stalls the write.
     pub(crate) fn roll(&mut self) -> Result<bool, Error> {
         let stalled = self.next.is_none();
         while self.next.is_none() {
@@ -184,8 +187,8 @@ impl Segments {
         Ok(stalled)
     }
 
-    /// Returns whether preparation is behind: fewer bytes of the next segment are zeroed than twice the bytes used in the active
-    /// one.
+    /// Returns whether preparation is behind: fewer bytes of the next segment are zeroed than twice the bytes
+    /// used in the active one.
     pub(crate) fn is_behind(&self) -> bool {
         // At twice the pace of the writes, the next segment is ready when the active one is half full.
         let zeroed = self.preparing.as_ref().map_or(0, |preparing| preparing.zeroed);
@@ -229,8 +232,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Removes the oldest segments without entries above `purged`, and returns their numbers. Must be called only after the
-    /// record of the purge is durable.
+    /// Removes the oldest segments without entries above `purged`, and returns their numbers. Must be called
+    /// only after the record of the purge is durable.
     pub(crate) fn retire(&mut self, purged: u64) -> Result<Vec<u64>, Error> {
         let mut retired = Vec::new();
         while let Some(oldest) =

@@ -1,7 +1,7 @@
 //! Types of the log: ids, votes, entries, and the state that results from its records.
 //!
-//! All files of the log use them, and `consensus` converts them from and to those of Raft. Writing and recovery both apply each
-//! record to the state.
+//! All files of the log use them, and `consensus` converts them from and to those of Raft. Writing and
+//! recovery both apply each record to the state.
 
 use super::record::Record;
 use super::window::above;

@@ -1,8 +1,9 @@
 //! Handle of the write-ahead log: appends, reads, votes, truncations and purges.
 //!
-//! Its owner calls `tick` every 100 ms. A call changes the log in memory and queues its record for the [`Writer`]; it never
-//! touches the files itself, except to read old entries. While the queue is full, appends wait. A damaged log cannot be opened,
-//! and the node does not start. After the writer has stopped, calls fail with [`Error::Stopped`].
+//! Its owner calls `tick` every 100 ms. A call changes the log in memory and queues its record for the
+//! [`Writer`]; it never touches the files itself, except to read old entries. While the queue is full,
+//! appends wait. A damaged log cannot be opened, and the node does not start. After the writer has stopped,
+//! calls fail with [`Error::Stopped`].
 
 use super::options::{AppendCallback, CrashCallback, DiskSpace, OpenReport, WalOptions};
 use super::record::Record;
@@ -41,8 +42,8 @@ pub(super) struct Shared {
     pub(super) log: Mutex<Log>,
 }
 
-/// In-memory state of the log, ahead of the disk by the queued records. A call changes it and queues its record under one lock,
-/// so memory and disk see the same order.
+/// In-memory state of the log, ahead of the disk by the queued records. A call changes it and queues its
+/// record under one lock, so memory and disk see the same order.
 pub(super) struct Log {
     pub(super) window: Window,
     pub(super) vote: Option<Vote>,
@@ -95,10 +96,11 @@ impl Work {
 }
 
 impl Wal {
-    /// Opens the log, or creates an empty one, and returns a handle and the writer, which the caller must run.
+    /// Opens the log, or creates an empty one, and returns a handle and the writer, which the caller must
+    /// run.
     ///
-    /// Fails with [`Error::Corrupt`] on any damage that an interrupted write does not explain. `crash` is called if the disk
-    /// fails later.
+    /// Fails with [`Error::Corrupt`] on any damage that an interrupted write does not explain. `crash` is
+    /// called if the disk fails later.
     pub fn open(
         disk: Arc<dyn Disk>,
         options: WalOptions,
@@ -216,8 +218,8 @@ impl Wal {
 
     /// Returns entries `from..to_exclusive`: at least one, and at most `bytes_max` of payload.
     ///
-    /// Recent entries come from memory, older ones from disk, where they are verified. Fails with [`Error::Missing`] if one does
-    /// not exist.
+    /// Recent entries come from memory, older ones from disk, where they are verified. Fails with
+    /// [`Error::Missing`] if one does not exist.
     pub fn read(&self, from: u64, to_exclusive: u64, bytes_max: usize) -> Result<Vec<Entry>, Error> {
         let found = self.shared.log.lock().window.find(from, to_exclusive, bytes_max)?;
 
@@ -240,8 +242,9 @@ impl Wal {
         Ok(all)
     }
 
-    /// Appends entries after the last one. They are readable on return, and durable once `done` is called. Waits only while the
-    /// queue is full (backpressure). On an error nothing was appended, and `done` is dropped without a call.
+    /// Appends entries after the last one. They are readable on return, and durable once `done` is called.
+    /// Waits only while the queue is full (backpressure). On an error nothing was appended, and `done` is
+    /// dropped without a call.
     pub async fn append(&self, entries: Vec<Entry>, done: AppendCallback) -> Result<(), Error> {
         let mut bytes = 0;
         for entry in &entries {
@@ -291,7 +294,8 @@ impl Wal {
         Ok(())
     }
 
-    /// Saves the last committed entry as a hint. It is not durable by itself, but is written with the next record.
+    /// Saves the last committed entry as a hint. It is not durable by itself, but is written with the next
+    /// record.
     pub fn save_committed(&self, id: LogId) {
         let mut log = self.shared.log.lock();
         log.committed = log.committed.max(Some(id));
@@ -312,8 +316,9 @@ impl Wal {
         durable.await
     }
 
-    /// Removes the entries up to and including `id`. If that is beyond the last entry, the log is empty and continues after `id`.
-    /// The purge is durable on return; segments without other entries are removed soon after.
+    /// Removes the entries up to and including `id`. If that is beyond the last entry, the log is empty and
+    /// continues after `id`. The purge is durable on return; segments without other entries are removed soon
+    /// after.
     pub async fn purge(&self, id: LogId) -> io::Result<()> {
         let durable = {
             let mut log = self.shared.log.lock();
@@ -327,9 +332,10 @@ impl Wal {
         durable.await
     }
 
-    /// Gives the writer time for background work. The caller calls it about every 100 ms. If nothing was queued since the last
-    /// call, the writer prepares the next segment. After `mark_after` such calls in a row it writes a mark after its last sync, so
-    /// that damage before it cannot be mistaken for an interrupted write. Any later write does the same for those before it.
+    /// Gives the writer time for background work. The caller calls it about every 100 ms. If nothing was
+    /// queued since the last call, the writer prepares the next segment. After `mark_after` such calls in a
+    /// row it writes a mark after its last sync, so that damage before it cannot be mistaken for an
+    /// interrupted write. Any later write does the same for those before it.
     pub fn tick(&self, mark_after: u32) {
         let mut log = self.shared.log.lock();
         let idle_ticks = log.ticks;
@@ -345,7 +351,8 @@ impl Wal {
         }
     }
 
-    /// Writes everything queued and a closing mark, then stops the writer. Later calls fail with [`Error::Stopped`].
+    /// Writes everything queued and a closing mark, then stops the writer. Later calls fail with
+    /// [`Error::Stopped`].
     pub async fn close(&self) -> io::Result<()> {
         let closed = self.request(&mut self.shared.log.lock(), Work::Close)?;
         closed.await
@@ -356,12 +363,14 @@ impl Wal {
         self.shared.log.lock().window.bytes()
     }
 
-    /// Returns the payload bytes of the entries after `index`, which a start from a state at that index replays.
+    /// Returns the payload bytes of the entries after `index`, which a start from a state at that index
+    /// replays.
     pub fn bytes_after(&self, index: u64) -> u64 {
         self.shared.log.lock().window.bytes_after(index)
     }
 
-    /// Returns the last entry that can be purged so that [`WalOptions::retain_bytes`] of log stay; `None` if there is none.
+    /// Returns the last entry that can be purged so that [`WalOptions::retain_bytes`] of log stay; `None` if
+    /// there is none.
     pub fn purgeable(&self) -> Option<LogId> {
         self.shared.log.lock().window.purgeable(self.shared.options.retain_bytes)
     }

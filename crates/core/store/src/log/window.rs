@@ -1,10 +1,11 @@
 //! In-memory log: an index of all live entries, and the payloads of the recent ones.
 //!
-//! Entries are readable here before they are durable. Appends and recovery fill the same type, so a restart cannot interpret the
-//! log in another way than the process that wrote it. Gaps, overlaps and falling terms are errors: an append is rejected as a
-//! whole, and a log that contains them is refused as damaged.
+//! Entries are readable here before they are durable. Appends and recovery fill the same type, so a restart
+//! cannot interpret the log in another way than the process that wrote it. Gaps, overlaps and falling terms
+//! are errors: an append is rejected as a whole, and a log that contains them is refused as damaged.
 //!
-//! Recovery fills it at a start, each call of the log changes it, and the writer adds the positions on disk after each sync.
+//! Recovery fills it at a start, each call of the log changes it, and the writer adds the positions on disk
+//! after each sync.
 
 use super::record::Span;
 use super::{Entry, LogId};
@@ -24,7 +25,8 @@ pub(crate) struct EntryPosition {
 #[derive(Clone, Copy, Debug)]
 struct Slot {
     term: u64,
-    /// Distinguishes the entry from one that replaced it at the same index while the writer was still writing it.
+    /// Distinguishes the entry from one that replaced it at the same index while the writer was still writing
+    /// it.
     ticket: u64,
     /// Running total of payload bytes, including this entry, from an arbitrary start.
     bytes_upto: u64,
@@ -48,8 +50,8 @@ pub(crate) enum EntryLocation {
 #[derive(Debug)]
 pub(crate) struct Window {
     purged: Option<LogId>,
-    /// The last of the entries that the head of the oldest segment names but whose segments are missing. Only set during
-    /// recovery: later records must purge or truncate all of them.
+    /// The last of the entries that the head of the oldest segment names but whose segments are missing. Only
+    /// set during recovery: later records must purge or truncate all of them.
     hole: Option<LogId>,
     /// Index of the entry in the first slot.
     first: u64,
@@ -98,8 +100,8 @@ impl Window {
         last.or(self.hole).or(self.purged)
     }
 
-    /// Returns the last durable entry, or the last purged one. The writer writes entries in order, so the entries that are not
-    /// durable yet are the last ones.
+    /// Returns the last durable entry, or the last purged one. The writer writes entries in order, so the
+    /// entries that are not durable yet are the last ones.
     pub(crate) fn synced(&self) -> Option<LogId> {
         let durable_count = self.slots.partition_point(|slot| slot.place.is_some()) as u64;
         let last_durable = durable_count.checked_sub(1).and_then(|at| self.id_at(self.first + at));
@@ -119,8 +121,8 @@ impl Window {
         }
     }
 
-    /// Rejects entries that leave a gap, overlap, or have a falling term. An empty log accepts any index above the purged one,
-    /// because the next entry can follow an installed snapshot.
+    /// Rejects entries that leave a gap, overlap, or have a falling term. An empty log accepts any index
+    /// above the purged one, because the next entry can follow an installed snapshot.
     pub(crate) fn check_append(&self, entries: &[Entry]) -> Result<(), Error> {
         let mut before = if self.slots.is_empty() { self.hole } else { self.last() };
         for entry in entries {
@@ -153,7 +155,8 @@ impl Window {
         self.evict();
     }
 
-    /// Records the position of an entry that has become durable. Ignored if it has been truncated or purged since.
+    /// Records the position of an entry that has become durable. Ignored if it has been truncated or purged
+    /// since.
     pub(crate) fn place(&mut self, index: u64, ticket: u64, place: EntryPosition) {
         // A purged index wraps around to beyond the last slot. An entry that replaced this one has another
         // ticket.
@@ -282,8 +285,8 @@ impl Window {
     }
 }
 
-/// Returns whether `index` is above that of `id`. Terms are not compared: a snapshot of an older term can replace entries of a
-/// newer one that were never committed.
+/// Returns whether `index` is above that of `id`. Terms are not compared: a snapshot of an older term can
+/// replace entries of a newer one that were never committed.
 pub(super) fn above(index: u64, id: Option<LogId>) -> bool {
     id.is_none_or(|id| index > id.index)
 }

@@ -1,8 +1,9 @@
 //! Log writer with group commit: it takes everything queued, writes it with one sync, then calls back.
 //!
-//! It alone writes the log's files. There is no timer: while one sync runs, the next batch gathers. After an error it never
-//! touches the files again, because their content is then unknown, and a later sync can report success for data that an earlier
-//! one lost; it fails all requests and calls `crash`. A full disk is no error: the batch waits unwritten until there is space.
+//! It alone writes the log's files. There is no timer: while one sync runs, the next batch gathers. After an
+//! error it never touches the files again, because their content is then unknown, and a later sync can report
+//! success for data that an earlier one lost; it fails all requests and calls `crash`. A full disk is no
+//! error: the batch waits unwritten until there is space.
 //!
 //! It runs on a thread of its own, from the start of the node until the log is closed.
 
@@ -29,8 +30,8 @@ pub(super) struct RecoveredState {
     pub(super) marked: bool,
 }
 
-/// Log writer. Runs on a thread of its own with [`Writer::run`], or as a task of a simulation with [`Writer::run_async`]. Both
-/// take the same steps.
+/// Log writer. Runs on a thread of its own with [`Writer::run`], or as a task of a simulation with
+/// [`Writer::run_async`]. Both take the same steps.
 pub struct Writer {
     shared: Arc<Shared>,
     queue: UnboundedReceiver<LogRequest>,
@@ -68,8 +69,8 @@ struct WrittenEntry {
 }
 
 impl Writer {
-    /// Starts the writer with a mark after the recovered records, so that later damage to them cannot be mistaken for an
-    /// interrupted write.
+    /// Starts the writer with a mark after the recovered records, so that later damage to them cannot be
+    /// mistaken for an interrupted write.
     pub(super) fn start(
         shared: Arc<Shared>,
         queue: UnboundedReceiver<LogRequest>,
@@ -99,7 +100,8 @@ impl Writer {
         Ok(writer)
     }
 
-    /// Writes until the log is closed or all handles are dropped. Blocks, so it must run on a thread outside any async runtime.
+    /// Writes until the log is closed or all handles are dropped. Blocks, so it must run on a thread outside
+    /// any async runtime.
     pub fn run(mut self) {
         while let Some(first) = self.queue.blocking_recv() {
             let batch = self.gather(first);
@@ -113,8 +115,8 @@ impl Writer {
         self.stop();
     }
 
-    /// Does the same as an async task. It still calls the disk directly, so the disk must not block. `pace` is awaited before
-    /// each write and simulates its duration.
+    /// Does the same as an async task. It still calls the disk directly, so the disk must not block. `pace`
+    /// is awaited before each write and simulates its duration.
     pub async fn run_async<F: Future<Output = ()>>(mut self, mut pace: impl FnMut() -> F) {
         while let Some(first) = self.queue.recv().await {
             pace().await;
@@ -129,8 +131,8 @@ impl Writer {
         self.stop();
     }
 
-    /// Writes one batch, for tests that decide when the writer runs. Returns false if nothing was queued. The disk must have
-    /// space.
+    /// Writes one batch, for tests that decide when the writer runs. Returns false if nothing was queued. The
+    /// disk must have space.
     #[cfg(test)]
     pub(super) fn turn(&mut self) -> bool {
         self.queue.try_recv().is_ok_and(|first| {
@@ -156,8 +158,8 @@ impl Writer {
         let mut bytes = first.work.bytes();
         let mut requests = vec![first];
 
-        // Requests are queued under this lock. So the commit hint is not older than any request before it in the log, nor newer
-        // than one after it.
+        // Requests are queued under this lock. So the commit hint is not older than any request before it in
+        // the log, nor newer than one after it.
         let log = self.shared.log.lock();
         while bytes < bytes_max {
             let Ok(more) = self.queue.try_recv() else {
@@ -172,8 +174,8 @@ impl Writer {
         Batch { requests, committed: self.state.committed }
     }
 
-    /// Returns whether there is space for the whole batch. If it does not fit into the active segment, the next one must be ready
-    /// first.
+    /// Returns whether there is space for the whole batch. If it does not fit into the active segment, the
+    /// next one must be ready first.
     fn has_room(&mut self, batch: &Batch) -> bool {
         let bytes: usize = batch.requests.iter().map(|request| request.work.bytes()).sum();
         if self.pending.sectors_with(bytes + FRAME_BYTES) <= self.segments.room() {
@@ -231,8 +233,8 @@ impl Writer {
         }
     }
 
-    /// Makes a batch durable, in one write unless it continues in the next segment, and publishes the positions of its entries to
-    /// readers.
+    /// Makes a batch durable, in one write unless it continues in the next segment, and publishes the
+    /// positions of its entries to readers.
     fn write(&mut self, batch: &[LogRequest], committed: Option<LogId>, closing: bool) -> Result<(), Error> {
         let mut placed = Vec::new();
         let mut has_records = false;
@@ -275,8 +277,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Appends a record to the current write. Rolls over to the next segment if the record does not fit, and begins a new segment
-    /// with its head.
+    /// Appends a record to the current write. Rolls over to the next segment if the record does not fit, and
+    /// begins a new segment with its head.
     fn push(&mut self, record: &Record) -> Result<EntryPosition, Error> {
         // A write never crosses into the next segment.
         if self.pending.sectors_with(record.encoded_len()) > self.segments.room() {
@@ -389,14 +391,16 @@ impl Writer {
         }
     }
 
-    /// Zeroes the next segment until it is no longer behind the active one. With `has_time`, zeroes at least one step.
+    /// Zeroes the next segment until it is no longer behind the active one. With `has_time`, zeroes at least
+    /// one step.
     fn prepare_next_segment(&mut self, has_time: bool) -> Result<(), Error> {
         let mut owes_step = has_time && !self.segments.is_ready();
         while owes_step || self.segments.is_behind() {
             owes_step = false;
             match self.segments.prepare_step() {
                 Ok(()) => {}
-                // Not fatal yet: the active segment still has room, and the caller sees that disk space is low.
+                // Not fatal yet: the active segment still has room, and the caller sees that disk space is
+                // low.
                 Err(error @ Error::NoSpace { .. }) => {
                     self.shared.metrics.prepare_failures.fetch_add(1, Relaxed);
                     tracing::error!(%error, "cannot prepare the next log segment");
@@ -424,8 +428,8 @@ impl Writer {
     /// Handles a disk failure: writes nothing more, fails all waiting requests, then calls `crash`.
     fn fail(&mut self, batch: Vec<LogRequest>, error: &Error) -> ControlFlow<()> {
         if let Error::NoSpace { .. } = error {
-            // On a copy-on-write file system even a prepared segment needs new space. The next start has the space of the
-            // ballast.
+            // On a copy-on-write file system even a prepared segment needs new space. The next start has the
+            // space of the ballast.
             self.ballast.release();
         }
 

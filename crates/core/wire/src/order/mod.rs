@@ -1,5 +1,5 @@
-//! Conversions of orders: commands ([`request`]), reports ([`report`]), stored orders ([`row`]), answers ([`answer`]) and reasons
-//! of refusals ([`reason`]).
+//! Conversions of orders: commands ([`request`]), reports ([`report`]), stored orders ([`row`]), answers
+//! ([`answer`]) and reasons of refusals ([`reason`]).
 
 mod amendment;
 pub mod answer;

@@ -1,7 +1,8 @@
-//! Conversions for trading controls: the desk configuration ([`configuration`]), switches and counters ([`records`]), circuit
-//! breakers ([`breaker`]), blocks ([`block`]), mass cancels ([`mass_cancel`]), account ledgers ([`ledger`]), positions
-//! ([`position`]), balances ([`balance`]), market prices ([`market`]), the books of futures accounts ([`futures`]), the closing of
-//! positions ([`flatten`]), commands ([`action`]) and their answers ([`answer`]).
+//! Conversions for trading controls: the desk configuration ([`configuration`]), switches and counters
+//! ([`records`]), circuit breakers ([`breaker`]), blocks ([`block`]), mass cancels ([`mass_cancel`]), account
+//! ledgers ([`ledger`]), positions ([`position`]), balances ([`balance`]), market prices ([`market`]), the
+//! books of futures accounts ([`futures`]), the closing of positions ([`flatten`]), commands ([`action`]) and
+//! their answers ([`answer`]).
 
 pub mod action;
 pub mod answer;

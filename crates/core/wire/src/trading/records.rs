@@ -214,7 +214,8 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
 
 /// Decodes the row that [`trading_row`] has encoded.
 pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeError> {
-    // Kill switches with the progress of their mass cancels, trading modes, and breakers that are forced open.
+    // Kill switches with the progress of their mass cancels, trading modes, and breakers that are forced
+    // open.
     let kills = row
         .kills
         .into_iter()

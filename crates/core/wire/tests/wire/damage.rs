@@ -1,5 +1,5 @@
-//! Tests of damaged input: bytes that are damaged, unknown or out of order give an error that names the field, never a panic or a
-//! default.
+//! Tests of damaged input: bytes that are damaged, unknown or out of order give an error that names the
+//! field, never a panic or a default.
 //!
 //! A snapshot is a *head* with the number of rows of each kind, and then those rows in a fixed order.
 
@@ -15,8 +15,8 @@ use wire::{DecodeError, FORMAT_VERSION, Payload, StateDecoder, log};
 use crate::any;
 
 proptest! {
-    /// Truncation between two fields can leave another valid message. Decoding must not panic, and the result must be encodable
-    /// again.
+    /// Truncation between two fields can leave another valid message. Decoding must not panic, and the result
+    /// must be encodable again.
     #[test]
     fn damaged_payload_never_panics(
         payload in any::payload(), cut in any::<Index>(), at in any::<Index>(), flip in 1_u8..=255,
@@ -337,7 +337,8 @@ fn scripts_out_of_place_are_errors() {
     );
 }
 
-/// The head keeps the last removal in each bucket of keys. A bucket must occur once, and its number must fit 16 bits.
+/// The head keeps the last removal in each bucket of keys. A bucket must occur once, and its number must fit
+/// 16 bits.
 #[test]
 fn invalid_trace_is_an_error() {
     let trace = |place| log::Trace { place, serial: 1 };

@@ -175,7 +175,8 @@ pub(crate) fn entry_line(name: &str, action: Action) -> String {
     format!("{name} {}\n", hex(&entry))
 }
 
-/// Returns the lines of a golden file for a snapshot, one for each block. The digest is only stored, so it can be any.
+/// Returns the lines of a golden file for a snapshot, one for each block. The digest is only stored, so it
+/// can be any.
 pub(crate) fn state_lines(image: &Image, digest: Digest) -> String {
     wire::encode_state(image, digest).map(|block| format!("state {}\n", hex(&block))).collect()
 }

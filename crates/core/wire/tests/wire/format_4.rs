@@ -1,5 +1,5 @@
-//! Golden tests of format version 4, which adds feature levels, automatic circuit breakers, account ledgers, market prices, the
-//! wall-clock time of changes, token epochs, and users.
+//! Golden tests of format version 4, which adds feature levels, automatic circuit breakers, account ledgers,
+//! market prices, the wall-clock time of changes, token epochs, and users.
 //!
 //! The examples are encoded, and compared with a text file that has one line for each. It is the format on
 //! disks, and must never change.

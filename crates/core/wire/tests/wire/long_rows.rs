@@ -222,7 +222,8 @@ fn assert_fits_counted_size(action: Action) {
     assert!(encoded <= counted, "{encoded} bytes, but counted as {counted}");
 }
 
-/// If a command were larger than counted, its entry could exceed the limit, which would end the leader, and then the next one.
+/// If a command were larger than counted, its entry could exceed the limit, which would end the leader, and
+/// then the next one.
 #[test]
 fn largest_commands_fit_their_counted_size() {
     let fills = many_fills();

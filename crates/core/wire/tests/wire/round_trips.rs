@@ -90,7 +90,8 @@ proptest! {
     /// keys, they must decode as a snapshot of that state.
     #[test]
     fn stored_rows_form_a_snapshot(mut image in any::image()) {
-        // The store returns these rows by their keys, so they must be sorted and distinct, as in a real state.
+        // The store returns these rows by their keys, so they must be sorted and distinct, as in a real
+        // state.
         image.tenures.sort_by_key(|tenure| tenure.term);
         image.tenures.dedup_by_key(|tenure| tenure.term);
         image.sealed.sort_by_key(|file| file.number);

@@ -1,4 +1,5 @@
-//! Rights to accounts, for `tenure.v1.AccountService`. A finding of a foreign account looks like one that does not exist.
+//! Rights to accounts, for `tenure.v1.AccountService`. A finding of a foreign account looks like one that
+//! does not exist.
 
 use access::Caller;
 use domain::access::Subject;
@@ -72,7 +73,8 @@ guarded! {
 }
 
 impl<S> Guarded<S> {
-    /// Passes the caller's scope to a service that sums accounts: foreign ones cannot be taken out of a sum afterwards.
+    /// Passes the caller's scope to a service that sums accounts: foreign ones cannot be taken out of a sum
+    /// afterwards.
     fn with_sight<T>(&self, mut request: Request<T>) -> Request<T> {
         request.extensions_mut().insert(self.gate.read_scope(&Caller::current()));
         request

@@ -1,4 +1,5 @@
-//! `tenure.v1.ClusterService` with proven actors in the audit history, and without foreign accounts in the status.
+//! `tenure.v1.ClusterService` with proven actors in the audit history, and without foreign accounts in the
+//! status.
 
 use access::{Caller, ReadScope};
 use consensus::Replica;

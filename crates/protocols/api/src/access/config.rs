@@ -1,5 +1,5 @@
-//! Rights to the desk, for `tenure.v1.ConfigService`. Switches of one account need a right to it; all others, and the audit history,
-//! need a right to all accounts.
+//! Rights to the desk, for `tenure.v1.ConfigService`. Switches of one account need a right to it; all others,
+//! and the audit history, need a right to all accounts.
 
 use access::Caller;
 use domain::access::Subject;
@@ -59,7 +59,8 @@ impl<S> Guarded<S> {
     }
 }
 
-/// Removes the switches of foreign accounts, of strategies that trade only on those, and of traders, which may belong to one.
+/// Removes the switches of foreign accounts, of strategies that trade only on those, and of traders, which
+/// may belong to one.
 pub(super) fn retain_visible<const N: usize>(
     read_scope: &access::ReadScope,
     replica: &consensus::Replica,

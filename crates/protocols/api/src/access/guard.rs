@@ -1,7 +1,8 @@
-//! [`Guarded`]: a service whose requests are checked before it gets them, and whose answers show only what the caller may see.
+//! [`Guarded`]: a service whose requests are checked before it gets them, and whose answers show only what
+//! the caller may see.
 //!
-//! The login and the role were checked before, for gRPC and for HTTP. Here the leases and accounts in a request are compared with
-//! the rights of the caller. A composite request passes only if every part does.
+//! The login and the role were checked before, for gRPC and for HTTP. Here the leases and accounts in a
+//! request are compared with the rights of the caller. A composite request passes only if every part does.
 
 use access::{Caller, Gate, Refused};
 use consensus::Replica;
@@ -46,8 +47,8 @@ impl<S> Guarded<S> {
         self.gate.check(&Caller::current(), subject).map_err(|refused| status_of(&refused))
     }
 
-    /// Replaces the actor that the client names by its proven identity, or adds its address if it is not logged in. In a cluster
-    /// without users the name stays as it is: programs may look for their own.
+    /// Replaces the actor that the client names by its proven identity, or adds its address if it is not
+    /// logged in. In a cluster without users the name stays as it is: programs may look for their own.
     pub(crate) fn sign<T: Message>(
         &self,
         mut request: Request<T>,
@@ -104,8 +105,8 @@ impl<S> Guarded<S> {
     }
 }
 
-/// Implements a service for [`Guarded`]. Each row names a method with its request and answer, and the check of the request.
-/// `signs` names the field for [`Guarded::sign`]. The methods after the rows are written out.
+/// Implements a service for [`Guarded`]. Each row names a method with its request and answer, and the check
+/// of the request. `signs` names the field for [`Guarded::sign`]. The methods after the rows are written out.
 macro_rules! guarded {
     (
         $service:ident { $($method:ident($request:ident $(, signs $reason:ident)?) -> $answer:ident = $check:expr;)+ }

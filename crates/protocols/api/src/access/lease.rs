@@ -1,4 +1,5 @@
-//! Rights to leases, for `tenure.v1.LeaseService`. A list shows only leases in the scope of the caller, and names no other one.
+//! Rights to leases, for `tenure.v1.LeaseService`. A list shows only leases in the scope of the caller, and
+//! names no other one.
 
 use access::Caller;
 use domain::LeasePrefix;

@@ -1,4 +1,5 @@
-//! Middleware for all gRPC calls: finds the caller's login, and refuses methods for which its role is too low.
+//! Middleware for all gRPC calls: finds the caller's login, and refuses methods for which its role is too
+//! low.
 //!
 //! It wraps the services. The login is that of the access token in the metadata `authorization`, or else of
 //! the TLS certificate. Reflection needs none, and the health service only if the node's config file requires
@@ -81,8 +82,9 @@ where
 
 /// Returns the answer to a request that was not admitted.
 ///
-/// Clients give up when a login is refused. So a node that replaces another one, and does not know the users yet, must send them on
-/// to the next node. Only its status reports the login as wrong: `init` and `backup restore` ask for that first.
+/// Clients give up when a login is refused. So a node that replaces another one, and does not know the users
+/// yet, must send them on to the next node. Only its status reports the login as wrong: `init` and
+/// `backup restore` ask for that first.
 fn refusal(gate: &Gate, request: &Request<Body>, method: Option<Method>, refused: &Refused) -> Status {
     let remote = request.extensions().get::<StreamingRoom>().map(StreamingRoom::remote);
     let has_certificate = remote.is_some_and(|remote| remote.identity.is_some());

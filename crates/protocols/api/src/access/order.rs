@@ -1,4 +1,5 @@
-//! Rights to accounts, for `tenure.v1.OrderService`. An order of a foreign account looks like one that does not exist.
+//! Rights to accounts, for `tenure.v1.OrderService`. An order of a foreign account looks like one that does
+//! not exist.
 
 use access::Caller;
 use domain::access::Subject;

@@ -1,6 +1,7 @@
 //! `tenure.v1.AccessService`: shows and changes users, their rights and their access tokens.
 //!
-//! Secrets never reach it: clients send hashes. Each change is written to the audit history with the rights before and after it.
+//! Secrets never reach it: clients send hashes. Each change is written to the audit history with the rights
+//! before and after it.
 
 use access::{Caller, Gate, WouldBeRefused, password};
 use consensus::{ChainCheck, Replica};
@@ -36,8 +37,8 @@ impl AccessControl {
         Ok(read_state(&self.replica, &reading, |state, _| show(state.access())))
     }
 
-    /// Executes a command. Returns its answer, or a rejection as an error, once this node has applied it: the caller's next request may
-    /// log in with a new token.
+    /// Executes a command. Returns its answer, or a rejection as an error, once this node has applied it: the
+    /// caller's next request may log in with a new token.
     async fn execute(
         &self,
         id: &WriteId,
@@ -73,7 +74,8 @@ impl AccessControl {
         }
     }
 
-    /// Returns the audit record, with the proven identity of the caller, or its address. `apply` fills in the subject.
+    /// Returns the audit record, with the proven identity of the caller, or its address. `apply` fills in the
+    /// subject.
     fn audit(&self, action: &str, reason: Option<v1::Reason>) -> Box<Audit> {
         let v1::Reason { actor, text } = reason.unwrap_or_default();
         let actor = Caller::current().author(actor);

@@ -1,7 +1,8 @@
-//! Profit and exposure of accounts and strategies, by quote asset. Amounts in different assets must never be added.
+//! Profit and exposure of accounts and strategies, by quote asset. Amounts in different assets must never be
+//! added.
 //!
-//! The state is locked for a few positions at a time, and other tasks run in between, so that a large desk does not hold up the
-//! log.
+//! The state is locked for a few positions at a time, and other tasks run in between, so that a large desk
+//! does not hold up the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -109,7 +110,8 @@ impl DeskFigures {
         self.by_owner.remove(owner).unwrap_or_default()
     }
 
-    /// Adds the positions on one side of one symbol of one account: together to the account, and each to its strategy.
+    /// Adds the positions on one side of one symbol of one account: together to the account, and each to its
+    /// strategy.
     fn add_symbol(&mut self, state: &State, holders: &[PositionKey]) {
         let PositionKey { account, symbol, .. } = &holders[0];
         let Some(instrument) = state.trading().configuration.instrument_of(account, symbol) else { return };
@@ -143,7 +145,8 @@ impl Figures {
         self.unpriced == 0 && !self.is_outdated
     }
 
-    /// Adds the holders of one position of an account. Their quantities offset each other, as they do at the exchange.
+    /// Adds the holders of one position of an account. Their quantities offset each other, as they do at the
+    /// exchange.
     fn add_position(&mut self, state: &State, holders: &[PositionKey], instrument: &Instrument) {
         let trading = state.trading();
         let mut quantity = Total::ZERO;
@@ -175,7 +178,8 @@ impl Figures {
         self.positions += u32::from(lacks_price || !quantity.is_zero());
         self.unpriced += u32::from(lacks_price);
 
-        // The leader keeps no price current for a closed position, of which only the fees in its base asset remain.
+        // The leader keeps no price current for a closed position, of which only the fees in its base asset
+        // remain.
         let is_open = holders.iter().any(|key| !trading.counters.position(key).is_zero());
         self.is_outdated |= is_open && !has_current_price(state, &holders[0]);
     }

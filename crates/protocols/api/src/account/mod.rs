@@ -1,7 +1,9 @@
-//! `tenure.v1.AccountService`: positions, balances, findings, the reconciliation report, and the trader's overview.
+//! `tenure.v1.AccountService`: positions, balances, findings, the reconciliation report, and the trader's
+//! overview.
 //!
-//! `position`, `balance`, `finding`, `report`, `overview` and `series` build the answers. The overview reads `figures` and
-//! `limit_use`, and `sampler` records the figures for the series. A change needs a reason, and is recorded in the audit history.
+//! `position`, `balance`, `finding`, `report`, `overview` and `series` build the answers. The overview reads
+//! `figures` and `limit_use`, and `sampler` records the figures for the series. A change needs a reason, and
+//! is recorded in the audit history.
 
 use access::ReadScope;
 use consensus::Replica;

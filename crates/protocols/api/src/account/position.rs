@@ -1,4 +1,5 @@
-//! Lists positions, and parses and checks their adjustments. A malformed request is refused as `INVALID`, with all its errors.
+//! Lists positions, and parses and checks their adjustments. A malformed request is refused as `INVALID`,
+//! with all its errors.
 
 use domain::orders::PositionSide;
 use domain::trading::command::Adjustment;
@@ -115,7 +116,8 @@ pub(super) fn adjustment(request: &v1::AdjustPositionRequest) -> Result<Adjustme
     Ok(Adjustment { account, symbol, position_side, from, to, quantity, price })
 }
 
-/// Rejects an adjustment for a strategy that could never trade the position, unless it takes a position away from it.
+/// Rejects an adjustment for a strategy that could never trade the position, unless it takes a position away
+/// from it.
 pub(super) fn check(state: &State, adjustment: &Adjustment) -> Result<(), Status> {
     let Adjustment { account, symbol, position_side, to, .. } = adjustment;
     if moves_towards_zero(state, adjustment) {
@@ -144,7 +146,8 @@ pub(super) fn check(state: &State, adjustment: &Adjustment) -> Result<(), Status
     Err(Reason::NotPermitted.status(format!("strategy {id} may not trade {symbol} on account {account}")))
 }
 
-/// Returns whether an adjustment only lowers an existing position. That works under names that the desk no longer has.
+/// Returns whether an adjustment only lowers an existing position. That works under names that the desk no
+/// longer has.
 fn moves_towards_zero(
     state: &State,
     Adjustment { account, symbol, position_side, from, to, quantity, .. }: &Adjustment,
@@ -212,7 +215,8 @@ pub(crate) fn options(PositionKey { account, symbol, position_side, .. }: &Posit
     format!("--account {account} --symbol {symbol}{}", side_option(*position_side))
 }
 
-/// Returns the option for the side of a position, with a space before it; nothing unless the account is in hedge mode.
+/// Returns the option for the side of a position, with a space before it; nothing unless the account is in
+/// hedge mode.
 pub(crate) fn side_option(side: PositionSide) -> String {
     if side == PositionSide::Both {
         String::new()

@@ -1,4 +1,5 @@
-//! The reconciliation report: everything in which an account does not agree with its exchange, each with the operator's next step.
+//! The reconciliation report: everything in which an account does not agree with its exchange, each with the
+//! operator's next step.
 //!
 //! It reads the log alone, and asks no exchange.
 

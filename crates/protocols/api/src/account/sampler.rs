@@ -1,6 +1,8 @@
-//! Takes the samples of this node: today's profit and the exposure of each account, and the latencies of its orders.
+//! Takes the samples of this node: today's profit and the exposure of each account, and the latencies of its
+//! orders.
 //!
-//! A sample needs a quorum round, because a node that is cut off would repeat its last figures as if nothing happened.
+//! A sample needs a quorum round, because a node that is cut off would repeat its last figures as if nothing
+//! happened.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +23,8 @@ use crate::limits::{AVAILABILITY_QUORUM_WAIT, SAMPLE_ROWS_MAX};
 /// The range with the shortest step, which sets the pace.
 const FINEST: SampleRange = SampleRange::ALL[0];
 
-/// Time after the start of a step at which its sample is due. A timer that is a little early must not hit the step before.
+/// Time after the start of a step at which its sample is due. A timer that is a little early must not hit the
+/// step before.
 const DUE_AFTER_MS: i64 = 250;
 
 pub struct Sampler {
@@ -53,7 +56,8 @@ impl Sampler {
             return false;
         }
 
-        // After a start or a gap the node has caught up with old entries, whose orders do not belong into this step.
+        // After a start or a gap the node has caught up with old entries, whose orders do not belong into
+        // this step.
         let at_unix_ms = self.now_ms();
         let step = FINEST.step_at(at_unix_ms);
         let mut latencies = self.replica.samples().take_latencies();
@@ -90,8 +94,8 @@ impl Sampler {
     }
 }
 
-/// Returns the assets that the most accounts use, as many as fit into a sample. An asset is sampled for all accounts or for none,
-/// so that its sum is never a partial one.
+/// Returns the assets that the most accounts use, as many as fit into a sample. An asset is sampled for all
+/// accounts or for none, so that its sum is never a partial one.
 fn sampled_assets<'a>(accounts: impl Iterator<Item = &'a ByAsset>) -> BTreeSet<&'a Asset> {
     let mut rows_by_asset = BTreeMap::<&Asset, usize>::new();
     for asset in accounts.flat_map(BTreeMap::keys) {

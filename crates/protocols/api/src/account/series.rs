@@ -1,6 +1,8 @@
-//! The series of profit, exposure and order latency: this node's samples, summed over the wanted accounts. They need no quorum.
+//! The series of profit, exposure and order latency: this node's samples, summed over the wanted accounts.
+//! They need no quorum.
 //!
-//! A sum must never lack a summand: an asset has no point while one of the accounts has no current price for it.
+//! A sum must never lack a summand: an asset has no point while one of the accounts has no current price for
+//! it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

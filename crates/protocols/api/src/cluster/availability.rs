@@ -1,6 +1,7 @@
 //! The availability of leases in a period, computed from the records of outages in the state.
 //!
-//! Each millisecond of the period is up, down or unknown. It is up only between two log entries without a recorded gap.
+//! Each millisecond of the period is up, down or unknown. It is up only between two log entries without a
+//! recorded gap.
 
 use domain::limits::IDLE_PAUSE_MS_MAX;
 use domain::{OutageCause, Uptime};

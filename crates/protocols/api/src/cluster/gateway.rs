@@ -1,4 +1,5 @@
-//! The accounts in a node's status, with their blocks: all gateway accounts, and the direct ones that wait for a reconciliation.
+//! The accounts in a node's status, with their blocks: all gateway accounts, and the direct ones that wait
+//! for a reconciliation.
 
 use std::collections::BTreeMap;
 

@@ -8,7 +8,8 @@ use wire::v1;
 
 use crate::refusal::Reason;
 
-/// Returns the action that records a job. A drill also gets a record in the audit history; backups are too frequent for it.
+/// Returns the action that records a job. A drill also gets a record in the audit history; backups are too
+/// frequent for it.
 pub(super) fn action(
     job: Option<v1::Job>,
     reason: Option<v1::Reason>,

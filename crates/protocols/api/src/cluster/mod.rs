@@ -1,7 +1,8 @@
-//! `tenure.v1.ClusterService`: status, members, leadership, upgrades and the history of leaders. Every change is recorded in the
-//! audit history.
+//! `tenure.v1.ClusterService`: status, members, leadership, upgrades and the history of leaders. Every change
+//! is recorded in the audit history.
 //!
-//! Without a quorum, `Status`, `Diagnose`, `UpgradeStatus`, `History`, `Availability` and `Watch` still answer, and changes fail.
+//! Without a quorum, `Status`, `Diagnose`, `UpgradeStatus`, `History`, `Availability` and `Watch` still
+//! answer, and changes fail.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,7 +40,8 @@ pub type WallClock = Arc<dyn Fn() -> i64 + Send + Sync>;
 /// Facts about this node that are not in the log: its exchanges, API keys and certificates.
 #[derive(Clone, Debug, Default)]
 pub struct LocalFacts {
-    /// For each exchange that has reported its time: how far its clock is ahead of this node's, in milliseconds.
+    /// For each exchange that has reported its time: how far its clock is ahead of this node's, in
+    /// milliseconds.
     pub exchange_clocks: Vec<(VenueId, i64)>,
     /// Accounts that this node could not trade on if it led, with the reason.
     pub key_faults: BTreeMap<AccountId, String>,

@@ -19,8 +19,9 @@ use crate::limits::QUORUM_WAIT_MAX;
 use crate::{bots, keys, lease_state, risk, standby};
 
 impl Cluster {
-    /// Waits for the turn of a request that copies the state of trading. With thousands of switches that takes milliseconds, and
-    /// hundreds of such requests in a row would keep Raft from its heartbeats: they share a thread.
+    /// Waits for the turn of a request that copies the state of trading. With thousands of switches that
+    /// takes milliseconds, and hundreds of such requests in a row would keep Raft from its heartbeats: they
+    /// share a thread.
     pub(super) async fn turn(&self) -> MutexGuard<'_, ()> {
         let turn = self.turns.lock().await;
         tokio::task::yield_now().await;

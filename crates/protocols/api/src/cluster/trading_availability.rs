@@ -1,4 +1,5 @@
-//! The availability of trading on one account in a period: its recorded stops, joined with the outages of the whole cluster.
+//! The availability of trading on one account in a period: its recorded stops, joined with the outages of the
+//! whole cluster.
 //!
 //! Time without records is left out, whether the cluster or only the account has none.
 

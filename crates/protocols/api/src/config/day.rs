@@ -1,6 +1,7 @@
 //! Sets the trading day back after the clocks of the nodes were ahead.
 //!
-//! The request names no day, and a day that is not ahead stays. So the command cannot reset the counters of the day.
+//! The request names no day, and a day that is not ahead stays. So the command cannot reset the counters of
+//! the day.
 
 use domain::state::RiskProblem;
 use domain::trading::command::TradingAction;

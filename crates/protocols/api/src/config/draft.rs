@@ -1,5 +1,5 @@
-//! Converts the desk's configuration between protobuf and the domain types. It checks the form of each value; the state checks
-//! what the configuration says.
+//! Converts the desk's configuration between protobuf and the domain types. It checks the form of each value;
+//! the state checks what the configuration says.
 //!
 //! If a value is malformed, the client gets a refusal with all errors, and nothing is proposed.
 
@@ -36,7 +36,8 @@ pub(super) fn from_wire(configuration: &v1::Configuration, faults: &mut RequestE
     draft
 }
 
-/// Returns a warning for each setting that is replaced by its safe value. Desk files of version 0.1.0 can have them.
+/// Returns a warning for each setting that is replaced by its safe value. Desk files of version 0.1.0 can
+/// have them.
 pub(super) fn warnings(configuration: &v1::Configuration) -> Vec<String> {
     let mut warnings = Vec::new();
     for account in configuration.accounts.iter().filter(|account| account.mode() == v1::AccountMode::Gateway)

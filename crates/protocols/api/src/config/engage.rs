@@ -1,4 +1,5 @@
-//! Engages a kill switch, also without a quorum: this node then stops trading, and keeps the switch until the log takes it.
+//! Engages a kill switch, also without a quorum: this node then stops trading, and keeps the switch until the
+//! log takes it.
 //!
 //! A flatten must never be kept: hours later it would close positions that were opened after the incident.
 
@@ -39,7 +40,8 @@ impl Config {
         let (switched, late_stop) =
             self.replica.stop_trading_unless_done(self.switch(&id, set.clone())).await;
 
-        // A node without a cluster trades nothing, and must not keep a switch for whichever cluster it joins later.
+        // A node without a cluster trades nothing, and must not keep a switch for whichever cluster it joins
+        // later.
         let is_pending = switched.as_ref().is_err_and(|status| reason_of(status).is_some_and(is_unlogged));
         if !is_pending || !self.replica.is_member() {
             return switched;

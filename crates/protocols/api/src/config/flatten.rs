@@ -1,6 +1,8 @@
-//! A kill switch that closes positions: its refusals, the list of orders for its confirmation, and its progress.
+//! A kill switch that closes positions: its refusals, the list of orders for its confirmation, and its
+//! progress.
 //!
-//! The list is a forecast from the log. The leader decides on each order after the cancels, by what the exchange shows then.
+//! The list is a forecast from the log. The leader decides on each order after the cancels, by what the
+//! exchange shows then.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +26,8 @@ const DIRECT: &str = "the account is direct, so only its bot can close it";
 const REMOVED: &str = "the desk no longer has the account";
 const DUST: &str = "dust, below the exchange's minimum or step";
 
-/// Refuses a kill switch that could not close the positions of its scope. To engage it without that would look like a success.
+/// Refuses a kill switch that could not close the positions of its scope. To engage it without that would
+/// look like a success.
 pub(super) fn check(state: &State, subject: &Subject, keep_stops: bool) -> Result<(), Status> {
     let refuse =
         |why: &str| Err(Reason::Invalid.status(format!("flatten: {why}; the kill switch is NOT engaged")));
@@ -139,7 +142,8 @@ fn obstacles(state: &State, key: &PositionKey, present: TermAndTime) -> Vec<Stri
         .collect()
 }
 
-/// Warns of each order that takes its account further from zero. Only the flatten of one strategy sends such orders.
+/// Warns of each order that takes its account further from zero. Only the flatten of one strategy sends such
+/// orders.
 pub(super) fn overshoots(state: &State, subject: &Subject) -> Vec<String> {
     if !matches!(subject, Subject::Strategy(_)) {
         return Vec::new();

@@ -1,4 +1,5 @@
-//! Converts the settings of futures accounts between protobuf and the domain types, and warns of those that may surprise.
+//! Converts the settings of futures accounts between protobuf and the domain types, and warns of those that
+//! may surprise.
 //!
 //! Errors name the keys of the desk file, which stand directly in the account's table.
 
@@ -17,7 +18,8 @@ use wire::v1;
 use crate::faults::RequestErrors;
 use crate::refusal::Reason;
 
-/// Parses the settings of the account whose path is `at`. Returns `None` if they are malformed, after adding the errors.
+/// Parses the settings of the account whose path is `at`. Returns `None` if they are malformed, after adding
+/// the errors.
 pub(super) fn from_wire(
     at: &str,
     settings: &v1::FuturesSettings,
@@ -114,7 +116,8 @@ pub(crate) fn margin_type_to_wire(margin_type: MarginType) -> v1::MarginType {
     }
 }
 
-/// Refuses a futures account below its feature level. The log would refuse it too, but not by name, and not in a dry run.
+/// Refuses a futures account below its feature level. The log would refuse it too, but not by name, and not
+/// in a dry run.
 pub(super) fn require_level(configuration: &Configuration, level: FeatureLevel) -> Result<(), Status> {
     match configuration.accounts().find(|account| account.futures.is_some()) {
         Some(account) if level < level::FUTURES => {

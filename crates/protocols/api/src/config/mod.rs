@@ -1,6 +1,8 @@
-//! `tenure.v1.ConfigService`: the desk's configuration, kill switches, modes, circuit breakers and the audit history.
+//! `tenure.v1.ConfigService`: the desk's configuration, kill switches, modes, circuit breakers and the audit
+//! history.
 //!
-//! Changes that resume trading need a reason. Changes that stop it need none, and an overlong reason is cut instead of refused.
+//! Changes that resume trading need a reason. Changes that stop it need none, and an overlong reason is cut
+//! instead of refused.
 
 use consensus::{AuditPage, AuditQuery, Replica};
 use domain::Audit;
@@ -97,8 +99,8 @@ fn stale(expected: Revision) -> Status {
     ))
 }
 
-/// Requires a reason for a change that resumes trading. For modes the state checks this as well, because it knows whether the new
-/// one allows more.
+/// Requires a reason for a change that resumes trading. For modes the state checks this as well, because it
+/// knows whether the new one allows more.
 fn require_reason(reason: Option<v1::Reason>) -> Result<Option<v1::Reason>, Status> {
     let is_given = reason.as_ref().is_some_and(|reason| !reason.text.trim().is_empty());
     if is_given { Ok(reason) } else { Err(missing_reason()) }

@@ -46,7 +46,8 @@ pub(super) fn subject(subject: Option<v1::Subject>) -> Result<Subject, Status> {
     Ok(found.expect("the request has no errors"))
 }
 
-/// Returns a warning for an operator who has stopped a trader without any order: a misspelled name stops nobody.
+/// Returns a warning for an operator who has stopped a trader without any order: a misspelled name stops
+/// nobody.
 pub(super) fn unknown_trader_warning(state: &State, subject: &Subject) -> String {
     let Subject::Trader(name) = subject else { return String::new() };
     let orders = state.orders().iter().filter_map(|order| order.intent());

@@ -1,7 +1,7 @@
 //! Amends an order, and waits for the exchange's answer.
 //!
-//! A refusal by the log is an error. Once the amendment is authorised the call succeeds, and its reply has the state: an amendment
-//! without an outcome must never look applied or refused.
+//! A refusal by the log is an error. Once the amendment is authorised the call succeeds, and its reply has
+//! the state: an amendment without an outcome must never look applied or refused.
 
 use std::time::Duration;
 

@@ -43,7 +43,8 @@ pub(crate) fn order_type(
     })
 }
 
-/// Converts the time in force. Without one, an order that can rest is good till canceled, as at every exchange.
+/// Converts the time in force. Without one, an order that can rest is good till canceled, as at every
+/// exchange.
 pub(super) fn time_in_force(
     time_in_force: v1::TimeInForce,
     order_type: Option<OrderType>,

@@ -1,6 +1,7 @@
 //! Finds one order, in memory or in the history.
 //!
-//! Without a quorum the client gets `NO_QUORUM`, and `HISTORY_INCOMPLETE` if the index of this node is incomplete.
+//! Without a quorum the client gets `NO_QUORUM`, and `HISTORY_INCOMPLETE` if the index of this node is
+//! incomplete.
 
 use consensus::archive::HistoryExtent;
 use domain::orders::table::Row;

@@ -1,7 +1,8 @@
-//! `tenure.v1.OrderService`: submits, authorises, cancels, replaces, amends, reports, lists and watches orders.
+//! `tenure.v1.OrderService`: submits, authorises, cancels, replaces, amends, reports, lists and watches
+//! orders.
 //!
-//! `request` and `report` parse requests; `view`, `get` and `page` build answers; `watch` streams changes. Only the state decides
-//! whether an order may be sent.
+//! `request` and `report` parse requests; `view`, `get` and `page` build answers; `watch` streams changes.
+//! Only the state decides whether an order may be sent.
 
 use std::sync::Arc;
 
@@ -129,8 +130,9 @@ impl Orders {
         Err(self.refused(outcome, (intent, None), reasons, denied).await)
     }
 
-    /// Builds the reply to an authorised order from the outcome alone, so that the sender need not wait until this node has
-    /// applied it. Returns `None` if the order was not authorised, or if this node does not know its account yet.
+    /// Builds the reply to an authorised order from the outcome alone, so that the sender need not wait until
+    /// this node has applied it. Returns `None` if the order was not authorised, or if this node does not
+    /// know its account yet.
     fn granted(
         &self,
         outcome: &Outcome,
@@ -151,7 +153,8 @@ impl Orders {
         Some(granted(&state, grant, intent.clone()))
     }
 
-    /// Reads the state after a write. Makes a quorum round only if this node lags behind or the write was repeated.
+    /// Reads the state after a write. Makes a quorum round only if this node lags behind or the write was
+    /// repeated.
     async fn read_after_write<T>(
         &self,
         outcome: &Outcome,
@@ -189,7 +192,8 @@ impl Orders {
         })
     }
 
-    /// Finds an order in the local state, or after a quorum round, because another node may just have recorded it.
+    /// Finds an order in the local state, or after a quorum round, because another node may just have
+    /// recorded it.
     async fn find(&self, name: &OrderRef) -> Result<Option<Found>, Status> {
         let local = find(&self.replica.local(), name);
         if local.is_some() {
@@ -204,8 +208,8 @@ impl Orders {
         self.find(name).await?.ok_or_else(unknown_order)
     }
 
-    /// Converts reports of bots to the actions of one transaction. Returns with them the number of actions for each report, or
-    /// `None` for an unknown order.
+    /// Converts reports of bots to the actions of one transaction. Returns with them the number of actions
+    /// for each report, or `None` for an unknown order.
     async fn parse_reports(
         &self,
         reports: &[v1::OrderReport],

@@ -58,7 +58,8 @@ impl Orders {
     }
 }
 
-/// Refuses legs whose prices are wrong at any market price. The log refuses malformed legs, with its own reasons.
+/// Refuses legs whose prices are wrong at any market price. The log refuses malformed legs, with its own
+/// reasons.
 fn check_prices(stop: &Intent, target: &Intent) -> Result<(), Status> {
     if stop.order_type.is_take_profit() || !stop.faults().is_empty() || !target.faults().is_empty() {
         return Ok(());

@@ -1,8 +1,8 @@
-//! Pages of the order list, and of the changes that a watcher receives. Their size is limited, because the state is locked
-//! meanwhile.
+//! Pages of the order list, and of the changes that a watcher receives. Their size is limited, because the
+//! state is locked meanwhile.
 //!
-//! Without a quorum a list is refused as `NO_QUORUM`, and with an incomplete index as `HISTORY_INCOMPLETE`. A page that reaches a
-//! limit ends early, and says where the next one begins.
+//! Without a quorum a list is refused as `NO_QUORUM`, and with an incomplete index as `HISTORY_INCOMPLETE`. A
+//! page that reaches a limit ends early, and says where the next one begins.
 
 use std::cmp::Reverse;
 
@@ -43,8 +43,8 @@ pub(super) struct Listing {
 #[derive(Debug)]
 pub(super) struct Selection {
     filter: Filter,
-    /// The filter of a strategy also selects the external orders that count for it. A bot gets them only on request, because it
-    /// cannot cancel them.
+    /// The filter of a strategy also selects the external orders that count for it. A bot gets them only on
+    /// request, because it cannot cancel them.
     include_owned: bool,
 }
 
@@ -206,7 +206,8 @@ impl Orders {
         }
     }
 
-    /// Returns some orders from a consistent view of memory and history, and the id from which on they are complete.
+    /// Returns some orders from a consistent view of memory and history, and the id from which on they are
+    /// complete.
     async fn list_step(
         &self,
         reading: &Reading,
@@ -245,8 +246,8 @@ impl Orders {
     }
 }
 
-/// Returns the orders that changed after a sequence number, in the order of their changes, and the number after which to
-/// continue. `None` means that there are no more.
+/// Returns the orders that changed after a sequence number, in the order of their changes, and the number
+/// after which to continue. `None` means that there are no more.
 pub(super) fn changes(
     view: View<'_>,
     after: Serial,

@@ -1,6 +1,8 @@
-//! Refusals of orders, with the time until a retry can succeed, the quantity that would pass, and the causes behind a limit.
+//! Refusals of orders, with the time until a retry can succeed, the quantity that would pass, and the causes
+//! behind a limit.
 //!
-//! It runs after the log has refused or denied a new order. If the time cannot be read, the client gets the refusal without it.
+//! It runs after the log has refused or denied a new order. If the time cannot be read, the client gets the
+//! refusal without it.
 
 use std::time::Duration;
 
@@ -23,8 +25,8 @@ pub(super) fn unknown_order() -> Status {
 }
 
 impl Orders {
-    /// Returns the refusal of an order, with what the trader can do about it. `replaced` is the order that it was to replace, and
-    /// `denied` the id under which it is recorded.
+    /// Returns the refusal of an order, with what the trader can do about it. `replaced` is the order that it
+    /// was to replace, and `denied` the id under which it is recorded.
     pub(super) async fn refused(
         &self,
         outcome: &Outcome,
@@ -67,7 +69,8 @@ impl Orders {
             return refused;
         }
 
-        // A follower may not have applied the grant yet. A fenced bot's token is old, so it does not wait here.
+        // A follower may not have applied the grant yet. A fenced bot's token is old, so it does not wait
+        // here.
         has_applied(&self.replica, token.serial()).await;
         match wrong_database_hint(&self.replica.local(), lease, token) {
             Some(hint) => with_hints(&refused, &[hint]),

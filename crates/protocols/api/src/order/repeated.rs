@@ -1,7 +1,7 @@
 //! Proposes actions on orders, and never answers one with the outcome of another order.
 //!
-//! From feature level 6 on, the log refuses another request under a used `request_id`. Below it the log repeats the first outcome
-//! for any request, so this node compares that outcome with the request.
+//! From feature level 6 on, the log refuses another request under a used `request_id`. Below it the log
+//! repeats the first outcome for any request, so this node compares that outcome with the request.
 
 use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::{Action, Answer, Outcome, State, level};
@@ -31,7 +31,8 @@ impl Orders {
     }
 }
 
-/// Whether the answer is certainly about another order than the action. A refusal and an archived order prove nothing.
+/// Whether the answer is certainly about another order than the action. A refusal and an archived order prove
+/// nothing.
 fn is_of_other_order(state: &State, action: &Action, answer: &Answer) -> bool {
     match (action, answer) {
         (Action::Transaction { actions, .. }, Answer::All(answers)) => {

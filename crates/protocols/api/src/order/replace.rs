@@ -1,7 +1,7 @@
 //! Replaces an order: the cancel and the new order are authorised together or not at all.
 //!
-//! After a refusal the old order stays as it was. If the outcome is unknown, the client can repeat the request under the same
-//! request id.
+//! After a refusal the old order stays as it was. If the outcome is unknown, the client can repeat the
+//! request under the same request id.
 
 use domain::Answer;
 use domain::orders::command::{OrderAction, OrderAnswer, Replace};

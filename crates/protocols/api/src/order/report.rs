@@ -73,8 +73,8 @@ impl ParsedReport {
         self.facts.len() + usize::from(self.cancel.is_some())
     }
 
-    /// Returns the facts as reports for this order. The outcome of a cancel belongs to the order's last cancel. If none was
-    /// authorised, it only describes the state of the order.
+    /// Returns the facts as reports for this order. The outcome of a cancel belongs to the order's last
+    /// cancel. If none was authorised, it only describes the state of the order.
     pub(super) fn reports(self, order: &Order, faults: &mut RequestErrors) -> Vec<Report> {
         let Self { name: _, venue_ms, venue_order_id, position_side, is_of_stop, mut facts, cancel } = self;
 

@@ -1,7 +1,7 @@
 //! Parses order requests. All errors in a request are reported at once.
 //!
-//! A request is parsed before anything is proposed. A malformed order is refused as `INVALID_ORDER`, and any other malformed
-//! request as `INVALID`.
+//! A request is parsed before anything is proposed. A malformed order is refused as `INVALID_ORDER`, and any
+//! other malformed request as `INVALID`.
 
 use domain::limits::HOLD_MS_MAX;
 use domain::orders::command::{BotState, StateFiles, Submit};

@@ -1,7 +1,8 @@
 //! Resolves an order by an operator's decision.
 //!
-//! The node refuses a request without a reason, an order whose state is known, and a gateway order that can still appear at the
-//! exchange. Below the feature level of resolutions it can only report that the exchange does not have the order.
+//! The node refuses a request without a reason, an order whose state is known, and a gateway order that can
+//! still appear at the exchange. Below the feature level of resolutions it can only report that the exchange
+//! does not have the order.
 
 use std::time::Duration;
 
@@ -63,7 +64,8 @@ impl Orders {
         Ok(v1::ResolveResponse { header: Some(header(&self.replica, &outcome)), order: Some(order) })
     }
 
-    /// Proposes the resolution even if the order has an obstacle: the request may be the repetition of one that succeeded.
+    /// Proposes the resolution even if the order has an obstacle: the request may be the repetition of one
+    /// that succeeded.
     async fn propose_resolution(
         &self,
         order: &Order,

@@ -228,9 +228,9 @@ impl View<'_> {
     }
 }
 
-/// Returns the time of an order's last change as the log recorded it, so that it is the same on every node and after every
-/// restart. Without a record it is estimated from the time of submission, which omits time in which the cluster was stopped.
-/// Returns `None` if that is unknown, too.
+/// Returns the time of an order's last change as the log recorded it, so that it is the same on every node
+/// and after every restart. Without a record it is estimated from the time of submission, which omits time in
+/// which the cluster was stopped. Returns `None` if that is unknown, too.
 fn updated_ms(order: &Order) -> Option<i64> {
     order.updated_ms.or_else(|| match (&order.authorization, &order.denial) {
         (Some(authorization), _) => {
@@ -243,8 +243,8 @@ fn updated_ms(order: &Order) -> Option<i64> {
     })
 }
 
-/// Converts an order that was just authorised, from the request and the outcome. The venue is that of the account as far as this
-/// node knows: a node that lags behind can still name the previous one.
+/// Converts an order that was just authorised, from the request and the outcome. The venue is that of the
+/// account as far as this node knows: a node that lags behind can still name the previous one.
 pub(super) fn granted(state: &State, grant: Grant, intent: Intent) -> v1::Order {
     let Grant { order: id, made: Made { serial, term, .. }, sender, signing } = grant;
     let Signing { client_order_id, wall_ms, window_ms } = signing;

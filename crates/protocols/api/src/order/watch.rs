@@ -1,8 +1,8 @@
-//! Watches of orders. A watcher receives each order after its last change, in the order of changes, and can resume after a
-//! sequence number.
+//! Watches of orders. A watcher receives each order after its last change, in the order of changes, and can
+//! resume after a sequence number.
 //!
-//! Each watch runs in a task of its own. It ends with an error for the client if this node drains, finds no quorum or cannot read
-//! the history. The client can then resume at another node.
+//! Each watch runs in a task of its own. It ends with an error for the client if this node drains, finds no
+//! quorum or cannot read the history. The client can then resume at another node.
 
 use std::time::Duration;
 
@@ -112,8 +112,8 @@ impl Watcher {
         }
     }
 
-    /// Returns the read for the next messages. A change that this node has applied is committed, and needs no quorum round of
-    /// its own. Only a round can show that there is no change.
+    /// Returns the read for the next messages. A change that this node has applied is committed, and needs no
+    /// quorum round of its own. Only a round can show that there is no change.
     async fn read_again(&mut self, last: &Reading, has_changes: bool) -> Result<Reading, StreamClosed> {
         let is_round_due = self.progress.is_due() || Instant::now() >= self.round_due_at;
         if has_changes
@@ -131,7 +131,8 @@ impl Watcher {
         }
     }
 
-    /// Whether an order may have changed since the last message. If not, skips to the current sequence number.
+    /// Whether an order may have changed since the last message. If not, skips to the current sequence
+    /// number.
     fn has_changes(&mut self) -> bool {
         let state = self.orders.replica.local();
         let in_memory = state.orders().changed_after(self.after).next().is_some();
@@ -221,7 +222,8 @@ impl Watcher {
     }
 }
 
-/// Returns the pause after a page. A message repeats all fills of its order, so a burst of fills must share messages.
+/// Returns the pause after a page. A message repeats all fills of its order, so a burst of fills must share
+/// messages.
 fn pause_after(orders: &[v1::Order]) -> Duration {
     let fills: usize = orders.iter().map(|order| order.fills.len().saturating_sub(WATCH_FILLS_UNPACED)).sum();
     WATCH_PAUSE_PER_FILL * u32::try_from(fills).unwrap_or(u32::MAX)

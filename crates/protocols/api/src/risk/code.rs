@@ -1,11 +1,13 @@
-//! The codes of the observations about positions and limits. Programs match on them, so a code is never renamed.
+//! The codes of the observations about positions and limits. Programs match on them, so a code is never
+//! renamed.
 //!
 //! `cargo xtask reference` writes their table in `docs/problems.md` from the doc comments.
 
 /// The kind of an observation about positions and limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RiskCode {
-    /// A limit on size has refused an order that closes a position, or its exits keep failing for another cause.
+    /// A limit on size has refused an order that closes a position, or its exits keep failing for another
+    /// cause.
     /// * Next: Set `limit_exits = false`, or remove that cause.
     ExitRefused,
     /// A bot has reported a price that is off the exchange's by more than half.
@@ -38,7 +40,8 @@ pub enum RiskCode {
     /// A futures position is nearer to its liquidation price than `liquidation_distance_min_bps`.
     /// * Next: Add margin, or reduce the position.
     LiquidationNear,
-    /// The position mode, a leverage or a margin type at the exchange differs from the desk file. Only reducing orders pass.
+    /// The position mode, a leverage or a margin type at the exchange differs from the desk file. Only
+    /// reducing orders pass.
     /// * Next: `tenure venue configure`, or correct the file.
     SettingsDiffer,
     /// Fees in an asset without a price do not count towards `daily_loss_max`.

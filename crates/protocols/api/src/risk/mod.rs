@@ -182,8 +182,8 @@ fn subject(problem: &RiskProblem) -> String {
     }
 }
 
-/// Returns the warnings about a new configuration: limits that would trap a trader, positions that it would strand, and losses
-/// that it would no longer count.
+/// Returns the warnings about a new configuration: limits that would trap a trader, positions that it would
+/// strand, and losses that it would no longer count.
 pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
     if state.level() < level::RISK_RULES {
         return Vec::new();

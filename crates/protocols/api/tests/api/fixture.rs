@@ -1,5 +1,5 @@
-//! A single-node cluster with a desk: venue `sim` with BTCUSDT, the direct account `bots`, the gateway account `desk`, and
-//! strategy `mm` on both.
+//! A single-node cluster with a desk: venue `sim` with BTCUSDT, the direct account `bots`, the gateway
+//! account `desk`, and strategy `mm` on both.
 
 use std::sync::Arc;
 use std::time::Duration;

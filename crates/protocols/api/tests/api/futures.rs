@@ -139,7 +139,8 @@ impl Fixture {
         api::risk::notes(&self.replica.local(), WALL_MS)
     }
 
-    /// Returns the warnings of a dry run of the present desk with a change, but for the advice to set `protect_positions`.
+    /// Returns the warnings of a dry run of the present desk with a change, but for the advice to set
+    /// `protect_positions`.
     async fn warnings(&self, change: impl FnOnce(&mut v1::Configuration)) -> Result<Vec<String>, Status> {
         let mut desk =
             self.config().show(Request::new(v1::ShowRequest {})).await?.into_inner().configuration.unwrap();

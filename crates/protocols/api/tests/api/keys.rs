@@ -1,4 +1,5 @@
-//! Keys that can keep a bot from trading: a lease of the desk in another database or of another type, and a full key store.
+//! Keys that can keep a bot from trading: a lease of the desk in another database or of another type, and a
+//! full key store.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Integration tests of the services, called through their gRPC traits on a single-node cluster with an in-memory disk.
+//! Integration tests of the services, called through their gRPC traits on a single-node cluster with an
+//! in-memory disk.
 
 // Clippy allows unwrap only in functions marked `#[test]`, but helpers belong to the tests, too.
 #![allow(clippy::unwrap_used)]

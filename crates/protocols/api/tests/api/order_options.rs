@@ -1,4 +1,5 @@
-//! Tests of OCO lists, the options of an order, `Check`, and the refusal of the first two below their feature level.
+//! Tests of OCO lists, the options of an order, `Check`, and the refusal of the first two below their feature
+//! level.
 
 use api::Reason;
 use domain::FeatureLevel;

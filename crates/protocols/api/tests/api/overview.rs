@@ -74,7 +74,8 @@ impl Desk {
         Self { fixture, accounts, sampler, now_ms }
     }
 
-    /// Buys 1 at 100 on the gateway account, for a fee of 0.5 in this asset. The exchange answers after 200 ms.
+    /// Buys 1 at 100 on the gateway account, for a fee of 0.5 in this asset. The exchange answers after 200
+    /// ms.
     async fn buy(&self, symbol: &str, fee_asset: &str) {
         let order = v1::NewOrder { symbol: symbol.into(), ..self.fixture.gateway_order(symbol) };
         let id = self.fixture.submit(order).await.unwrap().order.unwrap().order_id;
@@ -199,7 +200,8 @@ async fn figures_without_price_are_unknown() {
     desk.sample_after(1).await;
     assert_eq!(shown(&desk.overview(ReadScope::Everything).await.totals), ["USDT ? ?"]);
 
-    // The loss limit goes on with an old price, and so does the overview. A chart must not show it as a calm market.
+    // The loss limit goes on with an old price, and so does the overview. A chart must not show it as a calm
+    // market.
     desk.buy("ETHBTC", "BTC").await;
     desk.price("BTCUSDT", "100", MARKET_PRICE_AGE_MS_MAX + 60_000).await;
     desk.sample_after(1).await;

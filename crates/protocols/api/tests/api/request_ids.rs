@@ -1,6 +1,8 @@
-//! The rule of a `request_id`: the same request under it runs once, and any other request under it is refused.
+//! The rule of a `request_id`: the same request under it runs once, and any other request under it is
+//! refused.
 //!
-//! The requests are changed through their descriptors, so a new field and a new write are tested without a change here.
+//! The requests are changed through their descriptors, so a new field and a new write are tested without a
+//! change here.
 
 use std::net::IpAddr;
 use std::sync::Arc;

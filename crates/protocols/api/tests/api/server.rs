@@ -137,7 +137,8 @@ async fn renewal_passes_while_all_watches_are_open() {
         .expect("another connection has places of its own");
 }
 
-/// Makes a call over plain HTTP/2, with one more header. Returns the headers of a refusal, or else the trailers.
+/// Makes a call over plain HTTP/2, with one more header. Returns the headers of a refusal, or else the
+/// trailers.
 async fn call(
     served: &Served,
     path: &str,

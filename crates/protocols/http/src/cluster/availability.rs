@@ -1,4 +1,5 @@
-//! `/api/v1/availability` and `jobs`: the availability of leases and of trading, and the records of backups and drills.
+//! `/api/v1/availability` and `jobs`: the availability of leases and of trading, and the records of backups
+//! and drills.
 //!
 //! The availability needs no quorum.
 

@@ -1,5 +1,5 @@
-//! `/api/v1/node`, `events`, `certificates` and `notifications`: the whole view of the node that answers, its changes, its TLS
-//! certificates, and the test of its receivers.
+//! `/api/v1/node`, `events`, `certificates` and `notifications`: the whole view of the node that answers, its
+//! changes, its TLS certificates, and the test of its receivers.
 //!
 //! Nothing is forwarded to the leader, and all of them work without a quorum.
 
@@ -24,7 +24,8 @@ pub(crate) async fn show(State(cluster): State<Cluster>) -> Result<Reply<NodeVie
     Ok(Reply::new(status.header.take(), status.into()))
 }
 
-/// Sends the present view, then one after each change. The events have no id: a client that reconnects gets the present view again.
+/// Sends the present view, then one after each change. The events have no id: a client that reconnects gets
+/// the present view again.
 pub(crate) async fn watch(State(cluster): State<Cluster>) -> Result<Events<NodeView>, Refusal> {
     let changes = cluster.watch(Request::new(v1::ClusterServiceWatchRequest {})).await?.into_inner();
     Ok(Events::new(changes.map_ok(|change| (change.status.unwrap_or_default().into(), None))))

@@ -1,6 +1,7 @@
 //! Generates `console/types.js` from the OpenAPI document, and tests that the file is current.
 //!
-//! With `UPDATE_GOLDENFILES=1` the test writes the file. `tsc` then finds each use of a field that the API does not have.
+//! With `UPDATE_GOLDENFILES=1` the test writes the file. `tsc` then finds each use of a field that the API
+//! does not have.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -10,8 +11,9 @@ use serde_json::Value;
 use crate::router::table;
 
 const HEAD: &str = "\
-// The types of the HTTP API that the console reads. Only the type checker loads this file; the OpenAPI document describes each field.
-// Generated: UPDATE_GOLDENFILES=1 cargo test -p tenure-http console_types_are_current
+// The types of the HTTP API that the console reads. Only the type checker loads this file; the OpenAPI
+// document describes each field. Generated: UPDATE_GOLDENFILES=1 cargo test -p tenure-http
+// console_types_are_current
 ";
 
 /// The schemas of the answers that the console reads. The schemas of their fields are added.

@@ -1,5 +1,5 @@
-//! The OpenAPI document, which `GET /api/v1/openapi.json` returns. It is derived from the table of routes and from the types in the
-//! signatures of their handlers, so a route cannot be missing from it.
+//! The OpenAPI document, which `GET /api/v1/openapi.json` returns. It is derived from the table of routes and
+//! from the types in the signatures of their handlers, so a route cannot be missing from it.
 //!
 //! * `operation`: one route, and the trait with which extractors and replies describe themselves;
 //! * `schemas`: the JSON types, whose schemas and descriptions utoipa derives;
@@ -28,7 +28,8 @@ pub(crate) struct Document {
 }
 
 impl Document {
-    /// Adds a route. `fields` has its summary and the other fields that no type provides. `parts` add the rest.
+    /// Adds a route. `fields` has its summary and the other fields that no type provides. `parts` add the
+    /// rest.
     pub(crate) fn add(&mut self, verb: &str, path: &str, fields: Value, parts: [fn(&mut Operation<'_>); 2]) {
         let verb = verb.to_ascii_lowercase();
         let mut operation = Operation::new(fields, path, &mut self.schemas, &mut self.responses);
@@ -59,7 +60,8 @@ impl Document {
     }
 }
 
-/// Gives unsigned numbers their range. utoipa gives them the formats of signed ones, which lack its upper half.
+/// Gives unsigned numbers their range. utoipa gives them the formats of signed ones, which lack its upper
+/// half.
 fn widen_unsigned(value: &mut Value) {
     // Only the minimum shows that a number is unsigned.
     for (signed, unsigned, maximum) in [("int32", "uint32", u32::MAX.into()), ("int64", "uint64", u64::MAX)] {
@@ -76,7 +78,8 @@ fn widen_unsigned(value: &mut Value) {
     }
 }
 
-/// Returns the name for generated clients, such as `post_leases_name_acquire`. It changes only if the route does.
+/// Returns the name for generated clients, such as `post_leases_name_acquire`. It changes only if the route
+/// does.
 fn operation_id(verb: &str, path: &str) -> String {
     let words =
         path.trim_start_matches("/api/v1").split(|character: char| !character.is_ascii_alphanumeric());

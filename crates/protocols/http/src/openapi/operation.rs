@@ -1,4 +1,5 @@
-//! [`Operation`]: the description of one route, to which each argument of its handler and its result add their part.
+//! [`Operation`]: the description of one route, to which each argument of its handler and its result add
+//! their part.
 //!
 //! A handler with an argument or a result that does not implement [`Describe`] cannot be routed.
 
@@ -10,7 +11,8 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::schemas::{Direction, Schemas};
 
-/// An extractor or a reply, which adds its parameters, its body or its responses to the description of a route.
+/// An extractor or a reply, which adds its parameters, its body or its responses to the description of a
+/// route.
 pub(crate) trait Describe {
     fn describe(_: &mut Operation<'_>) {}
 }

@@ -1,6 +1,8 @@
-//! [`Schemas`]: the schemas of the JSON types, as utoipa derives them, completed with the conventions of this API.
+//! [`Schemas`]: the schemas of the JSON types, as utoipa derives them, completed with the conventions of this
+//! API.
 //!
-//! A type needs a name that no other has: `#[schema(as = Name)]`. Two types under one name are a panic, which a test finds first.
+//! A type needs a name that no other has: `#[schema(as = Name)]`. Two types under one name are a panic, which
+//! a test finds first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -87,8 +89,9 @@ fn complete_request(schema: &mut Value) {
     }
 }
 
-/// Marks the fields that can be null as required, because a response always has them. utoipa takes every `Option` for a field that
-/// can be missing. A field that is left out instead of being null has `#[schema(nullable = false)]`.
+/// Marks the fields that can be null as required, because a response always has them. utoipa takes every
+/// `Option` for a field that can be missing. A field that is left out instead of being null has
+/// `#[schema(nullable = false)]`.
 fn require_nullable_fields(schema: &mut Value) {
     // A type with a flattened field consists of several schemas.
     if let Some(parts) = schema.get_mut("allOf").and_then(Value::as_array_mut) {

@@ -1,4 +1,5 @@
-//! [`Condition`]: whether leases, trading and an exchange are up, in the four words of the status page. Pure functions of a diagnosis.
+//! [`Condition`]: whether leases, trading and an exchange are up, in the four words of the status page. Pure
+//! functions of a diagnosis.
 
 use wire::v1::{self, BreakerState, TradingState};
 

@@ -1,6 +1,7 @@
 //! `/` and `/console/…`: the files of the console, embedded from `crates/protocols/http/console`.
 //!
-//! They are the same on every cluster, so they need no login. The console gets its data from the routes of the API.
+//! They are the same on every cluster, so they need no login. The console gets its data from the routes of
+//! the API.
 
 use axum::http::Uri;
 

@@ -1,6 +1,7 @@
 //! Pages for browsers: the [`console`] and the [`status`] page. They are not in the OpenAPI document.
 //!
-//! Architecture invariant: a page loads nothing from another origin, has no inline script or style, and cannot be framed.
+//! Architecture invariant: a page loads nothing from another origin, has no inline script or style, and
+//! cannot be framed.
 
 mod condition;
 pub(crate) mod console;

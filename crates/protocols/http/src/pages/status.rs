@@ -1,5 +1,5 @@
-//! `/status`: a page without scripts for people outside the desk. It shows whether leases, trading and each exchange are up, and 30 days
-//! of availability.
+//! `/status`: a page without scripts for people outside the desk. It shows whether leases, trading and each
+//! exchange are up, and 30 days of availability.
 //!
 //! Every caller gets the same page. It must never name an account, a position or an address: the config file
 //! can open it to everybody.

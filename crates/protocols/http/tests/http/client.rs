@@ -26,7 +26,8 @@ impl Answer {
         serde_json::from_str(&self.body).unwrap()
     }
 
-    /// Asserts that the request was refused with this status and reason, and that the message contains `about`.
+    /// Asserts that the request was refused with this status and reason, and that the message contains
+    /// `about`.
     #[track_caller]
     pub(crate) fn assert_refused(&self, status: u16, reason: &str, about: &str) {
         let json = self.json();

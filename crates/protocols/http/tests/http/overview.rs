@@ -11,7 +11,8 @@ use wire::peer;
 use crate::health::gate;
 use crate::nodes::{Network, Node, member, start_guarded};
 
-/// Starts a node with a desk, and with samples of the present step and of the last but one, which was on another day.
+/// Starts a node with a desk, and with samples of the present step and of the last but one, which was on
+/// another day.
 async fn sampled(is_enforced: bool) -> Node {
     let node = start_guarded(1, &Network::default(), &FaultyDisk::new(1), gate(is_enforced)).await;
     node.replica.init(&[member(1)]).await.unwrap();

@@ -1,4 +1,5 @@
-//! The keys of a futures account in the desk file. They stand directly in the account's table, and are one message in gRPC.
+//! The keys of a futures account in the desk file. They stand directly in the account's table, and are one
+//! message in gRPC.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -43,7 +44,8 @@ pub(super) enum MarginType {
 text::any_case!(PositionMode, MarginType and Serialize);
 
 impl FuturesKeys {
-    /// Returns the message if any key is set. The service refuses the other keys without `position_mode`, and names them.
+    /// Returns the message if any key is set. The service refuses the other keys without `position_mode`, and
+    /// names them.
     pub(super) fn into_wire(self) -> Option<v1::FuturesSettings> {
         if self == Self::default() {
             return None;

@@ -1,4 +1,5 @@
-//! JSON parser of `cjson.decode`. Invalid input fails with the message of lua-cjson, which names the character.
+//! JSON parser of `cjson.decode`. Invalid input fails with the message of lua-cjson, which names the
+//! character.
 
 use mlua::{Lua, Value as LuaValue};
 
@@ -269,8 +270,8 @@ impl Reader<'_> {
     }
 }
 
-/// Parses a number like C's `strtod`, which lua-cjson uses, and returns it with its length. This accepts more than JSON
-/// allows, such as `01`; with `allows_non_json` also `inf`, `nan` and hexadecimal numbers.
+/// Parses a number like C's `strtod`, which lua-cjson uses, and returns it with its length. This accepts more
+/// than JSON allows, such as `01`; with `allows_non_json` also `inf`, `nan` and hexadecimal numbers.
 fn parse_number(rest: &[u8], allows_non_json: bool) -> Option<(f64, usize)> {
     let sign_length = usize::from(matches!(rest.first(), Some(b'-' | b'+')));
     let is_negative = rest.first() == Some(&b'-');

@@ -25,7 +25,8 @@ pub(super) fn values(
     Ok((values, data.len() - reader.rest.len()))
 }
 
-/// Returns the error of Redis for too many results. Deeply nested tables get it too, since they use the same stack.
+/// Returns the error of Redis for too many results. Deeply nested tables get it too, since they use the same
+/// stack.
 fn stack_overflow() -> CallError {
     let message = "stack overflow (too many return values at once; use unpack_one or unpack_limit instead.)";
     ScriptError::new(message).into()
@@ -55,7 +56,8 @@ impl Reader<'_> {
             // Floats of 32 and 64 bits.
             0xca => LuaValue::Number(f32::from_bits(self.unsigned(4)? as u32).into()),
             0xcb => LuaValue::Number(f64::from_bits(self.unsigned(8)?)),
-            // Unsigned, then signed integers of 1, 2, 4 or 8 bytes. As in Redis, unsigned ones from 2^63 become negative.
+            // Unsigned, then signed integers of 1, 2, 4 or 8 bytes. As in Redis, unsigned ones from 2^63
+            // become negative.
             0xcc..=0xcf => LuaValue::Number(self.unsigned(1 << (marker - 0xcc))?.cast_signed() as f64),
             0xd0..=0xd3 => LuaValue::Number(self.signed(1 << (marker - 0xd0))? as f64),
             // A string whose length has 1, 2 or 4 bytes; an array or a map whose length has 2 or 4.

@@ -24,8 +24,8 @@ struct Writer<'a> {
     budget: Budget<'a>,
 }
 
-/// Markers of a type that has a length. A *marker* is the first byte of a value. A short length is a part of it, and a
-/// longer one follows it in one, two or four bytes.
+/// Markers of a type that has a length. A *marker* is the first byte of a value. A short length is a part of
+/// it, and a longer one follows it in one, two or four bytes.
 struct Markers {
     /// Marker whose low bits hold a length of at most `short_max`.
     short: u8,

@@ -1,7 +1,8 @@
 //! Incremental decoder of requests. It keeps its position, so no byte is scanned twice.
 //!
-//! It must never reserve memory for a length that a client merely announced, and it must return the same requests however the
-//! bytes are split. After a protocol error the client gets that error and is disconnected.
+//! It must never reserve memory for a length that a client merely announced, and it must return the same
+//! requests however the bytes are split. After a protocol error the client gets that error and is
+//! disconnected.
 
 use bytes::{Buf, Bytes, BytesMut};
 

@@ -62,8 +62,8 @@ pub(crate) fn encode(reply: &Reply, protocol: Protocol, out: &mut BytesMut) {
     }
 }
 
-/// Appends a line. Line ends in the text become spaces: it can repeat a client's own bytes, which must not start
-/// another reply.
+/// Appends a line. Line ends in the text become spaces: it can repeat a client's own bytes, which must not
+/// start another reply.
 fn line(out: &mut BytesMut, kind: u8, text: &str) {
     out.put_u8(kind);
     out.extend(text.bytes().map(|byte| if matches!(byte, b'\r' | b'\n') { b' ' } else { byte }));

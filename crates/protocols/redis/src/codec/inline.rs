@@ -1,14 +1,14 @@
 //! Inline requests, as people type them into telnet: words with optional quotes.
 //!
-//! Each request that does not begin with `*` is inline. If a quote is not closed, the client gets a protocol error and is
-//! disconnected.
+//! Each request that does not begin with `*` is inline. If a quote is not closed, the client gets a protocol
+//! error and is disconnected.
 
 use bytes::Bytes;
 
 /// Returns the words of a line, or `None` if a quote is not closed or closes in the middle of a word.
 ///
-/// Double quotes support `\xHH`, `\n`, `\r`, `\t`, `\b`, `\a`; any other escaped byte stands for itself. Single
-/// quotes support only `\'`.
+/// Double quotes support `\xHH`, `\n`, `\r`, `\t`, `\b`, `\a`; any other escaped byte stands for itself.
+/// Single quotes support only `\'`.
 pub(crate) fn split(line: &[u8]) -> Option<Vec<Bytes>> {
     let mut words = Vec::new();
     let mut rest = line.trim_ascii_start();

@@ -1,7 +1,8 @@
-//! `ACL`: shows users and their rights as Redis does. They are changed with `tenure user`, for all nodes at once.
+//! `ACL`: shows users and their rights as Redis does. They are changed with `tenure user`, for all nodes at
+//! once.
 //!
-//! The handlers reply at once from what this node has applied. `ACL SETUSER` and `ACL DELUSER` return an error with the command
-//! to use instead.
+//! The handlers reply at once from what this node has applied. `ACL SETUSER` and `ACL DELUSER` return an
+//! error with the command to use instead.
 
 use domain::Permission::{Administer, Connect};
 use domain::{Accounts, Rights, Role, User};

@@ -1,7 +1,8 @@
 //! `CLIENT`: names, lists and ends connections, disables replies.
 //!
-//! The handlers serve clients of both listeners. They reply at once from the client registry of this node. `CLIENT KILL address`
-//! returns an error if there is no such client; the newer forms return the number of killed clients.
+//! The handlers serve clients of both listeners. They reply at once from the client registry of this node.
+//! `CLIENT KILL address` returns an error if there is no such client; the newer forms return the number of
+//! killed clients.
 
 use domain::Permission;
 
@@ -129,8 +130,8 @@ fn client_type(arguments: &mut Arguments) -> Result<fn(&Client) -> bool, Error> 
     }
 }
 
-/// `CLIENT KILL address` or `CLIENT KILL [ID id] [TYPE type] [ADDR address] [LADDR address] [SKIPME yes|no]`. A
-/// killed client still gets the replies to the requests that it has sent.
+/// `CLIENT KILL address` or `CLIENT KILL [ID id] [TYPE type] [ADDR address] [LADDR address] [SKIPME yes|no]`.
+/// A killed client still gets the replies to the requests that it has sent.
 fn kill(call: &mut Call<'_>) -> Result<Plan, Error> {
     let is_old_form = call.arguments.len() == 1;
     let filter = KillFilter::parse(&mut call.arguments, is_old_form)?;

@@ -1,8 +1,8 @@
 //! `CONFIG`: parameters that clients and benchmarks read before they start.
 //!
-//! The handlers reply at once. Only `notify-keyspace-events` can be set, and only for this node until it stops. `CONFIG SET` of
-//! any other parameter returns an error and sets nothing. Settings that must be equal on all nodes are in the log; the others are
-//! in each node's configuration file.
+//! The handlers reply at once. Only `notify-keyspace-events` can be set, and only for this node until it
+//! stops. `CONFIG SET` of any other parameter returns an error and sets nothing. Settings that must be equal
+//! on all nodes are in the log; the others are in each node's configuration file.
 
 use domain::Permission;
 

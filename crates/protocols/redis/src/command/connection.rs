@@ -1,7 +1,7 @@
 //! Connection commands: `HELLO`, `AUTH`, `SELECT`, `PING`, `ECHO`, `QUIT`, `RESET`.
 //!
-//! The Sentinel has `HELLO`, `AUTH` and `PING` too. After a wrong password the client gets `WRONGPASS` and stays connected, and
-//! the node logs a warning.
+//! The Sentinel has `HELLO`, `AUTH` and `PING` too. After a wrong password the client gets `WRONGPASS` and
+//! stays connected, and the node logs a warning.
 
 use access::gate::DEFAULT_USER;
 use access::{Login, PasswordCheck, Proof, Verdict, Verification};
@@ -14,12 +14,12 @@ use crate::options::Purpose;
 use crate::plan::Plan;
 use crate::{Error, Reply};
 
-/// Redis version that this server reports, by which clients choose their features. It is new enough for every client
-/// that checks it, and older than the first version with commands that are missing here.
+/// Redis version that this server reports, by which clients choose their features. It is new enough for every
+/// client that checks it, and older than the first version with commands that are missing here.
 pub(super) const VERSION: &str = "7.2.4";
 
-/// `HELLO [version [AUTH user password] [SETNAME name]]`. Sets the version and the name only if all options are valid. A
-/// successful `AUTH` stays in effect even if a later option is invalid.
+/// `HELLO [version [AUTH user password] [SETNAME name]]`. Sets the version and the name only if all options
+/// are valid. A successful `AUTH` stays in effect even if a later option is invalid.
 pub(crate) fn hello(call: &mut Call<'_>) -> Result<Plan, Error> {
     // As in Redis, options need a version before them.
     let protocol = match call.arguments.peek() {
@@ -92,7 +92,8 @@ pub(crate) fn auth(call: &mut Call<'_>) -> Result<Plan, Error> {
     Ok(verification.map_or_else(Plan::ok, Plan::Login))
 }
 
-/// Logs the client in. Returns a verification if the password must be hashed first; the request is then planned again.
+/// Logs the client in. Returns a verification if the password must be hashed first; the request is then
+/// planned again.
 fn authenticate(
     call: &mut Call<'_>,
     user: Option<&[u8]>,

@@ -1,8 +1,8 @@
 //! Random elements and scans of hashes, sets and sorted sets.
 //!
-//! The node draws random elements with a seed of its own. `SPOP` then proposes the removal of exactly these elements, so the log
-//! never draws. If the set has changed meanwhile, `SPOP` runs again. A count that draws more than [`DRAWN_BYTES_MAX`] returns an
-//! error.
+//! The node draws random elements with a seed of its own. `SPOP` then proposes the removal of exactly these
+//! elements, so the log never draws. If the set has changed meanwhile, `SPOP` runs again. A count that draws
+//! more than [`DRAWN_BYTES_MAX`] returns an error.
 
 use std::sync::Arc;
 

@@ -2,9 +2,9 @@
 //!
 //! An invalid duration returns an error, and nothing is changed.
 //!
-//! The leader converts a wall-clock instant into a duration, and computes it back for replies with its own wall clock. So
-//! `EXPIRETIME` returns the instant that was set, but for the time between two readings of that clock, unless the leader
-//! has changed or its clock was set or drifted since.
+//! The leader converts a wall-clock instant into a duration, and computes it back for replies with its own
+//! wall clock. So `EXPIRETIME` returns the instant that was set, but for the time between two readings of
+//! that clock, unless the leader has changed or its clock was set or drifted since.
 
 use bytes::Bytes;
 use domain::limits::TTL_MS_MAX;
@@ -21,8 +21,8 @@ pub(super) enum Unit {
     Milliseconds,
 }
 
-/// An expiry option, with its number not parsed yet. As in Redis, an unknown option is reported before an invalid
-/// number.
+/// An expiry option, with its number not parsed yet. As in Redis, an unknown option is reported before an
+/// invalid number.
 pub(super) struct End {
     unit: Unit,
     /// The number is an instant since 1970, not a duration.
@@ -180,7 +180,8 @@ fn remaining_ms(view: &View<'_>, key: &Key) -> Option<Option<i64>> {
     view.remaining_ms(key).map(|remaining| remaining.map(|ms| i64::try_from(ms).unwrap_or(i64::MAX)))
 }
 
-/// Returns -2 for an absent key, -1 for a key without expiry, and otherwise the milliseconds converted by `unit`.
+/// Returns -2 for an absent key, -1 for a key without expiry, and otherwise the milliseconds converted by
+/// `unit`.
 fn read_expiry(
     call: &mut Call<'_>,
     ms: fn(&View<'_>, &Key) -> Option<Option<i64>>,

@@ -1,10 +1,10 @@
 //! Glob patterns of Redis: `*`, `?`, `[a-z]`, `[^a]`, `\x`.
 //!
-//! `KEYS`, the `SCAN` commands, `CONFIG GET`, `PUBSUB` and `SENTINEL` match names here. Each published message is matched with
-//! the subscribed patterns. An unclosed class ends with the pattern.
+//! `KEYS`, the `SCAN` commands, `CONFIG GET`, `PUBSUB` and `SENTINEL` match names here. Each published
+//! message is matched with the subscribed patterns. An unclosed class ends with the pattern.
 //!
-//! The matcher backtracks only to the last `*`: a later one can match whatever an earlier one left. So a match costs at
-//! most key × pattern, and no pattern takes exponential time.
+//! The matcher backtracks only to the last `*`: a later one can match whatever an earlier one left. So a
+//! match costs at most key × pattern, and no pattern takes exponential time.
 
 /// Whether the pattern matches the whole `text`.
 pub(crate) fn matches(pattern: &[u8], text: &[u8]) -> bool {
@@ -48,8 +48,8 @@ fn match_element(pattern: &[u8], byte: u8) -> Option<&[u8]> {
     }
 }
 
-/// Returns whether the class contains `byte`, and the rest of the pattern. An unclosed class ends with the pattern,
-/// as in Redis.
+/// Returns whether the class contains `byte`, and the rest of the pattern. An unclosed class ends with the
+/// pattern, as in Redis.
 fn in_class(class: &[u8], byte: u8) -> (bool, &[u8]) {
     let (negated, mut class) = match class {
         [b'^', rest @ ..] => (true, rest),

@@ -1,7 +1,7 @@
 //! Hash commands: set, increment, remove and read fields.
 //!
-//! A key of another kind returns `WRONGTYPE`. A write that would make the hash longer than 64 KiB returns an error and changes
-//! nothing. `HINCRBYFLOAT` runs again if the key has changed meanwhile.
+//! A key of another kind returns `WRONGTYPE`. A write that would make the hash longer than 64 KiB returns an
+//! error and changes nothing. `HINCRBYFLOAT` runs again if the key has changed meanwhile.
 
 use std::sync::Arc;
 

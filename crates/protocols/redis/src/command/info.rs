@@ -1,10 +1,11 @@
 //! `INFO`, for dashboards and the ready checks of clients.
 //!
-//! It serves clients of both listeners. It replies even without a quorum, but then without the facts that need one. `loading:1`
-//! means that there is no quorum, like a Redis that still reads its file. Clients that check this before their first request then
-//! wait.
+//! It serves clients of both listeners. It replies even without a quorum, but then without the facts that
+//! need one. `loading:1` means that there is no quorum, like a Redis that still reads its file. Clients that
+//! check this before their first request then wait.
 //!
-//! Every value is true. A field of Redis without a meaning here, such as `mem_fragmentation_ratio`, is left out.
+//! Every value is true. A field of Redis without a meaning here, such as `mem_fragmentation_ratio`, is left
+//! out.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -68,7 +69,8 @@ fn select(sections: &[&'static str], wanted: &[String]) -> Vec<&'static str> {
     let mut selected = sections.to_vec();
     selected.retain(|section| is_all || is_named(section) || (is_default && *section != "commandstats"));
 
-    // `server` has had the only field of `cluster` since 0.1.0, and exporters fail on a field that comes twice.
+    // `server` has had the only field of `cluster` since 0.1.0, and exporters fail on a field that comes
+    // twice.
     if selected.contains(&"server") {
         selected.retain(|section| *section != "cluster");
     }
@@ -85,7 +87,8 @@ struct LocalFacts {
     run_id: String,
     uptime_s: i64,
     now_ms: i64,
-    /// Only if a section needs it: reading it takes system calls, and clients send `INFO` to check a connection.
+    /// Only if a section needs it: reading it takes system calls, and clients send `INFO` to check a
+    /// connection.
     process: Option<ProcessUsage>,
     clients: usize,
     clients_max: usize,

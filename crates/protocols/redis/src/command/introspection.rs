@@ -1,7 +1,7 @@
 //! `COMMAND`: the table of commands, for clients that use it for routing or completion.
 //!
-//! The handlers reply at once; a Sentinel shows its own table. For an unknown command `COMMAND INFO` returns null, and
-//! `COMMAND GETKEYS` an error.
+//! The handlers reply at once; a Sentinel shows its own table. For an unknown command `COMMAND INFO` returns
+//! null, and `COMMAND GETKEYS` an error.
 
 use domain::Permission;
 

@@ -1,6 +1,7 @@
 //! Key commands: delete, rename, copy, check and inspect keys, and clear a database.
 //!
-//! `RENAME` of an absent key returns an error. So do `FLUSHALL` and `FLUSHDB`, unless `redis.allow_flush` is set.
+//! `RENAME` of an absent key returns an error. So do `FLUSHALL` and `FLUSHDB`, unless `redis.allow_flush` is
+//! set.
 
 use std::sync::Arc;
 

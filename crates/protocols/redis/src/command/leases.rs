@@ -1,7 +1,7 @@
 //! `LEASE.*` commands: leases with fencing tokens, for any Redis client that can send custom commands.
 //!
-//! If another owner holds the lease, that is no error: the reply begins with 0 and names the holder. After `TIMEOUT` the lease
-//! may have been granted: the client must read it before it repeats the request.
+//! If another owner holds the lease, that is no error: the reply begins with 0 and names the holder. After
+//! `TIMEOUT` the lease may have been granted: the client must read it before it repeats the request.
 
 use domain::{Action, Answer, Key, Lease};
 
@@ -65,7 +65,8 @@ fn lease(view: &View<'_>, key: &Key) -> Result<Option<Lease>, Error> {
     view.state.lease(key, view.clock).map_err(|refusal| Error::refused("lease.info", refusal))
 }
 
-/// `LEASE.LEADER` → node, term, active node and the leader's address for this protocol; null without a quorum.
+/// `LEASE.LEADER` → node, term, active node and the leader's address for this protocol; null without a
+/// quorum.
 pub(super) fn leader(call: &mut Call<'_>) -> Result<Plan, Error> {
     let group_status = call.node.group_status();
     Ok(Plan::Read(Box::new(move |view| match view {

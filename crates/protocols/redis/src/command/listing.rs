@@ -1,7 +1,7 @@
 //! Commands that list keys: `KEYS`, `SCAN`, `RANDOMKEY`, `DBSIZE`. Virtual keys are never listed.
 //!
-//! The keys are read in small steps. `KEYS` returns an error if its reply would exceed [`LISTING_BYTES_MAX`]; the client must
-//! then use `SCAN`.
+//! The keys are read in small steps. `KEYS` returns an error if its reply would exceed [`LISTING_BYTES_MAX`];
+//! the client must then use `SCAN`.
 
 use std::sync::Arc;
 
@@ -81,8 +81,8 @@ impl Visitor for Matching {
     }
 }
 
-/// `RANDOMKEY`. Draws one of the [`RANDOM_KEYS_MAX`] keys after a random position, and thus of all keys if there are
-/// no more. In a larger database keys are not equally likely, as in Redis.
+/// `RANDOMKEY`. Draws one of the [`RANDOM_KEYS_MAX`] keys after a random position, and thus of all keys if
+/// there are no more. In a larger database keys are not equally likely, as in Redis.
 pub(super) fn randomkey(call: &mut Call<'_>) -> Result<Plan, Error> {
     let database = call.session.database;
     let random = Random::new(call.node.seed());
@@ -138,9 +138,10 @@ impl Visitor for Drawing {
 
 /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`.
 ///
-/// The cursor is the position of the last visited key, in the order of [`domain::scan_position`]. It means the same
-/// on every node and needs no memory. A key that exists from the first to the last call is returned exactly once. As
-/// in Redis, `COUNT` is the number of keys to examine, and `MATCH` and `TYPE` select among them.
+/// The cursor is the position of the last visited key, in the order of [`domain::scan_position`]. It means
+/// the same on every node and needs no memory. A key that exists from the first to the last call is returned
+/// exactly once. As in Redis, `COUNT` is the number of keys to examine, and `MATCH` and `TYPE` select among
+/// them.
 pub(super) fn scan(call: &mut Call<'_>) -> Result<Plan, Error> {
     let database = call.session.database;
     let cursor = cursor(&call.arguments.take()?)?;
@@ -308,7 +309,8 @@ mod tests {
             }
             round += 1;
         });
-        // Keys are created during the walk, so it takes more than the 5 steps for the first 5000 keys, but it ends.
+        // Keys are created during the walk, so it takes more than the 5 steps for the first 5000 keys, but it
+        // ends.
         assert!((5..10).contains(&step_sizes.len()), "{step_sizes:?}");
         assert_eq!(names(&reply), 2500);
     }

@@ -1,7 +1,7 @@
 //! List commands: push, pop, change and read elements.
 //!
-//! A key of another kind returns `WRONGTYPE`. A write that would make the list longer than 64 KiB returns an error and changes
-//! nothing.
+//! A key of another kind returns `WRONGTYPE`. A write that would make the list longer than 64 KiB returns an
+//! error and changes nothing.
 
 use std::time::Duration;
 

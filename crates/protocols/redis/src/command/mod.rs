@@ -1,11 +1,12 @@
 //! Redis commands: one table, one file per command family.
 //!
-//! A handler takes its arguments and returns a [`Plan`]. It changes nothing but the session. For an invalid request
-//! it returns an [`Error`], and the connection stays open.
+//! A handler takes its arguments and returns a [`Plan`]. It changes nothing but the session. For an invalid
+//! request it returns an [`Error`], and the connection stays open.
 //!
-//! Read in this order: [`table`] (all commands), [`strings`], [`ranges`], [`hashes`], [`lists`], [`list_moves`],
-//! [`sets`], [`sorted_sets`] and [`scores`], [`elements`], [`expiry`], [`keys`], [`listing`], [`leases`], [`transactions`],
-//! [`scripts`], [`pubsub`], [`connection`], [`client`], [`server`], [`info`], [`config`], [`introspection`], [`acl`].
+//! Read in this order: [`table`] (all commands), [`strings`], [`ranges`], [`hashes`], [`lists`],
+//! [`list_moves`], [`sets`], [`sorted_sets`] and [`scores`], [`elements`], [`expiry`], [`keys`], [`listing`],
+//! [`leases`], [`transactions`], [`scripts`], [`pubsub`], [`connection`], [`client`], [`server`], [`info`],
+//! [`config`], [`introspection`], [`acl`].
 
 mod acl;
 pub(crate) mod client;
@@ -71,8 +72,8 @@ pub(crate) struct Spec {
     pub(crate) open_to_strangers: bool,
     /// Executed immediately even between `MULTI` and `EXEC`, instead of being queued.
     pub(crate) is_never_queued: bool,
-    /// Changes the connection or the node, not the group. This could not be undone when `EXEC` does nothing, so the
-    /// command is refused between `MULTI` and `EXEC`.
+    /// Changes the connection or the node, not the group. This could not be undone when `EXEC` does nothing,
+    /// so the command is refused between `MULTI` and `EXEC`.
     pub(crate) changes_session: bool,
     /// Scripts can call it.
     pub(crate) is_for_scripts: bool,

@@ -2,8 +2,8 @@
 //!
 //! A request that exceeds the limit on subscriptions returns an error and subscribes to nothing.
 //!
-//! Each node knows only the subscriptions of its own clients. `PUBSUB NUMSUB` asks all nodes, because lock libraries depend
-//! on that count. `PUBLISH` and the rest of `PUBSUB` report only this node's.
+//! Each node knows only the subscriptions of its own clients. `PUBSUB NUMSUB` asks all nodes, because lock
+//! libraries depend on that count. `PUBLISH` and the rest of `PUBSUB` report only this node's.
 
 use domain::limits::{CHANNEL_BYTES_MAX, MESSAGE_BYTES_MAX};
 use domain::{Action, Answer, Permission, Published};

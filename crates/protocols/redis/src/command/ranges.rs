@@ -1,7 +1,7 @@
 //! Commands on parts of strings: byte ranges, bits, and `INCRBYFLOAT`.
 //!
-//! A command that writes runs again if the key has changed meanwhile. A write that would make the string longer than 64 KiB
-//! returns an error and changes nothing.
+//! A command that writes runs again if the key has changed meanwhile. A write that would make the string
+//! longer than 64 KiB returns an error and changes nothing.
 
 use domain::limits::VALUE_BYTES_MAX;
 

@@ -1,6 +1,7 @@
 //! Parses scores and ranges of sorted sets.
 //!
-//! Parsing happens while a request is planned. For an invalid number or range the client gets an error, and nothing is executed.
+//! Parsing happens while a request is planned. For an invalid number or range the client gets an error, and
+//! nothing is executed.
 
 use std::ops::Range;
 
@@ -9,8 +10,8 @@ use domain::{Score, ScoreBound, ScoreRange, Scored};
 use crate::Error;
 use crate::long_double::hexadecimal::Hexadecimal;
 
-/// Parses a score. As in Redis, a number beyond the range of a double is no score, and neither is one with spaces
-/// around it.
+/// Parses a score. As in Redis, a number beyond the range of a double is no score, and neither is one with
+/// spaces around it.
 pub(super) fn score(text: &[u8]) -> Result<Score, Error> {
     let number = number(text).filter(|number| !is_out_of_range(text, *number));
     number.and_then(Score::new).ok_or(Error::NotAFloat)

@@ -1,8 +1,8 @@
-//! `EVAL` and `SCRIPT`. A script that is equivalent to one action is proposed as that action; the Lua engine runs every
-//! other one.
+//! `EVAL` and `SCRIPT`. A script that is equivalent to one action is proposed as that action; the Lua engine
+//! runs every other one.
 //!
-//! For a script that does not compile the client gets the compiler's error. `EVALSHA` of a script that is neither cached nor
-//! loaded returns `NOSCRIPT`.
+//! For a script that does not compile the client gets the compiler's error. `EVALSHA` of a script that is
+//! neither cached nor loaded returns `NOSCRIPT`.
 
 use domain::{Action, Permission, Sha1};
 
@@ -214,7 +214,8 @@ fn flush(call: &mut Call<'_>) -> Result<Plan, Error> {
     let _ = call.arguments.word("async") || call.arguments.word("sync");
     call.arguments.finish().map_err(|_| Error::ScriptFlushOption)?;
 
-    // The cache is cleared now, because later requests of the pipeline are planned before the flush is executed.
+    // The cache is cleared now, because later requests of the pipeline are planned before the flush is
+    // executed.
     call.node.scripts().clear();
     Ok(Plan::Loading(Loading::Flush))
 }

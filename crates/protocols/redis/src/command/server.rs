@@ -6,7 +6,8 @@ use super::Call;
 use crate::plan::Plan;
 use crate::{Error, Reply};
 
-/// Reports a master on every node, because every node accepts writes. `INFO` and `LEASE.LEADER` report the leader.
+/// Reports a master on every node, because every node accepts writes. `INFO` and `LEASE.LEADER` report the
+/// leader.
 pub(super) fn role(_: &mut Call<'_>) -> Result<Plan, Error> {
     Ok(Plan::Local(Reply::Array(vec![Reply::text("master"), Reply::Integer(0), Reply::Array(vec![])])))
 }
@@ -21,8 +22,8 @@ pub(super) fn time(_: &mut Call<'_>) -> Result<Plan, Error> {
     }))
 }
 
-/// Returns how many other nodes have this client's writes. That is a majority without this node, because a write is
-/// answered only then. Without a quorum it returns 0.
+/// Returns how many other nodes have this client's writes. That is a majority without this node, because a
+/// write is answered only then. Without a quorum it returns 0.
 pub(super) fn wait(call: &mut Call<'_>) -> Result<Plan, Error> {
     // The number of replicas and the timeout are only validated: there is nothing to wait for.
     call.arguments.integer()?;

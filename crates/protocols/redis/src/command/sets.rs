@@ -1,7 +1,7 @@
 //! Set commands: add, remove and read members. Those that draw or scan are in [`elements`](super::elements).
 //!
-//! A key of another kind returns `WRONGTYPE`. A write that would make the set longer than 64 KiB returns an error and changes
-//! nothing.
+//! A key of another kind returns `WRONGTYPE`. A write that would make the set longer than 64 KiB returns an
+//! error and changes nothing.
 
 use std::sync::Arc;
 

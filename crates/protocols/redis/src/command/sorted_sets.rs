@@ -1,7 +1,7 @@
 //! Sorted set commands: add, remove, pop and read members by score, rank or name.
 //!
-//! A key of another kind returns `WRONGTYPE`. A write that would make the set longer than 64 KiB returns an error and changes
-//! nothing.
+//! A key of another kind returns `WRONGTYPE`. A write that would make the set longer than 64 KiB returns an
+//! error and changes nothing.
 
 use std::ops::Range;
 
@@ -206,8 +206,8 @@ pub(super) fn zrevrangebyscore(call: &mut Call<'_>) -> Result<Plan, Error> {
     read_range(call, Some(By::Score), Some(true))
 }
 
-/// `key first last [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]`. An option that the command's name
-/// implies is a syntax error.
+/// `key first last [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]`. An option that the command's
+/// name implies is a syntax error.
 fn read_range(
     call: &mut Call<'_>,
     implied_by: Option<By>,

@@ -1,7 +1,7 @@
 //! String commands: `SET` with all its options, `GET` and its variants, counters.
 //!
-//! A `SET` whose condition does not hold writes nothing, and that is no error. A value longer than 64 KiB returns an error, and
-//! so does a counter that would overflow.
+//! A `SET` whose condition does not hold writes nothing, and that is no error. A value longer than 64 KiB
+//! returns an error, and so does a counter that would overflow.
 
 use std::sync::Arc;
 
@@ -62,8 +62,8 @@ impl EndOption {
     }
 }
 
-/// Takes the options of `SET` in any order. As in Redis, an option can be repeated, and then the last one counts.
-/// Contradicting options are a syntax error.
+/// Takes the options of `SET` in any order. As in Redis, an option can be repeated, and then the last one
+/// counts. Contradicting options are a syntax error.
 fn set_options(call: &mut Call<'_>) -> Result<SetOptions, Error> {
     let mut options = SetOptions::default();
     while !call.arguments.is_empty() {

@@ -1,7 +1,7 @@
 //! Table of all Redis commands, sorted by name: name, arity, kind, positions of the keys, handler.
 //!
-//! Each request is looked up here, and so is each command that a script calls. An unknown name or a wrong number of arguments
-//! returns an error, and the connection stays open.
+//! Each request is looked up here, and so is each command that a script calls. An unknown name or a wrong
+//! number of arguments returns an error, and the connection stays open.
 
 use domain::Permission::{self, Connect, Open, Operate, Read, Trade};
 
@@ -275,7 +275,8 @@ pub(crate) static COMMANDS: Table = Table(&[
     read("zscore", 3, ONE_KEY, sorted_sets::zscore),
 ]);
 
-/// Whether the listener for leases and keys has a command. A subcommand is named as in `INFO commandstats`: `client|list`.
+/// Whether the listener for leases and keys has a command. A subcommand is named as in `INFO commandstats`:
+/// `client|list`.
 pub fn serves(name: &str) -> bool {
     let mut parts = name.split('|').map(str::as_bytes);
     let Some(place) = parts.next().and_then(|command| COMMANDS.find(command)) else { return false };

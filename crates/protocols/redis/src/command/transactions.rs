@@ -1,4 +1,5 @@
-//! Transaction commands: `MULTI`, `EXEC`, `DISCARD`, `WATCH`, `UNWATCH`. The execution is in [`crate::transaction`].
+//! Transaction commands: `MULTI`, `EXEC`, `DISCARD`, `WATCH`, `UNWATCH`. The execution is in
+//! [`crate::transaction`].
 //!
 //! If a request could not be queued, or a `WATCH` failed, `EXEC` returns `EXECABORT` and nothing is done.
 

@@ -1,7 +1,8 @@
-//! Golden tests of the Redis protocol: each line of a script is a request as a client types it, and its exact reply.
+//! Golden tests of the Redis protocol: each line of a script is a request as a client types it, and its exact
+//! reply.
 //!
-//! The replies are those of redis-server 7.0.15 wherever it has the command. The state is a real one, in memory.
-//! Directives:
+//! The replies are those of redis-server 7.0.15 wherever it has the command. The state is a real one, in
+//! memory. Directives:
 //! * `@advance MS` moves the log's clock
 //! * `@fail NAME` makes the group fail, `@recover` ends that
 //! * `@lead NODE` or `@lead nobody` changes the leader
@@ -75,8 +76,8 @@ fn with_password() -> Options {
     Options { password: Some("secret".into()), ..Options::default() }
 }
 
-/// Returns options with enforced rights for `root`, an admin, and `bot`, a trader with the keys under `desk/`. Both have the
-/// password `secret`.
+/// Returns options with enforced rights for `root`, an admin, and `bot`, a trader with the keys under
+/// `desk/`. Both have the password `secret`.
 fn with_users() -> Options {
     let leases = [LeasePrefix::new("desk/").unwrap()].into();
     let user = |rights, added| {

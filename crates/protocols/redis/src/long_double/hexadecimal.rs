@@ -1,4 +1,5 @@
-//! Hexadecimal numbers such as `0x1.8p4`, which is 24. Redis accepts them wherever it parses a float, because the C library does.
+//! Hexadecimal numbers such as `0x1.8p4`, which is 24. Redis accepts them wherever it parses a float, because
+//! the C library does.
 //!
 //! A text that is no number gives `None`.
 

@@ -1,7 +1,7 @@
 //! Counts subscribers of channels on all nodes (`PUBSUB NUMSUB`). Some lock libraries depend on that count.
 //!
-//! A node also counts its own subscribers when another node asks. The subscribers of a node that does not answer in time are
-//! missing in the count; the client gets no error.
+//! A node also counts its own subscribers when another node asks. The subscribers of a node that does not
+//! answer in time are missing in the count; the client gets no error.
 
 use super::hub::Registry;
 use super::{Family, Name};

@@ -1,7 +1,7 @@
 //! Registry of this node's subscribers, which delivers messages to their mailboxes.
 //!
-//! The messages of the log are passed on as they arrive. A subscriber that does not read is disconnected. If messages were lost
-//! on this node, all its subscribers are disconnected.
+//! The messages of the log are passed on as they arrive. A subscriber that does not read is disconnected. If
+//! messages were lost on this node, all its subscribers are disconnected.
 //!
 //! Invariants:
 //! * `names` and `clients` hold the same subscriptions.
@@ -25,7 +25,8 @@ use crate::command::glob;
 use crate::metrics::{Count, Metrics};
 use crate::rights::may_hear;
 
-/// Sets which events the group records on this node. Events applied after the returned index will be delivered.
+/// Sets which events the group records on this node. Events applied after the returned index will be
+/// delivered.
 pub(crate) type Listen = Box<dyn Fn(Interest) -> u64 + Send + Sync>;
 
 pub(crate) struct Hub(Mutex<Registry>);
@@ -140,8 +141,8 @@ impl Registry {
         self.update_interest();
     }
 
-    /// Updates the events that the group records, if they changed. Thousands of clients can leave at once, so the
-    /// group is not called without need.
+    /// Updates the events that the group records, if they changed. Thousands of clients can leave at once, so
+    /// the group is not called without need.
     fn update_interest(&mut self) {
         let wanted = self.wanted_interest();
         if wanted != self.interest {
@@ -162,7 +163,8 @@ impl Registry {
         Interest { messages: !self.clients.is_empty(), keys }
     }
 
-    /// Disconnects all subscribers, so that they subscribe again and read the state that they may have missed.
+    /// Disconnects all subscribers, so that they subscribe again and read the state that they may have
+    /// missed.
     fn disconnect_all(&mut self) {
         let subscriptions = self.names.iter().flat_map(BTreeMap::values).flat_map(BTreeMap::values);
         let clients: BTreeMap<u64, &Arc<Client>> =

@@ -1,7 +1,7 @@
 //! Queue of published messages for one client, until its connection has room for them.
 //!
-//! The hub adds each message, and the connection sends it. A client with more than [`SUBSCRIBER_BYTES_MAX`] pending is
-//! disconnected.
+//! The hub adds each message, and the connection sends it. A client with more than [`SUBSCRIBER_BYTES_MAX`]
+//! pending is disconnected.
 
 use std::collections::VecDeque;
 

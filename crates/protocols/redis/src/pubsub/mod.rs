@@ -1,11 +1,12 @@
 //! Publish/subscribe and keyspace notifications.
 //!
-//! A published message goes through the log, so it reaches every node in the same order, after everything decided
-//! before it. Each node delivers it to its own subscribers: from the group's journal to the [`hub`], and from there
-//! to the [`mailbox`] of each connection, which sends it when its client has room.
+//! A published message goes through the log, so it reaches every node in the same order, after everything
+//! decided before it. Each node delivers it to its own subscribers: from the group's journal to the [`hub`],
+//! and from there to the [`mailbox`] of each connection, which sends it when its client has room.
 //!
-//! A client that does not read is disconnected and delays nobody else. No message is lost in silence: if one is
-//! missing on a node, all its subscribers are disconnected, so that they subscribe again and read the current state.
+//! A client that does not read is disconnected and delays nobody else. No message is lost in silence: if one
+//! is missing on a node, all its subscribers are disconnected, so that they subscribe again and read the
+//! current state.
 //!
 //! Modules in reading order:
 //! * [`subscriptions`]: subscriptions of one connection
@@ -32,7 +33,8 @@ pub(crate) type Name = Arc<[u8]>;
 pub(crate) enum Family {
     Channels,
     Patterns,
-    /// Shard channels of Redis Cluster. Here they are delivered like all others, but in a namespace of their own.
+    /// Shard channels of Redis Cluster. Here they are delivered like all others, but in a namespace of their
+    /// own.
     Shards,
 }
 

@@ -1,8 +1,10 @@
-//! Keyspace notifications (`notify-keyspace-events`): which key events become messages, and on which channels.
+//! Keyspace notifications (`notify-keyspace-events`): which key events become messages, and on which
+//! channels.
 //!
-//! Example: `KEA` publishes a `SET k` in database 3 as `set` on `__keyspace@3__:k` and as `k` on `__keyevent@3__:set`. As in
-//! Redis, this is a setting of one node, from its configuration file or from `CONFIG SET` until the node stops. With an unknown
-//! letter in the file the node does not start; `CONFIG SET` returns an error.
+//! Example: `KEA` publishes a `SET k` in database 3 as `set` on `__keyspace@3__:k` and as `k` on
+//! `__keyevent@3__:set`. As in Redis, this is a setting of one node, from its configuration file or from
+//! `CONFIG SET` until the node stops. With an unknown letter in the file the node does not start;
+//! `CONFIG SET` returns an error.
 
 use domain::{Classes, Interest, Key, KeyEvent, Published};
 

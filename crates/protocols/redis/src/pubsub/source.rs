@@ -1,7 +1,7 @@
 //! Source of the messages that a node delivers: the log, or for a Sentinel the changes of the leader.
 //!
-//! The server waits for the next messages all the time, and passes them to the hub. If messages were lost, the [`EventBatch`]
-//! reports it, and the hub disconnects the subscribers.
+//! The server waits for the next messages all the time, and passes them to the hub. If messages were lost,
+//! the [`EventBatch`] reports it, and the hub disconnects the subscribers.
 
 use consensus::EventBatch;
 use domain::Event;

@@ -1,8 +1,8 @@
 //! Subscriptions of one connection, as of its latest planned request.
 //!
-//! They change while a request is planned. They are ahead of the [`hub`](super::hub), which changes when the requests are
-//! executed, in their order. So each request is answered in view of the requests before it. Above [`SUBSCRIPTIONS_MAX`] the
-//! client gets an error, and none of the requested names is added.
+//! They change while a request is planned. They are ahead of the [`hub`](super::hub), which changes when the
+//! requests are executed, in their order. So each request is answered in view of the requests before it.
+//! Above [`SUBSCRIPTIONS_MAX`] the client gets an error, and none of the requested names is added.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,8 @@ impl Subscriptions {
         Ok(Reply::Several(replies))
     }
 
-    /// Removes these names, or all if `names` is empty. Returns one acknowledgement for each, and at least one.
+    /// Removes these names, or all if `names` is empty. Returns one acknowledgement for each, and at least
+    /// one.
     pub(crate) fn remove(&mut self, family: Family, names: &[Name]) -> (Vec<Name>, Reply) {
         let names: Vec<Name> =
             if names.is_empty() { self.0[family as usize].iter().cloned().collect() } else { names.to_vec() };

@@ -1,7 +1,7 @@
 //! Simulated key in one assumed state, and the commands that a script can call on it.
 //!
-//! Each state of the key has a simulation of its own. A command that cannot be simulated stops the script as unsupported, and the
-//! engine runs it instead.
+//! Each state of the key has a simulation of its own. A command that cannot be simulated stops the script as
+//! unsupported, and the engine runs it instead.
 
 use bytes::Bytes;
 use domain::limits::TTL_MS_MAX;
@@ -129,8 +129,8 @@ impl SimulatedKey {
         }
     }
 
-    /// Compares the unknown value with `text`. They differ by definition of the unknown value. A second text is
-    /// unsupported.
+    /// Compares the unknown value with `text`. They differ by definition of the unknown value. A second text
+    /// is unsupported.
     pub(super) fn compare(&mut self, text: &Bytes) -> Result<bool, Stop> {
         match &self.compared {
             Some(compared) if compared != text => {

@@ -1,7 +1,8 @@
-//! Differential test: the evaluator and the Lua engine run the same random short scripts. Reply and key must be equal.
+//! Differential test: the evaluator and the Lua engine run the same random short scripts. Reply and key must
+//! be equal.
 //!
-//! It is a unit test of the crate `redis`. A failure means that a script has another effect when it is recognized than in
-//! the engine. The output shows the script, and the seed that repeats it.
+//! It is a unit test of the crate `redis`. A failure means that a script has another effect when it is
+//! recognized than in the engine. The output shows the script, and the seed that repeats it.
 
 use bytes::Bytes;
 
@@ -13,7 +14,8 @@ use crate::plan::Plan;
 use crate::random::Random;
 use crate::testing::Bench;
 
-/// Environment variable with the seed of all property tests. It gives the first script; each further script uses the next number.
+/// Environment variable with the seed of all property tests. It gives the first script; each further script
+/// uses the next number.
 const SEED: &str = "PROPTEST_RNG_SEED";
 
 const SCRIPTS: u32 = 4000;

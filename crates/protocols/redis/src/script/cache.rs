@@ -1,8 +1,8 @@
 //! Cache of parsed scripts by SHA-1, for `EVALSHA`.
 //!
-//! Each `EVAL` and `EVALSHA` looks here first. Loaded scripts are in the state of the group, and a miss looks there. A script
-//! that was only evaluated is known to this node alone, until it restarts or has cached [`SCRIPTS_MAX`] others. Then the client
-//! gets `NOSCRIPT` and sends the script again.
+//! Each `EVAL` and `EVALSHA` looks here first. Loaded scripts are in the state of the group, and a miss looks
+//! there. A script that was only evaluated is known to this node alone, until it restarts or has cached
+//! [`SCRIPTS_MAX`] others. Then the client gets `NOSCRIPT` and sends the script again.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -13,8 +13,8 @@ use super::Unsupported;
 use super::parser::{self, Block};
 use crate::limits::SCRIPTS_MAX;
 
-/// Syntax tree of a script that might be equivalent to a single action. Each call decides that, because it depends on
-/// the arguments.
+/// Syntax tree of a script that might be equivalent to a single action. Each call decides that, because it
+/// depends on the arguments.
 #[derive(Debug)]
 pub(crate) struct ParsedScript {
     pub(crate) sha: String,

@@ -1,8 +1,8 @@
-//! Evaluates the syntax tree of a script on one simulated key. It is limited to [`SCRIPT_STEPS_MAX`] steps and changes
-//! nothing but the simulated key.
+//! Evaluates the syntax tree of a script on one simulated key. It is limited to [`SCRIPT_STEPS_MAX`] steps
+//! and changes nothing but the simulated key.
 //!
-//! At each call, a script is evaluated once for each state that the key can be in. If the script exceeds the limit or does
-//! something unsupported, the Lua engine runs it instead.
+//! At each call, a script is evaluated once for each state that the key can be in. If the script exceeds the
+//! limit or does something unsupported, the Lua engine runs it instead.
 
 use bytes::Bytes;
 
@@ -231,7 +231,8 @@ impl<'a> Evaluator<'a> {
         };
 
         match name {
-            // `pcall` catches the error for a key that is no string, and none of the simulated states covers that.
+            // `pcall` catches the error for a key that is no string, and none of the simulated states covers
+            // that.
             "redis.pcall" if matches!(&first, Value::Text(name) if name.eq_ignore_ascii_case(b"get")) => {
                 unsupported("it asks for the value in redis.pcall")
             }
@@ -453,8 +454,8 @@ fn text_of(value: &Value) -> Result<Bytes, Stop> {
     }
 }
 
-/// Returns the text of an error reply. As in Redis, a single word gets the code `ERR` in front, and a leading `-` and
-/// line ends at the end are removed.
+/// Returns the text of an error reply. As in Redis, a single word gets the code `ERR` in front, and a leading
+/// `-` and line ends at the end are removed.
 fn error_text(text: &Bytes) -> Bytes {
     let text = text.strip_prefix(b"-").unwrap_or(text);
     let end = text.iter().rposition(|byte| !matches!(byte, b'\r' | b'\n')).map_or(0, |last| last + 1);

@@ -44,8 +44,8 @@ struct Lexer<'a> {
 }
 
 impl<'a> Lexer<'a> {
-    /// Skips a byte order mark and a first line such as `#!lua flags=no-writes`. Engines other than Lua were refused
-    /// before.
+    /// Skips a byte order mark and a first line such as `#!lua flags=no-writes`. Engines other than Lua were
+    /// refused before.
     fn shebang(&mut self) {
         self.rest = self.rest.strip_prefix(b"\xef\xbb\xbf").unwrap_or(self.rest);
         if self.rest.starts_with(b"#!") {
@@ -211,7 +211,8 @@ pub(super) fn number(text: &[u8]) -> Option<f64> {
     if plain { text.parse().ok() } else { None }
 }
 
-/// Whether Lua could read a number from a text from which [`number`] reads none, such as `inf`, `-0x10` or `0x1p4`.
+/// Whether Lua could read a number from a text from which [`number`] reads none, such as `inf`, `-0x10` or
+/// `0x1p4`.
 pub(super) fn is_odd_number(text: &[u8]) -> bool {
     let text = text.trim_ascii().to_ascii_lowercase();
     let digits = text.strip_prefix(b"-").or(text.strip_prefix(b"+")).unwrap_or(&text);

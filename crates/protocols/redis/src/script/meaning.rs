@@ -1,7 +1,9 @@
-//! Finds the action that is equivalent to a script: it has the same effect and the same reply in every state of the key.
+//! Finds the action that is equivalent to a script: it has the same effect and the same reply in every state
+//! of the key.
 //!
-//! The states are: absent, the compared value with and without an expiry, another value with and without one. [`plan`] runs at
-//! each call of a script. If no action matches, it gets [`Error::UnsupportedScript`] and runs the script in the engine.
+//! The states are: absent, the compared value with and without an expiry, another value with and without one.
+//! [`plan`] runs at each call of a script. If no action matches, it gets [`Error::UnsupportedScript`] and
+//! runs the script in the engine.
 
 use std::sync::Arc;
 
@@ -194,8 +196,8 @@ impl StateEffects {
 
         let done = common_reply(&[&self.ours, &self.ours_expiring])?;
         let Some(not_done) = self.common_reply_if_not_ours() else {
-            // The script replies differently to an absent key and to another holder. A conditional write that has
-            // already expired also removes the key, and its answer contains the previous value.
+            // The script replies differently to an absent key and to another holder. A conditional write that
+            // has already expired also removes the key, and its answer contains the previous value.
             return self.set_if_ours(key, command, Arc::from([]), Expiry::InMs(0));
         };
 
@@ -337,10 +339,10 @@ impl StateEffects {
         }))
     }
 
-    /// Returns the actions for a script that acquires a free lock and extends its own. No single action does both
-    /// without a new token, so two are proposed in order. If the first has acquired the lock, the second only repeats
-    /// it. Between the two our lease can expire or be released; then the client gets an error that tells it to run
-    /// the script again.
+    /// Returns the actions for a script that acquires a free lock and extends its own. No single action does
+    /// both without a new token, so two are proposed in order. If the first has acquired the lock, the second
+    /// only repeats it. Between the two our lease can expire or be released; then the client gets an error
+    /// that tells it to run the script again.
     fn acquire_or_extend(&self, key: &Key) -> Option<Plan> {
         let holder = self.holder.as_ref();
         let (value, acquired_expiry) = written(None, &self.absent, &self.absent)?;
@@ -426,7 +428,8 @@ fn read_plan(script: Arc<ParsedScript>, inputs: Inputs, context: CallContext, ef
     })
 }
 
-/// Returns the value and the expiry that a script sets, if they are the same for a key with and without an expiry.
+/// Returns the value and the expiry that a script sets, if they are the same for a key with and without an
+/// expiry.
 fn written(holder: Option<&Bytes>, plain: &StateEffect, ending: &StateEffect) -> Option<(Arc<[u8]>, Expiry)> {
     let (Change::Becomes { value: a, end: plain }, Change::Becomes { value: b, end: ending }) =
         (&plain.change, &ending.change)

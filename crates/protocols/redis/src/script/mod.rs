@@ -1,19 +1,19 @@
-//! Recognizes lock scripts by their effect, and proposes the equivalent action: this needs no Lua engine, no copies
-//! and no retries.
+//! Recognizes lock scripts by their effect, and proposes the equivalent action: this needs no Lua engine, no
+//! copies and no retries.
 //!
-//! Every lock library spells the same two ideas in its own way: *delete this key if its value is mine* and *extend
-//! its expiry if its value is mine*. Comparing texts or hashes would miss the next spelling. So the script is parsed
-//! as a small subset of Lua and evaluated once for each state that its key can be in: absent, with the value that the
-//! script compares with, with another value, each with and without an expiry. If an action of [`domain`] does the
-//! same in all of these, it is proposed. Otherwise the engine runs the script ([`crate::evaluation`]): nothing is
-//! ever approximated.
+//! Every lock library spells the same two ideas in its own way: *delete this key if its value is mine* and
+//! *extend its expiry if its value is mine*. Comparing texts or hashes would miss the next spelling. So the
+//! script is parsed as a small subset of Lua and evaluated once for each state that its key can be in:
+//! absent, with the value that the script compares with, with another value, each with and without an expiry.
+//! If an action of [`domain`] does the same in all of these, it is proposed. Otherwise the engine runs the
+//! script ([`crate::evaluation`]): nothing is ever approximated.
 //!
-//! Example: `if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end` becomes
-//! one `Action::Remove` with the holder `ARGV[1]`. A script that writes in none of the states is evaluated once more,
-//! on the real key.
+//! Example: `if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end`
+//! becomes one `Action::Remove` with the holder `ARGV[1]`. A script that writes in none of the states is
+//! evaluated once more, on the real key.
 //!
-//! Read in this order: [`lexer`], [`parser`] (text to a syntax tree), [`assumed_key`] (a simulated key and the commands on
-//! it), [`evaluate`], [`meaning`], [`cache`].
+//! Read in this order: [`lexer`], [`parser`] (text to a syntax tree), [`assumed_key`] (a simulated key and
+//! the commands on it), [`evaluate`], [`meaning`], [`cache`].
 
 mod assumed_key;
 #[cfg(test)]

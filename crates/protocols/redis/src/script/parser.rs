@@ -1,7 +1,7 @@
 //! Parser for the subset of Lua that lock scripts use: tokens to a syntax tree.
 //!
-//! Only a script that is not in the cache yet is parsed. Functions, `while`, `repeat` and assignments to anything but local
-//! variables are refused with their line. The engine then runs the script.
+//! Only a script that is not in the cache yet is parsed. Functions, `while`, `repeat` and assignments to
+//! anything but local variables are refused with their line. The engine then runs the script.
 
 use bytes::Bytes;
 

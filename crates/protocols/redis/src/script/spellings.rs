@@ -1,8 +1,9 @@
-//! Tests of the lock scripts of common libraries, each with its expected effect, and of near misses that must not be
-//! recognized.
+//! Tests of the lock scripts of common libraries, each with its expected effect, and of near misses that must
+//! not be recognized.
 //!
-//! They are written from the descriptions of the libraries' protocols: the structure matters, not the text. They are unit
-//! tests of the crate `redis`. A failure means that a lock script gets a wrong reply or has a wrong effect.
+//! They are written from the descriptions of the libraries' protocols: the structure matters, not the text.
+//! They are unit tests of the crate `redis`. A failure means that a lock script gets a wrong reply or has a
+//! wrong effect.
 
 use proptest::prelude::*;
 
@@ -20,8 +21,8 @@ fn inputs(keys: &[&str], arguments: &[&str]) -> super::Inputs {
     super::Inputs { keys: words(keys), arguments: words(arguments) }
 }
 
-/// Returns a bench with the keys `ours` and `theirs` with an expiry, `ours_forever` and `theirs_forever` without, and
-/// no key `free`.
+/// Returns a bench with the keys `ours` and `theirs` with an expiry, `ours_forever` and `theirs_forever`
+/// without, and no key `free`.
 fn bench() -> Bench {
     let mut bench = Bench::new(Options::default());
     for line in
@@ -131,7 +132,8 @@ fn compare_and_expire_in_every_spelling() {
     }
 }
 
-/// Script with the effect of redis-py's `extend`: it extends only a key with an expiry, and the third argument selects whether to add.
+/// Script with the effect of redis-py's `extend`: it extends only a key with an expiry, and the third
+/// argument selects whether to add.
 const EXTEND_BY: &str = "local owner = redis.call('get', KEYS[1])\nif not owner or owner ~= ARGV[1] then return 0 end\n\
     local left_ms = redis.call('pttl', KEYS[1])\nif not left_ms or left_ms < 0 then return 0 end\n\
     local adds = ARGV[3] == \"0\"\nreturn redis.call('pexpire', KEYS[1], adds and ARGV[2] + left_ms or ARGV[2])";
@@ -253,7 +255,8 @@ fn reading_scripts_see_the_real_key() {
     assert_eq!(bench.eval("return redis.call('ttl', KEYS[1])", &["ours"], &[]), integer(1));
 }
 
-/// Each script differs in one step from one that is equivalent to a single action, and must not be recognized.
+/// Each script differs in one step from one that is equivalent to a single action, and must not be
+/// recognized.
 #[test]
 fn near_misses_are_not_recognized() {
     let cases = [
@@ -358,8 +361,8 @@ const ACTS: &[&str] = &[
     "nil",
 ];
 
-/// Generates a statement: a command whose result is dropped, a command that is returned, or a condition over two
-/// others.
+/// Generates a statement: a command whose result is dropped, a command that is returned, or a condition over
+/// two others.
 fn statement() -> impl Strategy<Value = String> {
     let act = prop::sample::select(ACTS);
     let leaf = prop_oneof![
@@ -381,8 +384,8 @@ fn statement() -> impl Strategy<Value = String> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
-    /// A recognized script has the same effect as evaluating it on the real key, and so has one that the engine runs:
-    /// nothing is approximated.
+    /// A recognized script has the same effect as evaluating it on the real key, and so has one that the
+    /// engine runs: nothing is approximated.
     #[test]
     fn recognized_scripts_keep_their_effect(script in statement()) {
         for key in ["ours", "ours_forever", "theirs", "theirs_forever", "free"] {

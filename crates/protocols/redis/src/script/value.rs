@@ -24,8 +24,8 @@ pub(super) enum Value {
     Remaining(Remaining),
 }
 
-/// Unknown remaining time of a key, plus `plus`. Only the log expires keys, so a key that exists has at least 1 ms
-/// left, which can be returned as 0 s.
+/// Unknown remaining time of a key, plus `plus`. Only the log expires keys, so a key that exists has at least
+/// 1 ms left, which can be returned as 0 s.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Remaining {
     pub(super) seconds: bool,
@@ -33,15 +33,16 @@ pub(super) struct Remaining {
 }
 
 impl Remaining {
-    /// Returns `Some(false)` if `self < number` is false for every remaining time, and `None` if it depends on the
-    /// time. It is never certainly true, because the time has no upper bound here.
+    /// Returns `Some(false)` if `self < number` is false for every remaining time, and `None` if it depends
+    /// on the time. It is never certainly true, because the time has no upper bound here.
     fn below(self, number: f64, or_equal: bool) -> Option<bool> {
         let least = if self.seconds { 0.0 } else { 1.0 } + self.plus;
         let never = if or_equal { least > number } else { least >= number };
         never.then_some(false)
     }
 
-    /// Returns whether this is less, and whether it is less or equal; `None` if that depends on the remaining time.
+    /// Returns whether this is less, and whether it is less or equal; `None` if that depends on the remaining
+    /// time.
     pub(super) fn compare(self, number: f64) -> (Option<bool>, Option<bool>) {
         (self.below(number, false), self.below(number, true))
     }

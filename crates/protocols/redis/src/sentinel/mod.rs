@@ -1,17 +1,18 @@
 //! Redis Sentinel protocol, read-only: a second listener on which clients ask for the address of the master.
 //!
-//! Clients that are configured for Sentinel find a node without changes, and leave one that died. The reply is the
-//! leader's address, but only to save a hop: every node is a master here, accepts any request and forwards writes to
-//! the leader, and no node answers a read before a quorum has confirmed that it is up to date. So an old reply still
-//! works. There are no replicas: a client that looked for one, to read from, would get a node that reports itself as
-//! a master, and clients that check this (ioredis, .NET's) would never use it.
+//! Clients that are configured for Sentinel find a node without changes, and leave one that died. The reply
+//! is the leader's address, but only to save a hop: every node is a master here, accepts any request and
+//! forwards writes to the leader, and no node answers a read before a quorum has confirmed that it is up to
+//! date. So an old reply still works. There are no replicas: a client that looked for one, to read from,
+//! would get a node that reports itself as a master, and clients that check this (ioredis, .NET's) would
+//! never use it.
 //!
-//! This Sentinel monitors nothing, decides nothing, and cannot be configured by clients. It reports its node's view
-//! of the group, as long as quorum probes show that the node belongs to a majority. After 3 s without one it reports
-//! the master as down.
+//! This Sentinel monitors nothing, decides nothing, and cannot be configured by clients. It reports its
+//! node's view of the group, as long as quorum probes show that the node belongs to a majority. After 3 s
+//! without one it reports the master as down.
 //!
-//! Modules in reading order: [`monitored`] (the reported view), [`quorum_probe`] (quorum probes), [`subcommands`] (queries),
-//! [`news`] (`+switch-master` messages).
+//! Modules in reading order: [`monitored`] (the reported view), [`quorum_probe`] (quorum probes),
+//! [`subcommands`] (queries), [`news`] (`+switch-master` messages).
 
 mod monitored;
 mod news;

@@ -1,7 +1,7 @@
 //! The one master that a Sentinel reports: the Raft group under its configured name.
 //!
-//! Each request takes a new snapshot. A node that belongs to no group reports no master. A node that has lost its majority
-//! reports the master as down, and clients get no address.
+//! Each request takes a new snapshot. A node that belongs to no group reports no master. A node that has lost
+//! its majority reports the master as down, and clients get no address.
 
 use domain::NodeId;
 
@@ -16,8 +16,8 @@ pub(crate) struct Monitored {
     cluster_id: [u8; 16],
     /// Port of this Sentinel's listener.
     port: u16,
-    /// The master is reported as down: this node has lost its majority, or no leader is known and this node does not
-    /// serve.
+    /// The master is reported as down: this node has lost its majority, or no leader is known and this node
+    /// does not serve.
     pub(crate) down: bool,
 }
 
@@ -40,8 +40,8 @@ impl Monitored {
         Some(Self { name: master.clone(), cluster_id, group_status, port: node.options.port, down })
     }
 
-    /// Returns the address for requests: the leader's, or without a leader this node's, which waits for the next one.
-    /// Returns `None` if the master is down.
+    /// Returns the address for requests: the leader's, or without a leader this node's, which waits for the
+    /// next one. Returns `None` if the master is down.
     pub(crate) fn address(&self) -> Option<Address> {
         if self.down { None } else { self.last_address() }
     }
@@ -62,8 +62,8 @@ impl Monitored {
         self.id(self.group_status.node)
     }
 
-    /// Returns the run id of a node: forty hexadecimal digits, as in Redis. It is the same on every Sentinel and for
-    /// the life of the node.
+    /// Returns the run id of a node: forty hexadecimal digits, as in Redis. It is the same on every Sentinel
+    /// and for the life of the node.
     pub(crate) fn id(&self, node: NodeId) -> String {
         // 24 digits of the cluster's id, and 16 of the node's.
         let cluster = u128::from_be_bytes(self.cluster_id) >> 32;

@@ -1,7 +1,7 @@
 //! Publishes `+switch-master` to a Sentinel's subscribers when the leader has changed.
 //!
-//! If the address of the old or the new leader is unknown, nothing is published. Clients can subscribe to the other channels of
-//! Redis's Sentinel, but get no messages there: only the leader changes here.
+//! If the address of the old or the new leader is unknown, nothing is published. Clients can subscribe to the
+//! other channels of Redis's Sentinel, but get no messages there: only the leader changes here.
 
 use domain::{NodeId, Published};
 use futures_util::StreamExt;

@@ -1,9 +1,10 @@
 //! Quorum probe of a Sentinel: a quorum round every second shows that its node still belongs to a majority.
 //!
-//! The probe runs as long as the Sentinel is served. A node that is cut off keeps believing in the old leader. A query does not
-//! wait for a quorum round, because some clients (ioredis) are confused by messages that arrive while they wait for an address.
-//! So the answer depends on the age of the last successful probe: after 3 s without one the master is reported as down. This only
-//! directs clients; the node that they connect to makes a quorum round for each request.
+//! The probe runs as long as the Sentinel is served. A node that is cut off keeps believing in the old
+//! leader. A query does not wait for a quorum round, because some clients (ioredis) are confused by messages
+//! that arrive while they wait for an address. So the answer depends on the age of the last successful probe:
+//! after 3 s without one the master is reported as down. This only directs clients; the node that they
+//! connect to makes a quorum round for each request.
 
 use std::time::Duration;
 
@@ -24,8 +25,8 @@ impl QuorumProbe {
         Self(Mutex::new(now))
     }
 
-    /// Whether the last successful probe is younger than [`LEADER_WAIT`], for which a request itself waits for a
-    /// leader.
+    /// Whether the last successful probe is younger than [`LEADER_WAIT`], for which a request itself waits
+    /// for a leader.
     pub(super) fn is_recent(&self, now: Duration) -> bool {
         now.saturating_sub(*self.0.lock()) < LEADER_WAIT
     }

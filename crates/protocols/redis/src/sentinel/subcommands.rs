@@ -1,7 +1,7 @@
 //! `SENTINEL …` and `ROLE` of a Sentinel. Every reply has the fields and the words of Redis's.
 //!
-//! While the master is down, clients get null instead of its address. A request to change the configuration of the Sentinel
-//! returns an error.
+//! While the master is down, clients get null instead of its address. A request to change the configuration
+//! of the Sentinel returns an error.
 
 use consensus::limits::LEADER_WAIT;
 use domain::Permission;
@@ -147,8 +147,8 @@ fn field(name: &'static str, value: impl ToString) -> (Reply, Reply) {
     (Reply::text(name), Reply::text(value.to_string()))
 }
 
-/// Checks with a quorum round. Redis reports how many Sentinels answered; here that is the size of a majority, which
-/// certainly did.
+/// Checks with a quorum round. Redis reports how many Sentinels answered; here that is the size of a
+/// majority, which certainly did.
 fn ckquorum(call: &mut Call<'_>) -> Result<Plan, Error> {
     let usable = take_master(call)?.quorum();
     Ok(Plan::Read(Box::new(move |view| match view {
@@ -184,7 +184,8 @@ fn reset(call: &mut Call<'_>) -> Result<Plan, Error> {
     Ok(Plan::Local(Reply::flag(Monitored::of(call.node).is_some_and(reset))))
 }
 
-/// Always refuses: `tenure leader transfer` moves leadership, and nothing that a client holds depends on the leader.
+/// Always refuses: `tenure leader transfer` moves leadership, and nothing that a client holds depends on the
+/// leader.
 fn failover(call: &mut Call<'_>) -> Result<Plan, Error> {
     take_master(call)?;
     Err(Error::NoGoodSlave)

@@ -1,7 +1,7 @@
 //! Tests of connections over in-memory streams: pipelines, limits, disabled replies, disconnects.
 //!
-//! They run against a Raft group in memory. A failure means that a client gets a wrong reply or none, or that a limit or a
-//! disconnect does not work.
+//! They run against a Raft group in memory. A failure means that a client gets a wrong reply or none, or that
+//! a limit or a disconnect does not work.
 
 mod blocking;
 mod redlock;

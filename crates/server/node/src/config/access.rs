@@ -1,8 +1,9 @@
-//! Access checks of `tenure node check`: can the node read its secrets and write its data? Runs before the node does, so it
-//! reports only what it can prove then.
+//! Access checks of `tenure node check`: can the node read its secrets and write its data? Runs before the
+//! node does, so it reports only what it can prove then.
 //!
-//! `preflight.rs` and `tenure node check` call it after the file was loaded. A read-only or too small disk and an unreadable password file fail
-//! the check. A file that the node's user may not be able to access causes a warning, and so does a secret that everybody can read.
+//! `preflight.rs` and `tenure node check` call it after the file was loaded. A read-only or too small disk
+//! and an unreadable password file fail the check. A file that the node's user may not be able to access
+//! causes a warning, and so does a secret that everybody can read.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -14,7 +15,8 @@ use rustix::process::geteuid;
 use super::exchange::Secret;
 use super::{Config, ConfigError, Size, password};
 
-/// Data directory that `deploy/tenure.service` creates and gives to the node's user, also when a disk is mounted there.
+/// Data directory that `deploy/tenure.service` creates and gives to the node's user, also when a disk is
+/// mounted there.
 const STATE_DIRECTORY: &str = "/var/lib/tenure";
 
 /// Directory in which systemd places the credentials of a service while it runs.
@@ -83,8 +85,8 @@ impl Config {
         files.flat_map(|set| [set.certificate, set.key, set.authority]).any(|file| is_provided_later(&file))
     }
 
-    /// Returns a warning for each file that the node's user may not be able to read or write, and for each secret that every user
-    /// can read. Root checks for the user `tenure`, any other user for itself.
+    /// Returns a warning for each file that the node's user may not be able to read or write, and for each
+    /// secret that every user can read. Root checks for the user `tenure`, any other user for itself.
     pub fn access_warnings(&self, file: &Path) -> Vec<String> {
         let node_user = geteuid().is_root().then(User::of_node);
         let mut warnings: Vec<String> =
@@ -187,7 +189,8 @@ fn nearest_existing(path: &Path) -> PathBuf {
     found.map_or_else(|| PathBuf::from("."), Path::to_owned)
 }
 
-/// Whether `deploy/tenure.service` lets the node write to a directory: only if a drop-in says so. Without the unit nothing forbids it.
+/// Whether `deploy/tenure.service` lets the node write to a directory: only if a drop-in says so. Without the
+/// unit nothing forbids it.
 fn unit_allows(data: &Path) -> bool {
     let read = |path: PathBuf| std::fs::read_to_string(path).unwrap_or_default();
     let drop_ins = std::fs::read_dir("/etc/systemd/system/tenure.service.d").into_iter().flatten().flatten();
@@ -211,7 +214,8 @@ impl User {
     /// A user who owns nothing and is in no group: it has only the permissions of all users.
     const UNKNOWN: Self = Self { uid: u32::MAX, groups: Vec::new() };
 
-    /// Returns the user who runs the node under systemd. Before that user is created, it is [`User::UNKNOWN`].
+    /// Returns the user who runs the node under systemd. Before that user is created, it is
+    /// [`User::UNKNOWN`].
     fn of_node() -> Self {
         let read = |file| std::fs::read_to_string(file).unwrap_or_default();
         Self::parse(&read("/etc/passwd"), &read("/etc/group"))

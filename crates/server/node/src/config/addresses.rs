@@ -1,8 +1,8 @@
-//! Checks the addresses of a node: no port twice, none open to the network without a password, and none advertised that others
-//! cannot connect to.
+//! Checks the addresses of a node: no port twice, none open to the network without a password, and none
+//! advertised that others cannot connect to.
 //!
-//! `config/mod.rs` calls it whenever it loads a file. The first wrong address is returned as an error with the name of its setting,
-//! and the node does not start.
+//! `config/mod.rs` calls it whenever it loads a file. The first wrong address is returned as an error with
+//! the name of its setting, and the node does not start.
 
 use std::net::IpAddr;
 

@@ -1,5 +1,5 @@
-//! The section `[access]` of the config file: the first admins, which health checks and metrics need no login while permissions are
-//! enforced, and which host names browsers can use while they are not.
+//! The section `[access]` of the config file: the first admins, which health checks and metrics need no login
+//! while permissions are enforced, and which host names browsers can use while they are not.
 //!
 //! `config/mod.rs` parses it, and `servers.rs` passes it to the gate of the node and to its HTTP server.
 
@@ -16,15 +16,15 @@ use super::{Config, Listener, host};
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Access {
-    /// Admins of a new cluster, as `{ NAME = "SHA-256 of its access token" }`. The same on every node. The node then needs a login
-    /// from its start. An existing cluster ignores it. Default: none.
+    /// Admins of a new cluster, as `{ NAME = "SHA-256 of its access token" }`. The same on every node. The
+    /// node then needs a login from its start. An existing cluster ignores it. Default: none.
     pub first_admins: BTreeMap<String, String>,
-    /// Endpoints that need no login while permissions are enforced. `[]` closes all; `status` opens the status page. Default:
-    /// `livez`, `readyz`, `leader`, `active`, `metrics`, `grpc-health`.
+    /// Endpoints that need no login while permissions are enforced. `[]` closes all; `status` opens the
+    /// status page. Default: `livez`, `readyz`, `leader`, `active`, `metrics`, `grpc-health`.
     #[serde(deserialize_with = "endpoints")]
     pub without_login: BTreeSet<Endpoint>,
-    /// Host names for browsers, besides IP addresses, `localhost` and the listeners' hosts. Needed only without TLS and
-    /// enforced permissions. A port is ignored.
+    /// Host names for browsers, besides IP addresses, `localhost` and the listeners' hosts. Needed only
+    /// without TLS and enforced permissions. A port is ignored.
     browser_hosts: Vec<String>,
 }
 

@@ -1,10 +1,10 @@
-//! Exchange settings of the config file: addresses, and where the API keys of gateway accounts are stored. Never the keys
-//! themselves.
+//! Exchange settings of the config file: addresses, and where the API keys of gateway accounts are stored.
+//! Never the keys themselves.
 //!
 //! A real exchange needs `live = true`, so that nobody trades with real money by mistake.
 //!
-//! `config/mod.rs` checks these settings whenever it loads the file, and a node does not start with a wrong one. `exchanges.rs` uses
-//! them when the node starts, and at each SIGHUP.
+//! `config/mod.rs` checks these settings whenever it loads the file, and a node does not start with a wrong
+//! one. `exchanges.rs` uses them when the node starts, and at each SIGHUP.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -43,7 +43,8 @@ pub struct Venue {
     pub proxy: Option<String>,
     /// `USER:PASSWORD` for the proxy.
     pub proxy_login: Option<Secret>,
-    /// Must be true for a real exchange, and false for a test exchange, so that nobody trades real money by mistake.
+    /// Must be true for a real exchange, and false for a test exchange, so that nobody trades real money by
+    /// mistake.
     #[serde(default)]
     pub live: bool,
 }
@@ -71,7 +72,8 @@ pub enum Secret {
     Env(String),
 }
 
-/// Returns the text of an error in the config file. It never quotes a line that may have a secret in place of its location.
+/// Returns the text of an error in the config file. It never quotes a line that may have a secret in place of
+/// its location.
 pub(super) fn without_secret(file: &str, error: &toml::de::Error) -> String {
     // The parser's own message quotes the wrong line. `line` counts from 0.
     let Some(span) = error.span() else { return error.to_string() };

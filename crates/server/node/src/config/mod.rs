@@ -1,11 +1,12 @@
-//! The config file of one node, as TOML: addresses, data directory, timeouts, log sizes and the locations of secrets. Settings that
-//! would make the nodes' states diverge are not here but in the replicated log.
+//! The config file of one node, as TOML: addresses, data directory, timeouts, log sizes and the locations of
+//! secrets. Settings that would make the nodes' states diverge are not here but in the replicated log.
 //!
-//! An unknown key, a value out of range or two settings that contradict each other are errors, with the setting's name and the file
-//! in the message. A node then exits with 78, and systemd does not restart it. Only an unknown host name is retried.
+//! An unknown key, a value out of range or two settings that contradict each other are errors, with the
+//! setting's name and the file in the message. A node then exits with 78, and systemd does not restart it.
+//! Only an unknown host name is retried.
 //!
-//! `cargo xtask reference` writes `docs/settings.md` from the doc comments of the fields. A comment ends with `Default: …` only if
-//! neither the type nor an `impl Default` shows the default.
+//! `cargo xtask reference` writes `docs/settings.md` from the doc comments of the fields. A comment ends with
+//! `Default: …` only if neither the type nor an `impl Default` shows the default.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -31,18 +32,19 @@ pub use telemetry::Telemetry;
 pub use tls::{ClientCertificates, Tls};
 pub use units::{Size, Span};
 
-/// The config file of one node. Unknown keys are an error: otherwise a misspelled setting would be ignored silently.
+/// The config file of one node. Unknown keys are an error: otherwise a misspelled setting would be ignored
+/// silently.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
     /// Identity and data directory of this node.
     pub node: Node,
-    /// `HOST:PORT` on which each listener binds. Beyond loopback, `api`, `peer` and `http` need TLS. `redis` and `sentinel`
-    /// need a password or required client certificates.
+    /// `HOST:PORT` on which each listener binds. Beyond loopback, `api`, `peer` and `http` need TLS. `redis`
+    /// and `sentinel` need a password or required client certificates.
     #[serde(default)]
     pub listen: Addresses,
-    /// Addresses that clients and other nodes connect to. They default to those of `[listen]`. Set them behind NAT, or with
-    /// several interfaces.
+    /// Addresses that clients and other nodes connect to. They default to those of `[listen]`. Set them
+    /// behind NAT, or with several interfaces.
     #[serde(default)]
     pub advertise: Addresses,
     /// The first admins, and access to health checks, metrics and the console. See docs/access.md.
@@ -54,31 +56,32 @@ pub struct Config {
     /// The Sentinel listener. See docs/sentinel.md.
     #[serde(default)]
     pub sentinel: Sentinel,
-    /// Certificates in PEM, as `tenure cert init` and `tenure cert issue` make them. Without this section nothing is encrypted.
-    /// TLS on any listener needs `certificate`, `key` and `authority`. A replaced file takes effect within 10 s.
-    /// See docs/tls.md.
+    /// Certificates in PEM, as `tenure cert init` and `tenure cert issue` make them. Without this section
+    /// nothing is encrypted. TLS on any listener needs `certificate`, `key` and `authority`. A replaced file
+    /// takes effect within 10 s. See docs/tls.md.
     #[serde(default)]
     pub tls: Tls,
-    /// Timeouts and snapshots. A follower suspects a silent leader after six heartbeats if a majority agrees, and otherwise
-    /// after the election timeout. A leader whose process is gone is replaced at once.
+    /// Timeouts and snapshots. A follower suspects a silent leader after six heartbeats if a majority agrees,
+    /// and otherwise after the election timeout. A leader whose process is gone is replaced at once.
     #[serde(default)]
     pub raft: Raft,
     /// The write-ahead log on disk.
     #[serde(default)]
     pub log: Log,
-    /// Export of traces and metrics to an OpenTelemetry collector. The variables `OTEL_*` take precedence. See
-    /// docs/logs-and-traces.md#send-traces-and-metrics.
+    /// Export of traces and metrics to an OpenTelemetry collector. The variables `OTEL_*` take precedence.
+    /// See docs/logs-and-traces.md#send-traces-and-metrics.
     #[serde(default)]
     pub telemetry: Telemetry,
-    /// Addresses of an exchange, under its venue name in the desk file. The same on every node. See docs/exchanges.md.
+    /// Addresses of an exchange, under its venue name in the desk file. The same on every node. See
+    /// docs/exchanges.md.
     #[serde(default)]
     pub venues: BTreeMap<String, exchange::Venue>,
-    /// Location of the API key of a gateway account, under its name in the desk file. The same on every node. See
-    /// docs/exchanges.md#api-keys.
+    /// Location of the API key of a gateway account, under its name in the desk file. The same on every node.
+    /// See docs/exchanges.md#api-keys.
     #[serde(default)]
     pub accounts: BTreeMap<String, exchange::Account>,
-    /// A receiver of notifications, under a name of letters, digits and `.-_`. The same on every node, and at most 16. SIGHUP applies
-    /// a change. See docs/notifications.md.
+    /// A receiver of notifications, under a name of letters, digits and `.-_`. The same on every node, and at
+    /// most 16. SIGHUP applies a change. See docs/notifications.md.
     #[serde(default)]
     pub notify: BTreeMap<String, notify::Receiver>,
 }
@@ -86,25 +89,29 @@ pub struct Config {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
-    /// 1, 2 and 3 for the first nodes; later the id that `tenure member add` prints. Never reused: a node that lost its data
-    /// gets a new id.
+    /// 1, 2 and 3 for the first nodes; later the id that `tenure member add` prints. Never reused: a node
+    /// that lost its data gets a new id.
     pub id: u64,
     /// Name shown to people. Default: `node` and the id.
     pub name: Option<String>,
-    /// Name of the cluster in notifications and the console. SIGHUP applies a change. Default: the beginning of the cluster's id.
+    /// Name of the cluster in notifications and the console. SIGHUP applies a change. Default: the beginning
+    /// of the cluster's id.
     pub cluster: Option<String>,
     /// Data directory of this node alone: log, snapshots and identity. Its disk must keep what it has synced.
     pub data: PathBuf,
-    /// Memory that this node may use, on a machine that it shares. The voter with the least limits the size of the state. At least
-    /// `128MiB`. Default: that of the machine, or the limit of the control group or the process.
+    /// Memory that this node may use, on a machine that it shares. The voter with the least limits the size
+    /// of the state. At least `128MiB`. Default: that of the machine, or the limit of the control group or
+    /// the process.
     pub memory: Option<Size>,
     /// Start of the relative paths in this file.
     #[serde(default)]
     pub relative_to: RelativeTo,
-    /// Allows listeners beyond loopback without TLS and passwords. Set it only on a network that nobody else uses.
+    /// Allows listeners beyond loopback without TLS and passwords. Set it only on a network that nobody else
+    /// uses.
     #[serde(default)]
     pub insecure: bool,
-    /// Log filter, such as `info,consensus=debug`. SIGHUP (`systemctl reload tenure`) applies a change. Default: `info`.
+    /// Log filter, such as `info,consensus=debug`. SIGHUP (`systemctl reload tenure`) applies a change.
+    /// Default: `info`.
     pub log: Option<String>,
 }
 
@@ -118,7 +125,8 @@ pub struct Addresses {
     pub peer: Option<String>,
     /// The Redis protocol. Default: `127.0.0.1:6379`.
     pub redis: Option<String>,
-    /// Redis Sentinel, for clients that find their master through one. Default: the host of `redis`, port 26379.
+    /// Redis Sentinel, for clients that find their master through one. Default: the host of `redis`,
+    /// port 26379.
     pub sentinel: Option<String>,
     /// Health checks, metrics, the JSON API and the console. Default: `127.0.0.1:7180`.
     pub http: Option<String>,
@@ -133,8 +141,8 @@ pub struct Redis {
     /// Allows `FLUSHALL` and `FLUSHDB`, which release every lease at once.
     #[serde(default)]
     pub allow_flush: bool,
-    /// Keyspace notifications, by the letters of Redis: `Ex` reports keys that expire. `CONFIG SET` changes it until the node
-    /// stops.
+    /// Keyspace notifications, by the letters of Redis: `Ex` reports keys that expire. `CONFIG SET` changes
+    /// it until the node stops.
     #[serde(default)]
     pub notify_keyspace_events: String,
 }
@@ -159,13 +167,13 @@ impl Default for Sentinel {
 pub struct Raft {
     /// Heartbeat interval and election timeout. The same on every node.
     pub profile: Profile,
-    /// Round-trip time between the two nodes farthest apart. Required for the profile `wan`, and refused for the others.
-    /// Default: none.
+    /// Round-trip time between the two nodes farthest apart. Required for the profile `wan`, and refused for
+    /// the others. Default: none.
     pub round_trip: Span,
     /// Log entries after which the node takes a snapshot. At least 1.
     pub snapshot_entries: u64,
-    /// Size of the log after which it takes one, or that of the last snapshot if larger. A restart reads as much log. At least
-    /// 1 MiB.
+    /// Size of the log after which it takes one, or that of the last snapshot if larger. A restart reads as
+    /// much log. At least 1 MiB.
     pub snapshot_bytes: Size,
 }
 
@@ -185,7 +193,8 @@ impl Default for Raft {
 pub enum Profile {
     /// Heartbeat 50 ms, election timeout 200 to 400 ms. For nodes on one switch.
     Lan,
-    /// Heartbeat 100 ms, election timeout 400 to 800 ms. For busy or virtual machines that pause for some 100 ms.
+    /// Heartbeat 100 ms, election timeout 400 to 800 ms. For busy or virtual machines that pause for some 100
+    /// ms.
     Robust,
     /// Heartbeat 2.5 times `round_trip`, election timeout 10 to 20 times, and at least those of `lan`.
     Wan,
@@ -198,9 +207,11 @@ text::any_case!(Profile);
 pub struct Log {
     /// Size of a segment file. At least 4 MiB.
     pub segment: Size,
-    /// Log that is kept for followers that were down. A follower that is further behind gets a snapshot. At least two segments.
+    /// Log that is kept for followers that were down. A follower that is further behind gets a snapshot. At
+    /// least two segments.
     pub retain: Size,
-    /// Free disk space below which the node deletes old log. If a majority of the nodes has less, new data is refused.
+    /// Free disk space below which the node deletes old log. If a majority of the nodes has less, new data is
+    /// refused.
     pub reserve: Size,
 }
 
@@ -230,7 +241,8 @@ pub enum ConfigError {
     Unreadable { file: PathBuf, source: std::io::Error },
     #[error("{}: {why}", file.display())]
     Wrong { file: PathBuf, why: String },
-    /// The host name of a listener does not resolve. The only error that can pass without a change of the file.
+    /// The host name of a listener does not resolve. The only error that can pass without a change of the
+    /// file.
     #[error("{}: {why}", file.display())]
     UnknownHost { file: PathBuf, why: String },
 }
@@ -312,15 +324,16 @@ impl Config {
         Ok(config)
     }
 
-    /// Parses and checks the file, except for host names: whether they resolve can change while the file does not.
+    /// Parses and checks the file, except for host names: whether they resolve can change while the file does
+    /// not.
     fn parse_unresolved(text: &str) -> Result<Self, String> {
         let config = Self::from_toml(text).map_err(|error| exchange::without_secret(text, &error))?;
         config.check()?;
         Ok(config)
     }
 
-    /// Parses the file, and checks nothing. Each crate that called `toml::from_str` itself would compile its own copy of the
-    /// parser.
+    /// Parses the file, and checks nothing. Each crate that called `toml::from_str` itself would compile its
+    /// own copy of the parser.
     #[inline(never)]
     pub fn from_toml(text: &str) -> Result<Self, toml::de::Error> {
         toml::from_str(text)

@@ -1,5 +1,5 @@
-//! `[notify.NAME]` of the config file: the receivers of notifications. The file names only where a receiver's URL is, because that
-//! URL is a secret.
+//! `[notify.NAME]` of the config file: the receivers of notifications. The file names only where a receiver's
+//! URL is, because that URL is a secret.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,8 @@ impl Receiver {
         Target::parse(self.kind.parse()?, &self.url.read()?)
     }
 
-    /// Returns the fault of the URL, unless only the running node can read it. A file that cannot be read has a warning of its own.
+    /// Returns the fault of the URL, unless only the running node can read it. A file that cannot be read has
+    /// a warning of its own.
     pub(crate) fn warning(&self) -> Option<String> {
         self.url.read().ok().and(self.target().err())
     }
@@ -85,8 +86,8 @@ pub(super) fn check(receivers: &BTreeMap<String, Receiver>) -> Result<(), String
     Ok(())
 }
 
-/// Returns the error for a wrong line of a config file if the line belongs to `[notify]`. It is not quoted, because any key there
-/// can have a URL by mistake. `line` counts from 0.
+/// Returns the error for a wrong line of a config file if the line belongs to `[notify]`. It is not quoted,
+/// because any key there can have a URL by mistake. `line` counts from 0.
 pub(super) fn hidden_error(file: &str, line: usize) -> Option<String> {
     let lines = Vec::from_iter(file.lines().take(line + 1).map(str::trim_start));
     let header = lines.iter().rfind(|line| line.starts_with('['));

@@ -1,6 +1,8 @@
-//! The relative paths in a config file. They start at the working directory, unless the file asks for its own directory.
+//! The relative paths in a config file. They start at the working directory, unless the file asks for its own
+//! directory.
 //!
-//! They are resolved once, when the file is loaded. A setting with a path that is not listed here would ignore `node.relative_to`.
+//! They are resolved once, when the file is loaded. A setting with a path that is not listed here would
+//! ignore `node.relative_to`.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -101,7 +103,8 @@ mod tests {
         secret = { file = "rel-secret" }
     "#;
 
-    /// Loads a file through a link in another directory. Returns the directory of the file, and the `Debug` text of the settings.
+    /// Loads a file through a link in another directory. Returns the directory of the file, and the `Debug`
+    /// text of the settings.
     fn loaded(setting: &str) -> (PathBuf, String) {
         let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let [file, link] = [0, 1].map(|at| directories[at].path().canonicalize().unwrap().join("node.toml"));

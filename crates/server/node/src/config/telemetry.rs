@@ -1,5 +1,5 @@
-//! `[telemetry]` of the config file: the collector to which the node sends traces and metrics by OTLP. The standard variables `OTEL_*`
-//! override it (`otlp/settings.rs`).
+//! `[telemetry]` of the config file: the collector to which the node sends traces and metrics by OTLP. The
+//! standard variables `OTEL_*` override it (`otlp/settings.rs`).
 
 use std::path::PathBuf;
 

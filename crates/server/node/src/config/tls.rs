@@ -1,6 +1,7 @@
 //! The section `[tls]` of the config file: which listeners speak TLS, and where the certificates are.
 //!
-//! `config/mod.rs` parses and checks it, and `security.rs` opens the files. Without the section nothing is encrypted.
+//! `config/mod.rs` parses and checks it, and `security.rs` opens the files. Without the section nothing is
+//! encrypted.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +14,8 @@ use super::Listener;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Tls {
-    /// Mode of every listener without its own. `optional` serves clients with and without TLS. Default: `required`.
+    /// Mode of every listener without its own. `optional` serves clients with and without TLS. Default:
+    /// `required`.
     mode: Option<TlsMode>,
     /// Mode of the gRPC listener. Default: `mode`.
     api: Option<TlsMode>,

@@ -1,7 +1,8 @@
-//! The checks of one venue: each route, the clock, and the API key, the event stream and the futures settings of each account.
+//! The checks of one venue: each route, the clock, and the API key, the event stream and the futures settings
+//! of each account.
 //!
-//! A finding is critical if the node could not trade, or if that could not be found out. A check that depends on a failed one is
-//! left out.
+//! A finding is critical if the node could not trade, or if that could not be found out. A check that depends
+//! on a failed one is left out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,7 +26,8 @@ use crate::host;
 /// Symbol of the test order. The exchange checks the key first, so the account need not trade it.
 const TEST_SYMBOL: &str = "BTCUSDT";
 
-/// Share of the address's request weight, in percent, from which keys are not checked. The rest is for trading.
+/// Share of the address's request weight, in percent, from which keys are not checked. The rest is for
+/// trading.
 const WEIGHT_PERCENT_MAX: u64 = 80;
 
 /// Differences of settings that a finding names. `tenure venue configure` lists all.

@@ -1,4 +1,5 @@
-//! `VenueService/Configure` at the exchange: compares the settings of a futures account, and sets the confirmed ones.
+//! `VenueService/Configure` at the exchange: compares the settings of a futures account, and sets the
+//! confirmed ones.
 //!
 //! It must never send a value other than the desk's, nor change a setting that the operator has not seen.
 
@@ -16,7 +17,8 @@ use super::visit::Visit;
 
 const RUN_AGAIN: &str = "run this again";
 
-/// The symbols in which an account has positions or open orders. They keep the exchange from changing some settings.
+/// The symbols in which an account has positions or open orders. They keep the exchange from changing some
+/// settings.
 #[derive(Default)]
 struct InUse {
     positions: BTreeSet<Symbol>,
@@ -67,7 +69,8 @@ pub(super) async fn run(
     Ok(changes)
 }
 
-/// Sends the change that ends a difference, once. Returns its result with cause and remedy. `in_use` is read at the first refusal.
+/// Sends the change that ends a difference, once. Returns its result with cause and remedy. `in_use` is read
+/// at the first refusal.
 async fn send(
     exchange: &dyn Exchange,
     difference: &SettingDifference,

@@ -1,12 +1,13 @@
-//! [`Inspector`]: asks the exchanges in a node's file for an operator: `tenure desk symbols`, `venue check`, `venue configure`
-//! and `drill exchange`.
+//! [`Inspector`]: asks the exchanges in a node's file for an operator: `tenure desk symbols`, `venue check`,
+//! `venue configure` and `drill exchange`.
 //!
-//! A running node answers `VenueService` with it; with `--config` the command uses one itself. Each inspection
-//! has a thread and connections of its own, so it delays neither Raft nor orders, and its failures open no circuit breaker.
+//! A running node answers `VenueService` with it; with `--config` the command uses one itself. Each
+//! inspection has a thread and connections of its own, so it delays neither Raft nor orders, and its failures
+//! open no circuit breaker.
 //!
-//! `inspector/visit.rs` connects and obeys pauses; `inspector/check.rs` makes the findings. Only `inspector/probe.rs` sends
-//! orders, and only after `inspector/session.rs` has proven that the venue is not live. Only `inspector/configure.rs` changes the settings
-//! of an account.
+//! `inspector/visit.rs` connects and obeys pauses; `inspector/check.rs` makes the findings. Only
+//! `inspector/probe.rs` sends orders, and only after `inspector/session.rs` has proven that the venue is not
+//! live. Only `inspector/configure.rs` changes the settings of an account.
 
 mod check;
 mod configure;

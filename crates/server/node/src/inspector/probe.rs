@@ -1,7 +1,8 @@
-//! [`Prober`]: puts the questions of `tenure drill exchange` to a test exchange, through the adapter that trading uses.
+//! [`Prober`]: puts the questions of `tenure drill exchange` to a test exchange, through the adapter that
+//! trading uses.
 //!
-//! It judges nothing. Its own orders are not in the log, so they must never be able to rest. A stop among them is canceled at
-//! once, and could only trigger such an order.
+//! It judges nothing. Its own orders are not in the log, so they must never be able to rest. A stop among
+//! them is canceled at once, and could only trigger such an order.
 
 use std::fmt::Display;
 use std::str::FromStr;
@@ -27,7 +28,8 @@ use wire::v1::{self, OrderStatus, ProbeResponse, ProbeResult};
 /// The window of an order: the default of a desk.
 const WINDOW_MS: u64 = 2_000;
 
-/// Age of a late order. It is below the 5 s that Binance allows by default, so only the order's own window can refuse it.
+/// Age of a late order. It is below the 5 s that Binance allows by default, so only the order's own window
+/// can refuse it.
 const LATE_ORDER_AGE_MS: i64 = 4_000;
 
 /// Longest countdown. One that outlives its drill must not cancel later orders.

@@ -1,4 +1,5 @@
-//! One call of `VenueService/Probe`: it proves that the venue is not live, then answers questions on a thread of its own.
+//! One call of `VenueService/Probe`: it proves that the venue is not live, then answers questions on a thread
+//! of its own.
 //!
 //! No signed request may leave before that proof. The proof rests on the settings that this node has in use.
 
@@ -127,7 +128,8 @@ async fn why_live(visit: &Visit) -> Result<Option<String>, Status> {
         return Ok(Some("it has live = true".into()));
     }
 
-    // Without `live`, each URL is that of a test network, which TLS proves, or on loopback. There it can be a tunnel to any host.
+    // Without `live`, each URL is that of a test network, which TLS proves, or on loopback. There it can be a
+    // tunnel to any host.
     let Endpoints { primary, fallbacks, .. } = &visit.endpoints;
     for endpoint in [primary].into_iter().chain(fallbacks).filter(|endpoint| is_loopback(endpoint)) {
         if !is_simulator(visit, endpoint).await? {

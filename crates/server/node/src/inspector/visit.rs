@@ -1,4 +1,5 @@
-//! [`Visit`]: the connections of one inspection to one exchange. They send nothing during a ban or a rate limit.
+//! [`Visit`]: the connections of one inspection to one exchange. They send nothing during a ban or a rate
+//! limit.
 
 use std::sync::{Arc, OnceLock};
 
@@ -23,8 +24,8 @@ pub(super) struct Visit {
     pauses: Arc<dyn Breaker>,
 }
 
-/// Obeys the pauses that the exchange demands, and shares them with the node. Other failures stay with the inspection: a wrong
-/// fallback URL must not stop trading.
+/// Obeys the pauses that the exchange demands, and shares them with the node. Other failures stay with the
+/// inspection: a wrong fallback URL must not stop trading.
 struct Pauses {
     venue: VenueId,
     replica: Option<Replica>,
@@ -55,8 +56,8 @@ impl Visit {
         Ok(transport)
     }
 
-    /// Returns an account with the key that this node has in use. Its requests go to the venue that the node's file names for it,
-    /// whatever the desk or the caller says.
+    /// Returns an account with the key that this node has in use. Its requests go to the venue that the
+    /// node's file names for it, whatever the desk or the caller says.
     pub(super) fn account(&self, inspector: &Inspector, id: &AccountId) -> Result<VenueAndAccount, Status> {
         let node = &inspector.node;
         let venue = &self.venue;

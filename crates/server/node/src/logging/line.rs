@@ -1,5 +1,5 @@
-//! One log line, as JSON or for a terminal. The name of a field decides its JSON type, so that a log store never meets two types
-//! under one name.
+//! One log line, as JSON or for a terminal. The name of a field decides its JSON type, so that a log store
+//! never meets two types under one name.
 
 use std::fmt::{Debug, Write};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,7 +12,8 @@ use tracing::{Event, Level, Metadata};
 /// Fields that every line has. An event of a library must not repeat them.
 const RESERVED: [&str; 4] = ["timestamp", "level", "node", "target"];
 
-/// Fields in which lines must agree to be repeats, so that one noisy bot does not hide the lines about another.
+/// Fields in which lines must agree to be repeats, so that one noisy bot does not hide the lines about
+/// another.
 const SUBJECTS: [&str; 7] = ["venue", "account", "strategy", "lease", "code", "peer", "listener"];
 
 /// Target of the lines that each stand for a change in the log (`consensus/src/activity/lines.rs`).

@@ -1,8 +1,8 @@
-//! Logging to standard error: lines on a terminal, JSON otherwise. The filter comes from `TENURE_LOG`, else from `node.log` of
-//! the node's file.
+//! Logging to standard error: lines on a terminal, JSON otherwise. The filter comes from `TENURE_LOG`, else
+//! from `node.log` of the node's file.
 //!
-//! `tenure` starts it in every process. `node.log` is applied when the node starts and on SIGHUP. With an invalid `TENURE_LOG`
-//! the default filter applies. An invalid `node.log` is an error of the node's file.
+//! `tenure` starts it in every process. `node.log` is applied when the node starts and on SIGHUP. With an
+//! invalid `TENURE_LOG` the default filter applies. An invalid `node.log` is an error of the node's file.
 //!
 //! A node never waits for the reader of its log: it queues the lines, and drops them when the queue is full.
 
@@ -142,7 +142,8 @@ fn parse(filter: Option<&str>) -> EnvFilter {
     }
 }
 
-/// Returns a warning for a filter such as `warning`. That names a part of the program, and would switch off all others.
+/// Returns a warning for a filter such as `warning`. That names a part of the program, and would switch off
+/// all others.
 pub(crate) fn misspelt_level(filter: &str) -> Option<String> {
     let words = || filter.split(',').map(str::trim).filter(|word| !word.is_empty() && !word.contains('='));
     let word = words().next()?;

@@ -1,7 +1,7 @@
 //! Limits the repeats of log lines, so that a failure that lasts or a client in a loop cannot fill the disk.
 //!
-//! Each statement in the code has limits of its own, so a flood of one message never hides another. Its next line reports how many
-//! were left out.
+//! Each statement in the code has limits of its own, so a flood of one message never hides another. Its next
+//! line reports how many were left out.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -13,7 +13,8 @@ const REPEATS_MAX: u64 = 60;
 
 const WINDOW: Duration = Duration::from_secs(60);
 
-/// Maximum number of subjects with a limit of their own, for each statement. Clients choose the names, so further ones share one.
+/// Maximum number of subjects with a limit of their own, for each statement. Clients choose the names, so
+/// further ones share one.
 const SUBJECTS_MAX: usize = 64;
 
 pub(super) type Repeats = HashMap<Identifier, Statement>;

@@ -1,8 +1,8 @@
-//! Catalogue of all metrics, and those of the node itself: name, help text, and the value to read. An unknown value is left
-//! out of a scrape.
+//! Catalogue of all metrics, and those of the node itself: name, help text, and the value to read. An unknown
+//! value is left out of a scrape.
 //!
-//! `cargo xtask reference` writes `docs/metrics.md` from the help texts and from the doc comments of the tables. A new table needs
-//! its markers on that page.
+//! `cargo xtask reference` writes `docs/metrics.md` from the help texts and from the doc comments of the
+//! tables. A new table needs its markers on that page.
 
 use consensus::{Role, Status};
 use domain::NodeId;
@@ -33,8 +33,8 @@ pub(super) const CATALOGUE: &[&[Instrument]] = &[
     PROCESS,
 ];
 
-/// Each node makes a quorum round every second, also without clients. `tenure_quorum_age_seconds` shows when the last one
-/// succeeded.
+/// Each node makes a quorum round every second, also without clients. `tenure_quorum_age_seconds` shows when
+/// the last one succeeded.
 const NODE: &[Instrument] = &[
     gauge("tenure_build_info", "Version of the program; always 1.", |seen| {
         labelled("version", [(&seen.status.version, 1)])
@@ -323,10 +323,11 @@ const RAFT: &[Instrument] = &[
     ),
 ];
 
-/// Every node applies every command, and so counts all of them. Never sum these metrics over nodes: use `max`.
+/// Every node applies every command, and so counts all of them. Never sum these metrics over nodes: use
+/// `max`.
 ///
-/// Grants, renewals, releases and refusals count `LEASE.*`, gRPC and HTTP requests. Locks that Redis clients take with `SET …
-/// NX` are in `tenure_resp_commands_total`.
+/// Grants, renewals, releases and refusals count `LEASE.*`, gRPC and HTTP requests. Locks that Redis clients
+/// take with `SET … NX` are in `tenure_resp_commands_total`.
 const LEASES: &[Instrument] = &[
     counter("tenure_lease_granted_total", "Leases granted, as applied on this node.", |seen| {
         one(seen.raft.leases_granted.get())
@@ -413,8 +414,8 @@ const DISK: &[Instrument] = &[
     }),
 ];
 
-/// The state store is a copy of the applied state, which makes a restart fast. The history holds closed orders and audit
-/// records in sealed files.
+/// The state store is a copy of the applied state, which makes a restart fast. The history holds closed
+/// orders and audit records in sealed files.
 const STATE: &[Instrument] = &[
     counter("tenure_state_store_rows_written_total", "Rows written to the state store.", |seen| {
         one(seen.raft.state_rows_written.get())

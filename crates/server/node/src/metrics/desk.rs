@@ -39,8 +39,8 @@ pub(super) struct DeskData {
 }
 
 impl DeskData {
-    /// Reads the values of the desk from this node's state. `read_scope` selects the accounts whose positions the
-    /// caller may see.
+    /// Reads the values of the desk from this node's state. `read_scope` selects the accounts whose positions
+    /// the caller may see.
     pub(super) fn read(replica: &Replica, status: &Status, read_scope: &ReadScope) -> Self {
         // This locks the state by itself, so it must come before the lock below.
         let figures =
@@ -196,8 +196,8 @@ pub(super) const ORDERS: &[Instrument] = &[
     }),
 ];
 
-/// While permissions are enforced, positions, profit and the use of limits are left out unless the caller has permission for
-/// that account.
+/// While permissions are enforced, positions, profit and the use of limits are left out unless the caller has
+/// permission for that account.
 pub(super) const ACCOUNTS: &[Instrument] = &[
     gauge(
         "tenure_account_trading",

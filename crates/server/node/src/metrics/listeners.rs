@@ -1,4 +1,5 @@
-//! The metrics of the listeners: their connections, and the commands and requests of the Redis and HTTP ports.
+//! The metrics of the listeners: their connections, and the commands and requests of the Redis and HTTP
+//! ports.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -10,7 +11,8 @@ use super::instrument::{Instrument, Samples, atomic, by, counter, gauge, histogr
 use crate::admission::Admission;
 use crate::config::Listener;
 
-/// The label `listener` is `api`, `peer`, `redis`, `sentinel` or `http`. For their limits, see docs/guarantees.md#connections.
+/// The label `listener` is `api`, `peer`, `redis`, `sentinel` or `http`. For their limits, see
+/// docs/guarantees.md#connections.
 pub(super) const CONNECTIONS: &[Instrument] = &[
     gauge("tenure_listener_connections", "Open connections, also those in a TLS handshake.", |seen| {
         by_listener(seen, |it| it.open() as u64)
@@ -174,8 +176,8 @@ pub(super) const HTTP: &[Instrument] = &[
     ),
 ];
 
-/// A request is `refused` for a mistake or a normal refusal, and `throttled` by a limit, overload or a low disk. It has
-/// `failed` if there is no quorum, its outcome is unknown, or the client gave up.
+/// A request is `refused` for a mistake or a normal refusal, and `throttled` by a limit, overload or a low
+/// disk. It has `failed` if there is no quorum, its outcome is unknown, or the client gave up.
 pub(super) const REQUESTS: &[Instrument] = &[
     counter(
         "tenure_requests_total",

@@ -1,4 +1,5 @@
-//! Use of the disk and the memory of this machine, as shares from 0 to 1. A value that the kernel does not provide is `None`.
+//! Use of the disk and the memory of this machine, as shares from 0 to 1. A value that the kernel does not
+//! provide is `None`.
 
 use std::path::Path;
 

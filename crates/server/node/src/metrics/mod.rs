@@ -1,11 +1,12 @@
-//! Metrics of this process, for `/metrics` and for OTLP. Their values come from plain counters in the library crates, which depend on
-//! no exporter.
+//! Metrics of this process, for `/metrics` and for OTLP. Their values come from plain counters in the library
+//! crates, which depend on no exporter.
 //!
-//! `catalogue.rs`, `desk.rs` and `listeners.rs` list them. Names, types and labels are an interface for alerts and dashboards: add to
-//! them, never change them. A label has few values: node ids, closed lists and names of the desk, never names that clients choose.
+//! `catalogue.rs`, `desk.rs` and `listeners.rs` list them. Names, types and labels are an interface for
+//! alerts and dashboards: add to them, never change them. A label has few values: node ids, closed lists and
+//! names of the desk, never names that clients choose.
 //!
-//! Architecture invariant: a scrape waits for no quorum round, so that an isolated node still reports its state. What it reports about
-//! leadership is what this node believes.
+//! Architecture invariant: a scrape waits for no quorum round, so that an isolated node still reports its
+//! state. What it reports about leadership is what this node believes.
 
 mod catalogue;
 mod desk;

@@ -1,4 +1,5 @@
-//! Positions, profit, margin and use of limits of each account, in a number of series that does not grow with its symbols.
+//! Positions, profit, margin and use of limits of each account, in a number of series that does not grow with
+//! its symbols.
 //!
 //! The state is locked for a few symbols at a time, so that a large desk does not hold up the log.
 
@@ -17,8 +18,8 @@ use domain::{AccountId, Asset, Decimal, State};
 
 use super::instrument::{Samples, by, nested, optional};
 
-/// Maximum number of positions of an account that have a series of their own: those of the greatest value, or the nearest to
-/// liquidation.
+/// Maximum number of positions of an account that have a series of their own: those of the greatest value, or
+/// the nearest to liquidation.
 const POSITION_SERIES_MAX: usize = 100;
 
 /// Maximum number of symbols that are read under one lock.
@@ -130,7 +131,8 @@ impl AccountFigures {
     }
 }
 
-/// Labels the values of positions. Only hedge mode has `position_side`, so the series of other accounts stay as they are.
+/// Labels the values of positions. Only hedge mode has `position_side`, so the series of other accounts stay
+/// as they are.
 pub(super) fn by_position<'a>(values: impl Iterator<Item = (&'a PositionName, f64)>) -> Samples {
     let of_side = |side: PositionSide, value: f64| match side {
         PositionSide::Both => optional(Some(value)),

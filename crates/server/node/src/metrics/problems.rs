@@ -1,7 +1,7 @@
 //! The problems of `tenure status`, counted by their code.
 //!
-//! A diagnosis asks the other nodes, and a scrape must not wait for them. So each scrape reports the last diagnosis, and starts the next
-//! one in the background. A node that nobody scrapes makes none.
+//! A diagnosis asks the other nodes, and a scrape must not wait for them. So each scrape reports the last
+//! diagnosis, and starts the next one in the background. A node that nobody scrapes makes none.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

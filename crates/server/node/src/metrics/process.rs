@@ -1,12 +1,14 @@
 //! Process metrics, read from the kernel.
 //!
-//! They are read at each scrape, and for `INFO`. A value that the kernel does not provide is missing there. Nothing else can fail.
+//! They are read at each scrape, and for `INFO`. A value that the kernel does not provide is missing there.
+//! Nothing else can fail.
 
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// Clock ticks per second of the times in /proc. The kernel's interface fixes it, whatever its own tick rate is.
+/// Clock ticks per second of the times in /proc. The kernel's interface fixes it, whatever its own tick rate
+/// is.
 const USER_HZ: f64 = 100.0;
 
 /// Numbers of fields in `/proc/self/stat`, as in proc(5).
@@ -46,7 +48,8 @@ impl Process {
     }
 }
 
-/// Returns the values that `INFO` reports. Clients send it when they connect, so this must not list the open files.
+/// Returns the values that `INFO` reports. Clients send it when they connect, so this must not list the open
+/// files.
 pub(crate) fn process_usage() -> Option<redis::ProcessUsage> {
     let file = |path| std::fs::read_to_string(path).ok();
     let status = file("/proc/self/status")?;
@@ -76,7 +79,8 @@ fn start_time(process: &str, system: &str) -> Option<f64> {
     Some(word(system, "btime", 0)? + stat_seconds(process, START_TIME_FIELD)?)
 }
 
-/// Returns a time in `/proc/self/stat`. The second field is the program's name in parentheses, which may contain any character.
+/// Returns a time in `/proc/self/stat`. The second field is the program's name in parentheses, which may
+/// contain any character.
 fn stat_seconds(stat: &str, field: usize) -> Option<f64> {
     let (_, after_name) = stat.rsplit_once(')')?;
     // Fields are numbered from 1, so the first after the name is field 3.

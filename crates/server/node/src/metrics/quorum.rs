@@ -1,7 +1,8 @@
 //! Notices that this node has lost its quorum: logs it, and adds up the time.
 //!
-//! It makes no quorum round itself: the probe of the Sentinel makes one every second (`redis/src/sentinel/quorum_probe.rs`). So a gap
-//! of less than [`PROBE_GAP_MAX`] goes unnoticed; the cluster's record of outages has those.
+//! It makes no quorum round itself: the probe of the Sentinel makes one every second
+//! (`redis/src/sentinel/quorum_probe.rs`). So a gap of less than [`PROBE_GAP_MAX`] goes unnoticed; the
+//! cluster's record of outages has those.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -20,7 +21,8 @@ const PROBE_GAP_MAX: Duration = Duration::from_secs(2);
 
 pub(crate) struct QuorumWatch {
     replica: Replica,
-    /// The start of a node that belongs to a cluster. Another one has no quorum to lose before its first round.
+    /// The start of a node that belongs to a cluster. Another one has no quorum to lose before its first
+    /// round.
     started: Option<Instant>,
     lost_ms: AtomicU64,
 }

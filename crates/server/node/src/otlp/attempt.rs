@@ -1,6 +1,7 @@
 //! One attempt to send an OTLP message, over gRPC or HTTP, on a connection of its own.
 //!
-//! The OTLP specification lists the failures after which a message may be sent again. [`Failure`] has its classes.
+//! The OTLP specification lists the failures after which a message may be sent again. [`Failure`] has its
+//! classes.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -44,7 +45,8 @@ pub(super) struct Target {
 #[derive(Debug)]
 pub(super) struct Failure {
     pub(super) cause: String,
-    /// `None`: the message must not be sent again. Otherwise the pause that the collector demands, which can be zero.
+    /// `None`: the message must not be sent again. Otherwise the pause that the collector demands, which can
+    /// be zero.
     pub(super) retry_after: Option<Duration>,
     pub(super) source: Source,
 }
@@ -187,7 +189,8 @@ impl Failure {
     }
 }
 
-/// Reads an answer. The body of an HTTP error is left unread: its status decides, however long a proxy's page is.
+/// Reads an answer. The body of an HTTP error is left unread: its status decides, however long a proxy's page
+/// is.
 async fn read_answer(response: Response<Incoming>) -> Result<(Parts, Collected<Bytes>)> {
     let (head, body) = response.into_parts();
     if !head.status.is_success() {
@@ -206,7 +209,8 @@ fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
     }
 }
 
-/// Fails if the collector has accepted the message but rejects a part of it. The answer for metrics has the same fields.
+/// Fails if the collector has accepted the message but rejects a part of it. The answer for metrics has the
+/// same fields.
 fn check_rejections(answer: Bytes) -> Result<(), Failure> {
     let answer = ExportTraceServiceResponse::decode(answer).unwrap_or_default();
     let partial = answer.partial_success.unwrap_or_default();

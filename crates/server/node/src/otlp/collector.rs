@@ -1,6 +1,8 @@
-//! Delivers OTLP messages to the collector: finds its protocol, retries transient failures, and obeys its pauses.
+//! Delivers OTLP messages to the collector: finds its protocol, retries transient failures, and obeys its
+//! pauses.
 //!
-//! A message that is refused, or not accepted within the timeout, is counted and dropped: spans must not pile up.
+//! A message that is refused, or not accepted within the timeout, is counted and dropped: spans must not pile
+//! up.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -15,11 +17,13 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::attempt::{Failure, Source, Target};
 use super::settings::{Protocol, Settings};
 
-/// Pause before the first retry. It doubles up to the maximum, which lets the default timeout cover a restart of 7 s.
+/// Pause before the first retry. It doubles up to the maximum, which lets the default timeout cover a restart
+/// of 7 s.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
 
-/// Longest pause that a collector can demand. One wrong header must not end the telemetry until the node restarts.
+/// Longest pause that a collector can demand. One wrong header must not end the telemetry until the node
+/// restarts.
 const PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
 static FAILURES: AtomicU64 = AtomicU64::new(0);
@@ -49,7 +53,8 @@ impl Collector {
         })
     }
 
-    /// Blocks until the collector has accepted or refused the message, or until the timeout. Logs when exports begin or cease to fail.
+    /// Blocks until the collector has accepted or refused the message, or until the timeout. Logs when
+    /// exports begin or cease to fail.
     pub(super) fn send(&self, message: &impl Message) {
         let runtime = Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string());
         let sent = runtime.and_then(|runtime| {
@@ -93,8 +98,9 @@ impl Collector {
         delivered.unwrap_or_else(|_| Err(format!("not accepted within {limit:?}: {last_cause}")))
     }
 
-    /// Sends the message once. While the protocol is unknown, it tries gRPC first, because only gRPC has answers that no other
-    /// server gives: an HTTP status can come from a proxy in front of either kind of collector.
+    /// Sends the message once. While the protocol is unknown, it tries gRPC first, because only gRPC has
+    /// answers that no other server gives: an HTTP status can come from a proxy in front of either kind of
+    /// collector.
     async fn attempt(&self, message: &Bytes) -> Result<(), Failure> {
         if let Some(protocol) = self.protocol.get() {
             return self.attempt_over(*protocol, message).await;
@@ -121,7 +127,8 @@ impl Collector {
     }
 }
 
-/// Returns the time until the next attempt. The jitter keeps the nodes from returning to a collector at the same moment.
+/// Returns the time until the next attempt. The jitter keeps the nodes from returning to a collector at the
+/// same moment.
 fn pause(demanded: Duration, backoff: Duration) -> Duration {
     demanded.min(PAUSE_MAX) + backoff.mul_f64(rand::random_range(0.5..=1.0))
 }

@@ -1,10 +1,12 @@
-//! Sends traces and metrics to an OpenTelemetry collector (OTLP), if the environment or the node's file names one.
+//! Sends traces and metrics to an OpenTelemetry collector (OTLP), if the environment or the node's file names
+//! one.
 //!
-//! Each signal has a thread of its own, and spans wait in a bounded queue. So a collector that is slow or silent costs only telemetry.
-//! Wrong variables never stop a node: it logs an error, and runs without that signal.
+//! Each signal has a thread of its own, and spans wait in a bounded queue. So a collector that is slow or
+//! silent costs only telemetry. Wrong variables never stop a node: it logs an error, and runs without that
+//! signal.
 //!
-//! The SDK samples and batches spans. The crate `opentelemetry-otlp` is not used: it exports only metrics that the SDK has recorded,
-//! whose histograms do not exist before their first value.
+//! The SDK samples and batches spans. The crate `opentelemetry-otlp` is not used: it exports only metrics
+//! that the SDK has recorded, whose histograms do not exist before their first value.
 
 mod attempt;
 mod collector;
@@ -32,7 +34,8 @@ use self::settings::{Settings, Signal, variable};
 use crate::config::Config;
 use crate::metrics::Metrics;
 
-/// Time for the last spans after a node has stopped serving. A collector in the same network takes them within milliseconds.
+/// Time for the last spans after a node has stopped serving. A collector in the same network takes them
+/// within milliseconds.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The running export of spans.

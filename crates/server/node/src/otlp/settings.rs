@@ -128,7 +128,8 @@ pub(super) fn metrics_interval(file: &Telemetry) -> Duration {
     given.unwrap_or(METRICS_INTERVAL).max(METRICS_INTERVAL_MIN)
 }
 
-/// Returns the size of the queue of spans and the time between exports. The SDK would take any size, and allocates it at once.
+/// Returns the size of the queue of spans and the time between exports. The SDK would take any size, and
+/// allocates it at once.
 pub(super) fn batches() -> BatchConfig {
     const SIZE: &str = "OTEL_BSP_MAX_QUEUE_SIZE";
     const DELAY: &str = "OTEL_BSP_SCHEDULE_DELAY";

@@ -1,7 +1,8 @@
-//! One trace for each take-over by this node: from the last sign of the old leader until every gateway account takes orders.
+//! One trace for each take-over by this node: from the last sign of the old leader until every gateway
+//! account takes orders.
 //!
-//! It only watches the state. The phases of the election are over when they become known, so their spans come from the leader's
-//! record of them.
+//! It only watches the state. The phases of the election are over when they become known, so their spans come
+//! from the leader's record of them.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};

@@ -1,4 +1,5 @@
-//! Three notifiers in paused time, with the real diagnosis of a simulated cluster, and receivers that record their messages.
+//! Three notifiers in paused time, with the real diagnosis of a simulated cluster, and receivers that record
+//! their messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

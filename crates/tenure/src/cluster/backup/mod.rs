@@ -1,7 +1,8 @@
 //! `tenure backup`: copies of a cluster in a directory, and a new cluster from them.
 //!
-//! The crate `backup` has the repository on disk; `run` fetches the data from a node, and `restore` sends it to new nodes.
-//! `list`, `verify` and `prune` need no node. A fault in the repository names the file, and the exit code is 1.
+//! The crate `backup` has the repository on disk; `run` fetches the data from a node, and `restore` sends it
+//! to new nodes. `list`, `verify` and `prune` need no node. A fault in the repository names the file, and the
+//! exit code is 1.
 
 mod restore;
 mod run;
@@ -28,7 +29,8 @@ pub enum BackupCommand {
     Run {
         #[command(flatten)]
         directory: Directory,
-        /// Do nothing if the last backup is younger than this. For timers on several machines with one directory.
+        /// Do nothing if the last backup is younger than this. For timers on several machines with one
+        /// directory.
         #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
         if_older_than: Option<Duration>,
         /// While the directory has no backup, wait until the cluster runs and is initialised.

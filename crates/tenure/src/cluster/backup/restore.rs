@@ -51,7 +51,8 @@ pub struct Restore {
     /// Restore the state at this time, such as 2026-12-24T08:30:00Z or 2026-12-24T09:30+01:00.
     #[arg(long, value_name = "TIME", value_parser = instant)]
     pub to_time: Option<i64>,
-    /// The greatest fencing token that was ever seen. Every new token will be greater. Required if DIR cannot be written.
+    /// The greatest fencing token that was ever seen. Every new token will be greater. Required if DIR cannot
+    /// be written.
     #[arg(long, value_name = "TOKEN")]
     pub tokens_above: Option<u64>,
     #[command(flatten)]
@@ -167,8 +168,8 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     Ok(format.one(&restored, table)?)
 }
 
-/// Restores a state to throw-away nodes for a drill. Unlike [`run`] it reserves no token epoch in the repository, and contacts no
-/// member of the backup. So the new cluster must never serve a bot.
+/// Restores a state to throw-away nodes for a drill. Unlike [`run`] it reserves no token epoch in the
+/// repository, and contacts no member of the backup. So the new cluster must never serve a bot.
 pub async fn rehearse(
     client: &Client,
     repository: Repository,
@@ -281,8 +282,8 @@ async fn empty_nodes(client: &Client) -> Result<Founders, Failure> {
     }
 }
 
-/// Refuses an id that an interrupted restore has given to the nodes, if a cluster with this id has run after all: no two clusters
-/// may have one id.
+/// Refuses an id that an interrupted restore has given to the nodes, if a cluster with this id has run after
+/// all: no two clusters may have one id.
 fn refuse_if_used(repository: &Repository, founders: &Founders) -> Result<(), Failure> {
     let Some(id) = founders.cluster_id else { return Ok(()) };
     if repository.points(id).map_err(failure)?.is_empty() {
@@ -298,8 +299,9 @@ fn refuse_if_used(repository: &Repository, founders: &Founders) -> Result<(), Fa
     ))
 }
 
-/// Refuses if a member of the lost cluster still runs, or one of a cluster that followed it: both could grant a lease and trade. A
-/// node that accepts a connection but refuses this client may be one, because the old cluster can have other certificates and users.
+/// Refuses if a member of the lost cluster still runs, or one of a cluster that followed it: both could grant
+/// a lease and trade. A node that accepts a connection but refuses this client may be one, because the old
+/// cluster can have other certificates and users.
 async fn refuse_if_alive(
     client: &Client,
     repository: &Repository,

@@ -1,9 +1,10 @@
 //! `tenure backup run`: copies what a directory lacks from a node.
 //!
-//! It takes a node for which a quorum has confirmed that it has every write, and prefers a follower, so that the leader is not
-//! disturbed. Without a quorum it takes the node with the longest log, and warns. If a node cannot give something, or the
-//! connection breaks, the next node is asked; what is stored already is not fetched again. If the process is killed, the backups
-//! of earlier runs stay as they are. A proven backup is recorded in the cluster, for its metrics.
+//! It takes a node for which a quorum has confirmed that it has every write, and prefers a follower, so that
+//! the leader is not disturbed. Without a quorum it takes the node with the longest log, and warns. If a node
+//! cannot give something, or the connection breaks, the next node is asked; what is stored already is not
+//! fetched again. If the process is killed, the backups of earlier runs stay as they are. A proven backup is
+//! recorded in the cluster, for its metrics.
 
 use std::cmp::Reverse;
 use std::path::Path;
@@ -132,7 +133,8 @@ fn warn_of_missing_writes(address: &str, before: Option<&Point>, point: &Point) 
     }
 }
 
-/// Waits for a cluster with a quorum, unless the directory has a backup: then a cluster that does not answer is a failure.
+/// Waits for a cluster with a quorum, unless the directory has a backup: then a cluster that does not answer
+/// is a failure.
 pub async fn wait_for_init(client: &Client, directory: &Path) -> Result<()> {
     if repository(directory).last_point().is_ok() {
         return Ok(());
@@ -155,7 +157,8 @@ pub async fn wait_for_init(client: &Client, directory: &Path) -> Result<()> {
     }
 }
 
-/// Records the backup at the node that gave it. A failure is ignored: the age of the last backup in the metrics shows it.
+/// Records the backup at the node that gave it. A failure is ignored: the age of the last backup in the
+/// metrics shows it.
 async fn record(client: &Client, address: &str, summary: &str, took: Duration) {
     let Ok(node) = client.at(vec![address.to_owned()]) else { return };
     let duration_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
@@ -380,7 +383,8 @@ async fn copy_log(archive: &mut Archive, node: &mut BackupClient, from: u64, to:
     Ok(archive.finish_log(writer)?)
 }
 
-/// Copies a history file from the first node that has it, and returns whether one has. A node that fails is replaced by its error.
+/// Copies a history file from the first node that has it, and returns whether one has. A node that fails is
+/// replaced by its error.
 async fn copy_history(
     archive: &Archive,
     holders: &mut [Result<(String, BackupClient), String>],

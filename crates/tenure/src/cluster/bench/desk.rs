@@ -1,9 +1,10 @@
 //! The desk of `bench orders`: an account from the command line, or a desk that the benchmark creates.
 //!
-//! A desk's configuration is replaced as a whole. So the benchmark creates one only in a cluster without any, and never changes
-//! an existing desk.
+//! A desk's configuration is replaced as a whole. So the benchmark creates one only in a cluster without any,
+//! and never changes an existing desk.
 //!
-//! An unknown name, or an account whose orders could not be closed afterwards, ends the benchmark with an error.
+//! An unknown name, or an account whose orders could not be closed afterwards, ends the benchmark with an
+//! error.
 
 use cli_common::audit::actor;
 use cli_common::failure::{Exit, Failure};
@@ -79,7 +80,8 @@ pub(super) async fn find_or_set_up(client: &Client, asked: BenchOrders) -> Resul
     find(&own_desk, own())
 }
 
-/// Returns the order for a configured account. Rejects an account whose orders the benchmark could not close afterwards.
+/// Returns the order for a configured account. Rejects an account whose orders the benchmark could not close
+/// afterwards.
 fn find(desk: &v1::Configuration, named: Named) -> Result<OrderTemplate, Failure> {
     let Named { account, strategy, symbol, quantity, price } = named;
     let unknown = |what: &str, name: &str| {

@@ -1,10 +1,12 @@
-//! Order benchmark: authorises orders on a direct account, and renews leases in alternating rounds for comparison.
+//! Order benchmark: authorises orders on a direct account, and renews leases in alternating rounds for
+//! comparison.
 //!
-//! Nothing is sent to a venue. After each round the authorised orders are reported as not sent, so that none stays open or needs
-//! attention. The rounds alternate because the speed of a machine changes from minute to minute.
+//! Nothing is sent to a venue. After each round the authorised orders are reported as not sent, so that none
+//! stays open or needs attention. The rounds alternate because the speed of a machine changes from minute to
+//! minute.
 //!
-//! A failed authorisation is counted. If another holder has the lease, or the orders cannot be reported as not sent, the
-//! benchmark ends with the error.
+//! A failed authorisation is counted. If another holder has the lease, or the orders cannot be reported as
+//! not sent, the benchmark ends with the error.
 
 use std::time::Duration;
 

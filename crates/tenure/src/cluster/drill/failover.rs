@@ -157,7 +157,8 @@ pub async fn transfer(client: &Client, node: u64, reason: &v1::Reason) -> Result
     Ok(())
 }
 
-/// Waits until the node trades, and returns the time since `started`. Does not wait beyond the objective: the desk is live.
+/// Waits until the node trades, and returns the time since `started`. Does not wait beyond the objective: the
+/// desk is live.
 async fn take_over(
     client: &Client,
     node: u64,
@@ -201,7 +202,8 @@ async fn keep_leading(client: &Client, node: u64, duration: Duration) -> Result<
     health::wait(client, Instant::now(), SETTLED_WITHIN, is_healthy).await.map(drop)
 }
 
-/// Returns leadership to the first leader, and waits until it trades. A transfer to the present leader changes nothing.
+/// Returns leadership to the first leader, and waits until it trades. A transfer to the present leader
+/// changes nothing.
 pub async fn give_back(client: &Client, id: u64, name: &str, reason: &v1::Reason) -> Result<String, Failure> {
     let mut attempts = 1;
     while let Err(Failure { message, .. }) = transfer(client, id, reason).await {

@@ -1,4 +1,5 @@
-//! Decides which problems of `tenure status` refuse a drill, and whether a leader trades. An unknown problem refuses.
+//! Decides which problems of `tenure status` refuse a drill, and whether a leader trades. An unknown problem
+//! refuses.
 
 use std::time::{Duration, Instant};
 
@@ -21,7 +22,8 @@ pub enum Effect {
     Harmless,
     /// A node could not trade if it led. The failover drill exists to find that, so it fails.
     UnfitNode,
-    /// Trading is disturbed already, and a change of leader would prolong that. Refuses a drill that moves leadership.
+    /// Trading is disturbed already, and a change of leader would prolong that. Refuses a drill that moves
+    /// leadership.
     Trading,
     /// Refuses every drill.
     Cluster,
@@ -137,7 +139,8 @@ pub fn none_of(cluster: &Diagnosis, effects: &[Effect]) -> Result<(), Failure> {
     }
 }
 
-/// Fails unless this node is the active leader, and has reconciled every gateway account with all its symbols.
+/// Fails unless this node is the active leader, and has reconciled every gateway account with all its
+/// symbols.
 pub fn trades(cluster: &Diagnosis, node: u64) -> Result<(), Failure> {
     if cluster.active != Some(node) {
         return Err(failed(format!("node {node} is not the active leader"), "tenure history"));

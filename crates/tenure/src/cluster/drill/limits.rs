@@ -23,7 +23,8 @@ pub const HEALTHY_WITHIN: Duration = Duration::from_secs(4);
 /// Time for all nodes to be healthy again once a new leader trades. Nodes check their peers every 10 s.
 pub const SETTLED_WITHIN: Duration = Duration::from_secs(30);
 
-/// Attempts to return leadership after a failure, and the pause between them. Few, because each can cause an election.
+/// Attempts to return leadership after a failure, and the pause between them. Few, because each can cause an
+/// election.
 pub const RETURN_ATTEMPTS_MAX: u32 = 3;
 pub const RETURN_PAUSE: Duration = Duration::from_secs(2);
 
@@ -36,23 +37,27 @@ pub const NODES: u16 = 3;
 /// Disk space of a throw-away node without data: its prepared log segments and its reserve of 64 MiB.
 pub const NODE_BYTES: u64 = 128 << 20;
 
-/// Time for the throw-away nodes to start, and for each check of the restored cluster but that of its history.
+/// Time for the throw-away nodes to start, and for each check of the restored cluster but that of its
+/// history.
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 
-/// Time for the throw-away followers to fetch the history files from their leader. Years of orders are gigabytes.
+/// Time for the throw-away followers to fetch the history files from their leader. Years of orders are
+/// gigabytes.
 pub const HISTORY_WITHIN: Duration = Duration::from_secs(10 * 60);
 
-/// Time beyond the objective after which a restore is given up. Until then the drill still measures the recovery time.
+/// Time beyond the objective after which a restore is given up. Until then the drill still measures the
+/// recovery time.
 pub const RESTORE_OVERTIME_MAX: Duration = Duration::from_secs(15 * 60);
 
 /// Time by which a backup may be ahead of this machine's clock. Beyond it the data loss is unknown.
 pub const BACKUP_AHEAD_MAX: Duration = Duration::from_secs(60);
 
-/// Greatest distance of a resting order from the market, in basis points. Few markets move that far in the seconds of a check, and
-/// Binance's price filters allow far more.
+/// Greatest distance of a resting order from the market, in basis points. Few markets move that far in the
+/// seconds of a check, and Binance's price filters allow far more.
 pub const DISTANCE_BPS_MAX: u32 = 200;
 
-/// Margin of an order above the minimum notional, in basis points, so that it can be sold after its fee and at a lower price.
+/// Margin of an order above the minimum notional, in basis points, so that it can be sold after its fee and
+/// at a lower price.
 pub const NOTIONAL_MARGIN_BPS: i64 = 500;
 
 /// Decimal places of an exchange's balances, to which it rounds the amount of a fill.
@@ -70,8 +75,8 @@ pub const PRICE_WITHIN: Duration = Duration::from_secs(12);
 /// Pause before a request to the cluster is repeated, if its refusal names none.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-/// Time for the exchange's queries to show a change: three times the lag that the adapter allows for, so that a longer lag is
-/// measured and not mistaken for another fault.
+/// Time for the exchange's queries to show a change: three times the lag that the adapter allows for, so that
+/// a longer lag is measured and not mistaken for another fault.
 pub const SHOWN_WITHIN: Duration = Duration::from_secs(30);
 
 /// Longest pause between two such queries, and so the resolution of the measured lag.
@@ -80,14 +85,15 @@ pub const QUERY_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Time for an event to arrive. Binance sends it within milliseconds.
 pub const EVENTS_WITHIN: Duration = Duration::from_secs(5);
 
-/// Distance from the last price of a stop that is meant to trigger, in basis points. A closer one is often refused, because the price
-/// has reached it on its way.
+/// Distance from the last price of a stop that is meant to trigger, in basis points. A closer one is often
+/// refused, because the price has reached it on its way.
 pub const TRIGGER_DISTANCE_BPS: i64 = 2;
 
 /// Time for the market to move that far. A test network can stand still.
 pub const TRIGGER_WITHIN: Duration = Duration::from_secs(20);
 
-/// The countdown after which the exchange must cancel an order, and the time for which it may then still cancel a stop.
+/// The countdown after which the exchange must cancel an order, and the time for which it may then still
+/// cancel a stop.
 pub const COUNTDOWN: Duration = Duration::from_secs(1);
 
 /// Time for a node to answer a question about the exchange. It gives up after 60 s.

@@ -1,4 +1,5 @@
-//! The beginning and the end of every drill on the live cluster: rights, lock and health; then the record and the result.
+//! The beginning and the end of every drill on the live cluster: rights, lock and health; then the record and
+//! the result.
 
 use std::time::Instant;
 
@@ -64,7 +65,8 @@ impl Kind {
         self != Self::Restore
     }
 
-    /// Returns the kind of its record. An exchange drill has none: it shows nothing about the readiness of this cluster.
+    /// Returns the kind of its record. An exchange drill has none: it shows nothing about the readiness of
+    /// this cluster.
     fn job(self) -> Option<JobKind> {
         match self {
             Self::Failover => Some(JobKind::FailoverDrill),

@@ -1,4 +1,5 @@
-//! The drill's lease, which keeps a second drill out, and the signals that stop a drill. The lease of a killed drill expires.
+//! The drill's lease, which keeps a second drill out, and the signals that stop a drill. The lease of a
+//! killed drill expires.
 
 use std::time::{Duration, Instant};
 
@@ -69,7 +70,8 @@ impl Lock {
         }
     }
 
-    /// Renews the lease far more often than its guard does, to measure how long a failover delays a holder. Ends when it is lost.
+    /// Renews the lease far more often than its guard does, to measure how long a failover delays a holder.
+    /// Ends when it is lost.
     pub fn probe<'a>(
         &self,
         client: &'a Client,

@@ -1,7 +1,8 @@
-//! `tenure drill restore`: restores the last backup into throw-away nodes, checks the restored cluster, and measures recovery time
-//! and data loss.
+//! `tenure drill restore`: restores the last backup into throw-away nodes, checks the restored cluster, and
+//! measures recovery time and data loss.
 //!
-//! It only reads the directory of the backups. The live cluster gets the drill's lease and its record, and nothing else.
+//! It only reads the directory of the backups. The live cluster gets the drill's lease and its record, and
+//! nothing else.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -111,7 +112,8 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     drill.finish(figures, format!("recovery time {recovery}, data loss {loss}")).await
 }
 
-/// Refuses a wrong directory and a disk that is too small. A damaged backup is no refusal but the drill's result: the inner error.
+/// Refuses a wrong directory and a disk that is too small. A damaged backup is no refusal but the drill's
+/// result: the inner error.
 async fn prepare(
     restore: &Restore,
     repository: &Repository,
@@ -152,7 +154,8 @@ async fn prepare(
     Ok((scratch, point))
 }
 
-/// Returns the failure of a backup that cannot be restored. The advice for a real restore names flags that a drill lacks.
+/// Returns the failure of a backup that cannot be restored. The advice for a real restore names flags that a
+/// drill lacks.
 fn unusable(error: Error) -> Failure {
     failed(failure(error).message, "tenure backup verify DIR; then back up into a new directory")
 }
@@ -252,7 +255,8 @@ fn meets(measured: Duration, objective: Duration, next: &str) -> Result<String, 
     Ok(format!("{} (objective {})", spoken(measured), spoken(objective)))
 }
 
-/// Runs `work` on a thread for which the process does not wait at its end: a read of a network share can hang.
+/// Runs `work` on a thread for which the process does not wait at its end: a read of a network share can
+/// hang.
 async fn in_background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
     let (tx, rx) = oneshot::channel();
     std::thread::Builder::new()

@@ -1,4 +1,5 @@
-//! The checks of a restored throw-away cluster: it grants leases, fences the live one, and its nodes agree and have the history.
+//! The checks of a restored throw-away cluster: it grants leases, fences the live one, and its nodes agree
+//! and have the history.
 
 use std::time::Instant;
 
@@ -18,7 +19,8 @@ const VERIFY: &str = "tenure backup verify DIR";
 /// Acquires a lease as soon as the cluster grants one, and returns its token.
 pub async fn first_token(client: &Client) -> Result<u64, Failure> {
     retried(async || {
-        // A new name each time: every lease of the backup is blocked, and so is one that was granted to a lost answer.
+        // A new name each time: every lease of the backup is blocked, and so is one that was granted to a
+        // lost answer.
         let name = format!("{LEASE}/{:016x}", rand::random::<u64>());
         let holder = LEASE.to_owned();
         let ttl_ms = millis(LEASE_TTL);
@@ -30,7 +32,8 @@ pub async fn first_token(client: &Client) -> Result<u64, Failure> {
     .await
 }
 
-/// Checks that the holders of the live cluster would be fenced, and that nothing would trade before an operator has looked.
+/// Checks that the holders of the live cluster would be fenced, and that nothing would trade before an
+/// operator has looked.
 pub async fn fencing(client: &Client, token: u64, live_token: u64) -> Result<String, Failure> {
     if token <= live_token {
         let message = format!("the first token {token} is not above token {live_token} of the live cluster");

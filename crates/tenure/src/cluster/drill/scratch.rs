@@ -1,7 +1,7 @@
 //! The throw-away nodes of the restore drill, and their directory.
 //!
-//! Their files name no exchange and no API key, their environment is empty, and they listen on loopback. They die with the drill,
-//! also after `kill -9`; the next drill then removes their directory.
+//! Their files name no exchange and no API key, their environment is empty, and they listen on loopback. They
+//! die with the drill, also after `kill -9`; the next drill then removes their directory.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -28,7 +28,8 @@ const MARK: &str = "throw-away";
 /// Dropping it kills the nodes, then removes their data.
 pub struct Scratch {
     nodes: Vec<Process>,
-    /// Client of the nodes' ports, for the restore itself. It has no certificate and no token of the live cluster.
+    /// Client of the nodes' ports, for the restore itself. It has no certificate and no token of the live
+    /// cluster.
     pub ports: Client,
     /// Client of their admin sockets, which need no login if the backup enforces rights.
     pub sockets: Client,
@@ -146,12 +147,14 @@ impl Scratch {
     }
 }
 
-/// Returns the disk space for all nodes. Each has the data twice: as files, and as its applied state and its index.
+/// Returns the disk space for all nodes. Each has the data twice: as files, and as its applied state and its
+/// index.
 fn bytes_needed(backup_bytes: u64) -> u64 {
     backup_bytes.saturating_mul(2).saturating_add(NODE_BYTES).saturating_mul(NODES.into())
 }
 
-/// Removes the directories of this user's drills that were killed. A failure only costs space, which is checked later.
+/// Removes the directories of this user's drills that were killed. A failure only costs space, which is
+/// checked later.
 fn remove_abandoned(parent: &Path) {
     let user = rustix::process::geteuid().as_raw();
     for entry in fs::read_dir(parent).into_iter().flatten().flatten() {

@@ -1,4 +1,5 @@
-//! The steps of a drill with their results. For people each is printed at once, because a drill can take minutes.
+//! The steps of a drill with their results. For people each is printed at once, because a drill can take
+//! minutes.
 
 use std::time::Duration;
 

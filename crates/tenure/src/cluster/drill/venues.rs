@@ -18,8 +18,8 @@ use crate::trading::venue::ask_node;
 
 type Answer = Result<v1::CheckVenueResponse, Status>;
 
-/// Returns the answer of each node. Refuses the drill if there are gateway accounts and this client cannot ask a node: that is no
-/// fault of the node.
+/// Returns the answer of each node. Refuses the drill if there are gateway accounts and this client cannot
+/// ask a node: that is no fault of the node.
 pub async fn ask(client: &Client, cluster: &Diagnosis, nodes: &[&Node]) -> Result<Vec<Answer>, Failure> {
     let voters = connect(client, nodes).await?;
     let answers = join_all(voters.channels().map(|(_, channel)| ask_node(channel, None))).await;
@@ -43,7 +43,8 @@ pub async fn ask(client: &Client, cluster: &Diagnosis, nodes: &[&Node]) -> Resul
 
 /// Returns a client with one channel to each of these nodes, in their order.
 pub async fn connect(client: &Client, nodes: &[&Node]) -> Result<Client, Failure> {
-    // An endpoint is known to work from here. The address of a member may not: behind a tunnel, or beside the admin socket.
+    // An endpoint is known to work from here. The address of a member may not: behind a tunnel, or beside the
+    // admin socket.
     let statuses = client.statuses(Duration::ZERO).await.into_iter();
     let endpoints: BTreeMap<u64, String> =
         statuses.filter_map(|(address, status)| Some((status.ok()?.header?.node, address))).collect();

@@ -1,7 +1,7 @@
 //! `tenure lease …`: acquires, renews, releases, lists and watches leases. `exec` is the crate `lease-exec`.
 //!
-//! The exit code is 6 if another holder has the lease, and 3 if the lease to read or renew is free. A watch continues at another
-//! node when its node fails.
+//! The exit code is 6 if another holder has the lease, and 3 if the lease to read or renew is free. A watch
+//! continues at another node when its node fails.
 
 mod hand_over;
 mod state;
@@ -84,7 +84,8 @@ pub enum Lease {
     /// Read and change the state that a lease keeps for its next holder.
     #[command(subcommand)]
     State(state::State),
-    /// Run a program only while a lease is held. Exit code: the program's, 75 if never acquired, 76 if lost or given up.
+    /// Run a program only while a lease is held. Exit code: the program's, 75 if never acquired, 76 if lost
+    /// or given up.
     Exec(Box<Exec>),
 }
 
@@ -195,7 +196,8 @@ async fn acquire(
 ) -> Result<()> {
     let deadline = Instant::now() + wait.unwrap_or_default();
 
-    // An attempt with an unknown outcome may have got the lease. That grant expires, because nothing renews it.
+    // An attempt with an unknown outcome may have got the lease. That grant expires, because nothing renews
+    // it.
     let mut unknown = None;
     loop {
         // Each attempt has a new request id: with the old one the node would repeat its first answer.

@@ -1,6 +1,8 @@
-//! `tenure lease state …`: the values that a lease keeps for its next holder, and the choice between two versions of a state file.
+//! `tenure lease state …`: the values that a lease keeps for its next holder, and the choice between two
+//! versions of a state file.
 //!
-//! Only a holder writes state. So `import` and `delete` hold the lease while they run, and fail if a bot has it.
+//! Only a holder writes state. So `import` and `delete` hold the lease while they run, and fail if a bot has
+//! it.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -21,7 +23,8 @@ use crate::command::confirmed;
 /// TTL of the lease while this command holds it.
 const TTL: Duration = Duration::from_secs(10);
 
-/// Size and number of the values in one write of an import. With one more value of any size they stay within the cluster's limits.
+/// Size and number of the values in one write of an import. With one more value of any size they stay within
+/// the cluster's limits.
 const IMPORT_BYTES_PER_WRITE: usize = 128 << 10;
 const IMPORT_VALUES_PER_WRITE: usize = 512;
 
@@ -86,7 +89,8 @@ pub enum State {
         #[command(flatten)]
         why: Why,
     },
-    /// Decide with which state file the bot on this machine starts. Run it as the bot's user, while that bot does not run.
+    /// Decide with which state file the bot on this machine starts. Run it as the bot's user, while that bot
+    /// does not run.
     Choose {
         /// Name of the lease.
         name: String,
@@ -244,7 +248,8 @@ fn read_export(file: &Path) -> Result<Vec<v1::StateEntry>> {
     }
 }
 
-/// Fails unless an import fits beside the present state. A refusal midway would leave the lease with neither its old values nor the new.
+/// Fails unless an import fits beside the present state. A refusal midway would leave the lease with neither
+/// its old values nor the new.
 async fn require_memory_for(client: &Client, entries: &[v1::StateEntry]) -> Result<()> {
     let sizes = entries.iter().map(|entry| domain::lease_state::size_of(&entry.key, entry.value()));
     let needed = sizes.sum::<usize>() as u64;

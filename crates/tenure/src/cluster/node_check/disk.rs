@@ -1,4 +1,5 @@
-//! Measures how long the disk of the data directory takes to sync. Every write of the cluster waits for that on a majority.
+//! Measures how long the disk of the data directory takes to sync. Every write of the cluster waits for that
+//! on a majority.
 //!
 //! It works before the node starts, and while it runs. Its test file has no name, so nothing is left behind.
 
@@ -17,7 +18,8 @@ const SYNC_TIME_MAX: Duration = Duration::from_secs(3);
 /// Size of a write: a small log entry, padded to the block of the disk.
 const BLOCK: [u8; 4096] = [0x5a; 4096];
 
-/// Time that 99 of 100 syncs must not exceed. Slower disks delay every write, and can cost a busy leader its place.
+/// Time that 99 of 100 syncs must not exceed. Slower disks delay every write, and can cost a busy leader its
+/// place.
 const SYNC_P99_MAX: Duration = Duration::from_millis(10);
 
 pub(super) fn check(config: &Config) -> CheckResult {

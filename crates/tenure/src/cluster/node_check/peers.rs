@@ -1,7 +1,9 @@
-//! Tries every listener of the nodes at the endpoints, and compares their clocks, ids, versions and passwords.
+//! Tries every listener of the nodes at the endpoints, and compares their clocks, ids, versions and
+//! passwords.
 //!
-//! It is meant for each machine before `tenure init`: the nodes run and answer, but belong to no cluster yet. It works on a
-//! running cluster too, and changes nothing. The gRPC listener of a node names the addresses of the others.
+//! It is meant for each machine before `tenure init`: the nodes run and answer, but belong to no cluster yet.
+//! It works on a running cluster too, and changes nothing. The gRPC listener of a node names the addresses of
+//! the others.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -204,8 +206,8 @@ async fn find_tls_error(security: &Security, node: u64, address: &str) -> Option
     try_peers(&security.with_secured_peers()?, node, address).await.err()
 }
 
-/// Sends PING. Fails with [`io::ErrorKind::PermissionDenied`] if the node asks for a password and this one does not, or the reverse:
-/// clients use one password for all nodes.
+/// Sends PING. Fails with [`io::ErrorKind::PermissionDenied`] if the node asks for a password and this one
+/// does not, or the reverse: clients use one password for all nodes.
 async fn try_redis(
     security: &Security,
     listener: Listener,
@@ -235,7 +237,8 @@ async fn try_redis(
     }
 }
 
-/// Reads the clock of a node, and a second time if it differs: a stall of either process looks like a clock that is behind.
+/// Reads the clock of a node, and a second time if it differs: a stall of either process looks like a clock
+/// that is behind.
 async fn measure_clock(security: &Security, address: &str) -> io::Result<i64> {
     match read_clock(security, address).await? {
         ahead_ms if ahead_ms.unsigned_abs() > CLOCK_DIFFERENCE_MAX_MS => read_clock(security, address).await,

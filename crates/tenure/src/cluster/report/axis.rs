@@ -1,4 +1,5 @@
-//! The axes of the plots: round ticks with their units. A position is a percentage of the axis, from the left or from below.
+//! The axes of the plots: round ticks with their units. A position is a percentage of the axis, from the left
+//! or from below.
 
 use cli_common::output::rfc3339;
 
@@ -16,7 +17,8 @@ const UNITS: [(u64, &str, &[u64]); 5] = [
     (DAY, "d", &[1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 5000]),
 ];
 
-/// Ticks of a logarithmic axis. They include the objective for failovers, and are at least a factor of 5 apart.
+/// Ticks of a logarithmic axis. They include the objective for failovers, and are at least a factor of 5
+/// apart.
 const LOGARITHMIC_TICKS_MS: [u64; 11] =
     [1, 10, 100, SECOND, 5 * SECOND, 30 * SECOND, 5 * MINUTE, HOUR, 12 * HOUR, 7 * DAY, 100 * DAY];
 
@@ -54,7 +56,8 @@ impl Axis {
         Self { low_ms, high_ms, is_logarithmic: false, ticks: ticks.collect() }
     }
 
-    /// Returns a logarithmic axis of durations, so that a failover of 20 ms and an outage of an hour can both be read.
+    /// Returns a logarithmic axis of durations, so that a failover of 20 ms and an outage of an hour can both
+    /// be read.
     pub(super) fn logarithmic(least_ms: u64, greatest_ms: u64) -> Self {
         let all = LOGARITHMIC_TICKS_MS;
 

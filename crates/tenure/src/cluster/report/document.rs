@@ -1,7 +1,7 @@
 //! A report for people as headings, paragraphs, tables and plots, written as Markdown or as HTML.
 //!
-//! Paragraphs and cells are plain text, and are escaped here: no text of a user can become markup. The HTML has no script, and
-//! loads nothing.
+//! Paragraphs and cells are plain text, and are escaped here: no text of a user can become markup. The HTML
+//! has no script, and loads nothing.
 
 const STYLE: &str = include_str!("report.css");
 
@@ -60,7 +60,8 @@ impl Document {
         self.judged_table(head, 0, rows.into_iter().map(|cells| (None, cells)));
     }
 
-    /// Adds a table whose rows have met an objective, missed it, or are not judged. HTML marks that in one column.
+    /// Adds a table whose rows have met an objective, missed it, or are not judged. HTML marks that in one
+    /// column.
     pub(super) fn judged_table<const N: usize>(
         &mut self,
         head: [&'static str; N],

@@ -1,6 +1,8 @@
-//! `tenure report incident`: the draft of a post-mortem. It has the facts of a period, and questions where people must judge.
+//! `tenure report incident`: the draft of a post-mortem. It has the facts of a period, and questions where
+//! people must judge.
 //!
-//! It is blameless: the timeline names roles and no persons. Each audit record has its serial, for `tenure audit export`.
+//! It is blameless: the timeline names roles and no persons. Each audit record has its serial, for
+//! `tenure audit export`.
 
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::rfc3339;
@@ -17,7 +19,8 @@ use super::{plot, sections};
 /// Time before and after an outage that its draft covers.
 const MARGIN_MS: i64 = 15 * 60_000;
 
-/// Maximum number of audit records in a timeline. The earliest are kept, because they are nearest to the cause.
+/// Maximum number of audit records in a timeline. The earliest are kept, because they are nearest to the
+/// cause.
 pub(super) const TIMELINE_AUDITS_MAX: usize = 500;
 
 /// Maximum length of an audit record in a timeline, in characters. A change of the desk has thousands.
@@ -55,8 +58,8 @@ pub(super) struct Event {
     serial: Option<u64>,
 }
 
-/// Returns the period around the latest outage, restore or stop of trading before `until_ms`. A planned one counts only if there is
-/// no other.
+/// Returns the period around the latest outage, restore or stop of trading before `until_ms`. A planned one
+/// counts only if there is no other.
 pub(super) async fn latest_period(
     client: &Client,
     until_ms: Option<i64>,
@@ -181,7 +184,8 @@ fn summary(impact: &Reliability) -> String {
     sentences.join(" ")
 }
 
-/// Returns whether a stop has a cause of its own, and is not an outage of leases that the draft names already.
+/// Returns whether a stop has a cause of its own, and is not an outage of leases that the draft names
+/// already.
 fn is_own_cause(cause: &str) -> bool {
     StopCause::from_name(cause).is_some()
 }

@@ -1,10 +1,11 @@
 //! `tenure report`: reliability reports and drafts of post-mortems, from the history of the cluster alone.
 //!
-//! It only reads, and works without a quorum. If the audit history cannot be read, the report lacks what comes from there, and
-//! says so. The exit code does not depend on the objectives.
+//! It only reads, and works without a quorum. If the audit history cannot be read, the report lacks what
+//! comes from there, and says so. The exit code does not depend on the objectives.
 //!
-//! In reading order: `records` (read from the nodes), `trading` (recovery of accounts, breaker openings), `objectives`, the reports
-//! `reliability` and `incident`, and their output: `sections`, `document`, `plot`, `axis`.
+//! In reading order: `records` (read from the nodes), `trading` (recovery of accounts, breaker openings),
+//! `objectives`, the reports `reliability` and `incident`, and their output: `sections`, `document`, `plot`,
+//! `axis`.
 
 mod axis;
 mod document;
@@ -32,7 +33,8 @@ use crate::trading::order::args::instant;
 
 #[derive(Subcommand, Debug)]
 pub enum ReportCommand {
-    /// Show the objectives, the availability of leases and trading, and each outage, stop, breaker opening, finding and drill.
+    /// Show the objectives, the availability of leases and trading, and each outage, stop, breaker opening,
+    /// finding and drill.
     Reliability {
         /// Start of the period: an age such as 7d, or a time such as 2026-12-01T08:00:00+02:00.
         #[arg(long, value_parser = instant, value_name = "TIME", default_value = "30d")]
@@ -40,9 +42,11 @@ pub enum ReportCommand {
         #[command(flatten)]
         options: Options,
     },
-    /// Draft a blameless post-mortem with impact and timeline. Exit code 3 if there is neither a period nor an outage.
+    /// Draft a blameless post-mortem with impact and timeline. Exit code 3 if there is neither a period nor
+    /// an outage.
     Incident {
-        /// Start of the period: an age such as 2h, or a time. Default: 15 minutes around the latest outage or stop.
+        /// Start of the period: an age such as 2h, or a time. Default: 15 minutes around the latest outage or
+        /// stop.
         #[arg(long, value_parser = instant, value_name = "TIME")]
         since: Option<i64>,
         #[command(flatten)]

@@ -87,8 +87,8 @@ fn leases(leases: &v1::AvailabilityResponse) -> Verdict {
     (Some(availability >= leases.objective), format!("{} of {recorded} with records", percent(availability)))
 }
 
-/// Below feature level 6 the history shows closures by outages and failovers, but not those by faults of an account. So it can only
-/// disprove the objective.
+/// Below feature level 6 the history shows closures by outages and failovers, but not those by faults of an
+/// account. So it can only disprove the objective.
 fn closures_by_outages(records: &Records, outages: &[Outage]) -> Verdict {
     let v1::AvailabilityResponse { to_unix_ms, up_ms, downtime_ms, .. } = records.leases;
     // For each account: the time that it was closed, and the end of its last closure. Closures can overlap.
@@ -169,7 +169,8 @@ fn take_over_time(period: &v1::AvailabilityResponse) -> Verdict {
     (if late > 0 { Some(false) } else { is_complete.then_some(true) }, measured)
 }
 
-/// A drill can also fail for its data loss or for a damaged backup. Then no restore within the objective is proven either.
+/// A drill can also fail for its data loss or for a damaged backup. Then no restore within the objective is
+/// proven either.
 fn restore_time(records: &Records) -> Verdict {
     let Some(drill) = records.audits_of("drill restore").last() else {
         return (None, "no restore drill is known in the period".into());

@@ -1,7 +1,7 @@
 //! The plots of the HTML reports. They contain numbers and times, and no text of a user.
 //!
-//! The shapes are an SVG of 100 by 100 that stretches to the page. The labels are HTML around it, so that they keep their size on a
-//! phone. A meaning never rests on colour alone.
+//! The shapes are an SVG of 100 by 100 that stretches to the page. The labels are HTML around it, so that
+//! they keep their size on a phone. A meaning never rests on colour alone.
 
 use cli_common::output::rfc3339;
 use wire::v1;
@@ -37,7 +37,8 @@ pub(super) fn states(leases: &v1::AvailabilityResponse) -> Option<Plot> {
                 format!("{state} for {} from {}", duration(period.duration_ms), rfc3339(period.at_unix_ms));
             shapes += &path(state, &format!("M{left:.3} 0H{right:.3}V55H{left:.3}Z"), &title);
 
-            // The band is to scale, so a tick below it shows an outage of milliseconds. Wider marks would paint a month red.
+            // The band is to scale, so a tick below it shows an outage of milliseconds. Wider marks would
+            // paint a month red.
             if state == "down" {
                 shapes += &path("tick", &format!("M{left:.2} 65V100"), &title);
             }

@@ -1,6 +1,8 @@
-//! Reads what a report needs from the nodes: outages, changes of leader, the audit history, and the present state of trading.
+//! Reads what a report needs from the nodes: outages, changes of leader, the audit history, and the present
+//! state of trading.
 //!
-//! Without the outages there is no report. Any other part that cannot be read is left out, and named in [`Records::gaps`].
+//! Without the outages there is no report. Any other part that cannot be read is left out, and named in
+//! [`Records::gaps`].
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,7 +27,8 @@ pub(super) struct Records {
     pub(super) leases: v1::AvailabilityResponse,
     /// All changes of leader that the cluster keeps, also outside the period.
     pub(super) tenures: Vec<v1::Tenure>,
-    /// Audit records of the period and after it, and the last earlier reconciliations. `None` if they cannot be read.
+    /// Audit records of the period and after it, and the last earlier reconciliations. `None` if they cannot
+    /// be read.
     pub(super) audits: Option<Vec<v1::AuditRecord>>,
     /// The gateway accounts and the open findings, as they are now.
     pub(super) accounts: Vec<v1::GatewayAccount>,
@@ -113,7 +116,8 @@ pub(super) async fn read(
     Ok(records)
 }
 
-/// Asks all endpoints. Returns the first answer with a quorum, or else that of the longest log, with the address of its node.
+/// Asks all endpoints. Returns the first answer with a quorum, or else that of the longest log, with the
+/// address of its node.
 pub(super) async fn availability(
     client: &Client,
     from_ms: i64,
@@ -148,8 +152,9 @@ pub(super) async fn availability(
     best.ok_or_else(|| failure.unwrap_or_else(|| Failure::usage("no endpoints: set --endpoints".into())))
 }
 
-/// Reads the audit history back to the start of the period. If the leader has changed since, it also finds the accounts that
-/// were open before: an account that was added later must not look like one that recovered late.
+/// Reads the audit history back to the start of the period. If the leader has changed since, it also finds
+/// the accounts that were open before: an account that was added later must not look like one that recovered
+/// late.
 async fn audits(
     client: &Client,
     records: &Records,

@@ -186,7 +186,8 @@ impl Reliability {
 }
 
 impl Outage {
-    /// Returns the time until trading went on. An account that is still closed has taken at least until the end of the period.
+    /// Returns the time until trading went on. An account that is still closed has taken at least until the
+    /// end of the period.
     pub(super) fn least_recovery_ms(&self, to_ms: i64) -> u64 {
         self.recovered_ms.unwrap_or(to_ms.abs_diff(self.at_ms))
     }

@@ -1,4 +1,5 @@
-//! Trading in the audit history: when each account took orders again after an outage, and when circuit breakers were open.
+//! Trading in the audit history: when each account took orders again after an outage, and when circuit
+//! breakers were open.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,8 +18,8 @@ pub(super) const RECONCILED: &str = "account reconciled";
 #[derive(Serialize)]
 pub(super) struct Recovery {
     pub(super) account: String,
-    /// Time from the start of the outage until the account took orders again in each symbol that it uses; `None` if it still
-    /// does not.
+    /// Time from the start of the outage until the account took orders again in each symbol that it uses;
+    /// `None` if it still does not.
     pub(super) recovered_ms: Option<u64>,
 }
 
@@ -34,7 +35,8 @@ pub(super) fn recoveries(records: &Records, outage: &v1::Outage) -> Vec<Recovery
     let mut accounts: BTreeSet<&str> =
         reconciled().filter(is_earlier).map(|record| record.subject.as_str()).collect();
     if !has_new_leader {
-        // Accounts stay open while their leader stays. Their reconciliation may be older than the records that were read.
+        // Accounts stay open while their leader stays. Their reconciliation may be older than the records
+        // that were read.
         let is_older = |account: &&str| !reconciled().any(|record| record.subject == *account);
         let open_now = records.accounts.iter().filter(|gateway| gateway.reconciled);
         accounts.extend(open_now.map(|gateway| gateway.account.as_str()).filter(is_older));
@@ -65,7 +67,8 @@ pub(super) fn recoveries(records: &Records, outage: &v1::Outage) -> Vec<Recovery
     recoveries
 }
 
-/// Extends the time in which an account recovered by that in which a symbol still waited for the same failover.
+/// Extends the time in which an account recovered by that in which a symbol still waited for the same
+/// failover.
 fn until_last_symbol(records: &Records, account: &str, from_ms: i64, mut recovered_ms: u64) -> Option<u64> {
     let stops = records
         .leases
@@ -107,7 +110,8 @@ pub(super) struct BreakerOpening {
 pub(super) fn breaker_openings(records: &Records) -> Vec<BreakerOpening> {
     // Each opening with its first record, its first state and the time of its end.
     let mut openings: Vec<(&v1::AuditRecord, &str, Option<i64>)> = Vec::new();
-    // The openings that last, by venue and by whether an operator forced them. Only a reset ends a forced one.
+    // The openings that last, by venue and by whether an operator forced them. Only a reset ends a forced
+    // one.
     let mut lasting: BTreeMap<(&str, bool), usize> = BTreeMap::new();
     for record in records.audits.iter().flatten() {
         let Some(state) = record.action.strip_prefix("breaker ") else { continue };

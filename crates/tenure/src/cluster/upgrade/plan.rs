@@ -1,7 +1,8 @@
-//! `tenure upgrade plan`: the steps from the versions that the nodes run now to the new one, and the next of them with its reason.
+//! `tenure upgrade plan`: the steps from the versions that the nodes run now to the new one, and the next of
+//! them with its reason.
 //!
-//! The order is that of `docs/upgrading.md`: one node at a time, the leader last, so that leadership moves once. Nothing is
-//! changed here.
+//! The order is that of `docs/upgrading.md`: one node at a time, the leader last, so that leadership moves
+//! once. Nothing is changed here.
 
 use cli_common::hint::for_target;
 use cli_common::output::Table;
@@ -19,7 +20,8 @@ pub struct Plan {
     pub why: String,
     /// How to go back. Null if there is no way back.
     pub undo: Option<String>,
-    /// The changes that `tenure upgrade finish` brings for this desk. Empty until a node runs the new version.
+    /// The changes that `tenure upgrade finish` brings for this desk. Empty until a node runs the new
+    /// version.
     pub effects: Vec<String>,
 }
 

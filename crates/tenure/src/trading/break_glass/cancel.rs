@@ -1,8 +1,10 @@
-//! `tenure venue cancel-all --break-glass`: cancels the cluster's orders at the exchanges in one node's config file, without a cluster.
+//! `tenure venue cancel-all --break-glass`: cancels the cluster's orders at the exchanges in one node's
+//! config file, without a cluster.
 //!
-//! It knows them by the cluster's tag in their client order ids, so orders that were placed by hand, or by another cluster, stay.
-//! So do the stops that protect a futures position, unless the operator asks for them too, and with `--keep-stops` all stops on Spot.
-//! It writes nothing: the cluster finds the cancels when it reconciles. It sends no more once an exchange demands a pause.
+//! It knows them by the cluster's tag in their client order ids, so orders that were placed by hand, or by
+//! another cluster, stay. So do the stops that protect a futures position, unless the operator asks for them
+//! too, and with `--keep-stops` all stops on Spot. It writes nothing: the cluster finds the cancels when it
+//! reconciles. It sends no more once an exchange demands a pause.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -31,16 +33,18 @@ const ROUNDS: usize = 3;
 
 #[derive(clap::Args, Debug)]
 pub struct CancelAll {
-    /// Confirms that the cluster is bypassed. While it has a quorum, use `tenure kill-switch engage --cancel --keep-stops`.
+    /// Confirms that the cluster is bypassed. While it has a quorum, use
+    /// `tenure kill-switch engage --cancel --keep-stops`.
     #[arg(long, required = true)]
     break_glass: bool,
     #[command(flatten)]
     file: NodeFile,
-    /// Tag of the cluster: the four characters after the q of its client order ids. Default: from the node's data directory, or else
-    /// the only one among the open orders.
+    /// Tag of the cluster: the four characters after the q of its client order ids. Default: from the node's
+    /// data directory, or else the only one among the open orders.
     #[arg(long, value_parser = |text: &str| Tag::parse(text).ok_or("must be four characters, a to z and 0 to 9"))]
     tag: Option<Tag>,
-    /// Leave all stops on Spot accounts, with the other legs of their lists. Without it, Spot positions lose their stops.
+    /// Leave all stops on Spot accounts, with the other legs of their lists. Without it, Spot positions lose
+    /// their stops.
     #[arg(long, conflicts_with = "all_stops")]
     keep_stops: bool,
     /// Also cancel the stops that protect a futures position.
@@ -172,10 +176,11 @@ async fn orders_by_tag(exchange: &dyn Exchange) -> Result<BTreeMap<Option<Tag>, 
     Ok(by_tag)
 }
 
-/// Removes the stops that may protect a position, with the other legs of their lists. Returns the number of these stops.
+/// Removes the stops that may protect a position, with the other legs of their lists. Returns the number of
+/// these stops.
 async fn spare_protective_stops(exchange: &dyn Exchange, orders: &mut Vec<Open>) -> usize {
-    // On Spot only the cluster knows the positions, and a failed read must not hold up the other cancels. Every stop may be a
-    // protective one then.
+    // On Spot only the cluster knows the positions, and a failed read must not hold up the other cancels.
+    // Every stop may be a protective one then.
     let positions = if exchange.market() != Market::Spot && orders.iter().any(Open::is_stop) {
         exchange.holdings().await.ok().map(|holdings| holdings.positions)
     } else {
@@ -219,7 +224,8 @@ fn table(results: &[Canceled]) -> Table {
     table
 }
 
-/// Fails if orders of the cluster may be left. A restored cluster keeps its old tag, which its data directory does not show.
+/// Fails if orders of the cluster may be left. A restored cluster keeps its old tag, which its data directory
+/// does not show.
 fn verdict(results: &[Canceled]) -> Result<(), Failure> {
     if results.iter().any(|result| result.error.is_some() || result.open > 0) {
         let message = "orders of the cluster may still be open at the exchange";

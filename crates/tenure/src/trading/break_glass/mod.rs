@@ -1,4 +1,5 @@
-//! Commands with `--break-glass`: they talk to the exchanges in one node's config file, without a cluster, and write nothing to the log.
+//! Commands with `--break-glass`: they talk to the exchanges in one node's config file, without a cluster,
+//! and write nothing to the log.
 //!
 //! [`show`] lists what the accounts hold, and [`cancel`] cancels the cluster's orders.
 

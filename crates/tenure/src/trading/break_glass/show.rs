@@ -1,4 +1,5 @@
-//! `tenure venue show --break-glass`: the balances, futures positions and open orders of accounts, as their exchanges show them.
+//! `tenure venue show --break-glass`: the balances, futures positions and open orders of accounts, as their
+//! exchanges show them.
 //!
 //! It only reads. A list that could not be read must never look like an empty one.
 
@@ -15,7 +16,8 @@ use super::{NodeFile, Open, name_of, open_orders};
 
 #[derive(clap::Args, Debug)]
 pub struct Show {
-    /// Confirms that the cluster is bypassed. While it has a quorum, use `tenure position list` and `tenure order list`.
+    /// Confirms that the cluster is bypassed. While it has a quorum, use `tenure position list` and
+    /// `tenure order list`.
     #[arg(long, required = true)]
     break_glass: bool,
     #[command(flatten)]

@@ -1,6 +1,7 @@
 //! `tenure order amend`: changes the size of a limit order on futures.
 //!
-//! The order is printed whatever the outcome. The command succeeds only if the exchange has applied the amendment.
+//! The order is printed whatever the outcome. The command succeeds only if the exchange has applied the
+//! amendment.
 
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};

@@ -26,8 +26,8 @@ pub enum Order {
     },
     /// Record and authorise an order of a direct account. Prints the request for you to sign and send.
     Authorize(NewOrder),
-    /// Submit an OCO list of a gateway account: a stop and a target, of which one cancels the other. The options without
-    /// --target- describe the stop.
+    /// Submit an OCO list of a gateway account: a stop and a target, of which one cancels the other. The
+    /// options without --target- describe the stop.
     SubmitOco {
         #[command(flatten)]
         list: Box<NewOco>,
@@ -38,8 +38,8 @@ pub enum Order {
     AuthorizeOco(Box<NewOco>),
     /// Report what the venue answered to an order of a direct account.
     Report(Report),
-    /// Authorise the cancel of one order, or of all orders of a strategy. With a direct account you send the cancel yourself. A
-    /// held order is withdrawn. The cancel of a leg cancels its OCO list.
+    /// Authorise the cancel of one order, or of all orders of a strategy. With a direct account you send the
+    /// cancel yourself. A held order is withdrawn. The cancel of a leg cancels its OCO list.
     Cancel {
         /// Order id, or its client order id at the venue.
         #[arg(required_unless_present = "all")]
@@ -76,15 +76,16 @@ pub enum Order {
         #[arg(long)]
         reason: String,
     },
-    /// Cancel an order and submit its replacement. Both are authorised or neither, but the exchange can reject the new order after the cancel.
+    /// Cancel an order and submit its replacement. Both are authorised or neither, but the exchange can
+    /// reject the new order after the cancel.
     Replace {
         #[command(flatten)]
         new: Replace,
         #[command(flatten)]
         waiting: Waiting,
     },
-    /// Change the quantity or the price of a limit order on futures, and wait for the exchange. Exit code 8 if it refuses, 7 if the
-    /// outcome is unknown.
+    /// Change the quantity or the price of a limit order on futures, and wait for the exchange. Exit code 8
+    /// if it refuses, 7 if the outcome is unknown.
     Amend(Amend),
     /// Show one order.
     Get {
@@ -185,7 +186,8 @@ pub struct NewOrder {
     /// Price that triggers a stop loss or a take profit.
     #[arg(long, allow_hyphen_values = true)]
     pub stop_price: Option<String>,
-    /// Let a stop loss or a take profit trail the best price by so many basis points, from --stop-price on or at once.
+    /// Let a stop loss or a take profit trail the best price by so many basis points, from --stop-price on or
+    /// at once.
     #[arg(long)]
     pub trailing_delta_bps: Option<u32>,
     /// Reaction of the venue if the order would trade with another one of yours. Default: the symbol's.
@@ -313,7 +315,8 @@ pub struct Report {
     /// Total quantity filled so far.
     #[arg(long, allow_hyphen_values = true)]
     pub filled: Option<String>,
-    /// One fill: TRADE_ID,QUANTITY,PRICE, then optionally ,COMMISSION,ASSET and on futures ,REALIZED_PROFIT. Repeatable.
+    /// One fill: TRADE_ID,QUANTITY,PRICE, then optionally ,COMMISSION,ASSET and on futures ,REALIZED_PROFIT.
+    /// Repeatable.
     #[arg(long)]
     pub fill: Vec<Fill>,
     /// Final status. All but rejected need --filled.

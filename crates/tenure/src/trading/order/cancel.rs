@@ -1,7 +1,7 @@
 //! `tenure order cancel`: one order, or every order of a strategy.
 //!
-//! With `--all`, an order that was closed meanwhile is skipped. Any other refusal fails the command, after it has printed the
-//! canceled orders.
+//! With `--all`, an order that was closed meanwhile is skipped. Any other refusal fails the command, after it
+//! has printed the canceled orders.
 
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};

@@ -1,4 +1,5 @@
-//! The columns of an order, for `export` and for the detail view. They are the fields of its JSON, so a new field has a column.
+//! The columns of an order, for `export` and for the detail view. They are the fields of its JSON, so a new
+//! field has a column.
 //!
 //! Columns are an interface for scripts: never moved or renamed, and new ones are added at the end.
 
@@ -38,7 +39,8 @@ fn amendment(amendment: &Amendment) -> String {
     )
 }
 
-/// Formats a value. An unknown one is empty, flags are separated by spaces, and fees read `0.000001 BTC; 0.06 USDT`.
+/// Formats a value. An unknown one is empty, flags are separated by spaces, and fees read
+/// `0.000001 BTC; 0.06 USDT`.
 fn cell(value: &Value) -> String {
     match value {
         Value::Null => String::new(),

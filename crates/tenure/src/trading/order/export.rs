@@ -1,7 +1,8 @@
 //! `tenure order export`: writes orders or their fills as JSON lines or CSV (RFC 4180).
 //!
-//! Columns are never moved or renamed; new ones are added at the end. Decimals keep all their digits. Unknown values are empty in
-//! CSV and null in JSON. In CSV an apostrophe precedes text that would be a formula. Only one page is in memory at a time.
+//! Columns are never moved or renamed; new ones are added at the end. Decimals keep all their digits. Unknown
+//! values are empty in CSV and null in JSON. In CSV an apostrophe precedes text that would be a formula. Only
+//! one page is in memory at a time.
 //!
 //! If a page cannot be fetched, the command fails, and the output ends after the page before.
 

@@ -1,8 +1,8 @@
-//! `tenure order …`: submits, authorises, replaces and reports orders. `oco`, `amend`, `cancel`, `read`, `tail` and `export` have
-//! the other commands.
+//! `tenure order …`: submits, authorises, replaces and reports orders. `oco`, `amend`, `cancel`, `read`,
+//! `tail` and `export` have the other commands.
 //!
-//! The nodes make all decisions. An order that is held or was denied is printed, but the command fails, so that a script does
-//! not take it for an authorisation to send.
+//! The nodes make all decisions. An order that is held or was denied is printed, but the command fails, so
+//! that a script does not take it for an authorisation to send.
 
 use std::io;
 
@@ -328,7 +328,8 @@ async fn report(client: &Client, arguments: Report, format: Format) -> Result<()
     }
 }
 
-/// Returns the failure for a report that was not recorded. Without a reason, the order moved to the history before it arrived.
+/// Returns the failure for a report that was not recorded. Without a reason, the order moved to the history
+/// before it arrived.
 fn refused_report(denials: &[v1::Denial]) -> Failure {
     let named = |denial: &v1::Denial| Reason::ALL.into_iter().find(|reason| reason.name() == denial.reason);
     let reason = denials.iter().find_map(named).unwrap_or(Reason::UnknownOrder);

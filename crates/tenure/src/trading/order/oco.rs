@@ -1,5 +1,5 @@
-//! `tenure order submit-oco` and `authorize-oco`. As with one order, a list that is held or was denied is printed, and the command
-//! fails.
+//! `tenure order submit-oco` and `authorize-oco`. As with one order, a list that is held or was denied is
+//! printed, and the command fails.
 
 use anyhow::Result;
 use api::Reason;

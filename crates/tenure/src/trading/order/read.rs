@@ -1,7 +1,7 @@
 //! `tenure order get` and `list`: reads orders, page by page.
 //!
-//! If the connection to a node fails, the next one is asked. A refusal of the request ends the command; with `jsonl` the earlier
-//! pages are printed by then.
+//! If the connection to a node fails, the next one is asked. A refusal of the request ends the command; with
+//! `jsonl` the earlier pages are printed by then.
 
 use anyhow::Result;
 use cli_common::failure::Failure;

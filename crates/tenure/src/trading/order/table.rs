@@ -101,7 +101,8 @@ pub(super) fn oco(list: &SubmittedOco) -> Table {
     table
 }
 
-/// Adds all columns that have a value, with the state of the order first. The time and the window to sign are one row at the end.
+/// Adds all columns that have a value, with the state of the order first. The time and the window to sign are
+/// one row at the end.
 fn describe(order: &View, table: &mut Table) {
     const FIRST: [&str; 4] = ["order_id", "status", "flags", "reason"];
     let is_shown = |(name, value): &(&str, String)| match *name {

@@ -1,10 +1,11 @@
-//! `tenure order tail`: prints each order after each change. Also waits until new orders are acknowledged or closed.
+//! `tenure order tail`: prints each order after each change. Also waits until new orders are acknowledged or
+//! closed.
 //!
-//! The watch of `tenure-client` survives failures of nodes, and returns no change twice. An order that changes twice quickly is shown
-//! only in its newest state.
+//! The watch of `tenure-client` survives failures of nodes, and returns no change twice. An order that
+//! changes twice quickly is shown only in its newest state.
 //!
-//! If no node accepts the first watch, the command fails. Later it reports that once on standard error, and tries again every 0.5
-//! s. A refused request ends it.
+//! If no node accepts the first watch, the command fails. Later it reports that once on standard error, and
+//! tries again every 0.5 s. A refused request ends it.
 
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
@@ -31,7 +32,8 @@ pub(super) async fn run(client: &Client, request: v1::WatchOrdersRequest, format
     }
 }
 
-/// Updates the orders until they have the state that `--wait` names. Fails if one was not placed, or after the timeout.
+/// Updates the orders until they have the state that `--wait` names. Fails if one was not placed, or after
+/// the timeout.
 pub(super) async fn wait<const N: usize>(
     client: &Client,
     mut orders: [&mut View; N],
@@ -70,7 +72,8 @@ fn ensure_reached(order: &View, waiting: &Waiting) -> Result<()> {
     Err(Failure::new(Exit::Unknown, "OUTCOME_UNKNOWN", message, &next).into())
 }
 
-/// Returns the failure of a wait that has broken off. Its cause may say "not executed", after which a script would submit the order again.
+/// Returns the failure of a wait that has broken off. Its cause may say "not executed", after which a script
+/// would submit the order again.
 fn not_followed(order_id: u64, cause: &Failure) -> Failure {
     let message = format!("order {order_id} is committed, but cannot be followed: {}", cause.message);
     Failure::new(Exit::Unknown, "OUTCOME_UNKNOWN", message, &format!("tenure order get {order_id}"))
@@ -105,8 +108,8 @@ async fn watch(client: &Client, request: v1::WatchOrdersRequest) -> Result<Order
     Ok(changes)
 }
 
-/// Returns what has not happened yet, or `None` if the wait has ended. Nothing waits for a held order: only another submission can
-/// authorise it.
+/// Returns what has not happened yet, or `None` if the wait has ended. Nothing waits for a held order: only
+/// another submission can authorise it.
 fn lacking(order: &View, wait: Wait) -> Option<&'static str> {
     // A cancel can be pending for an order that the venue has not acknowledged.
     let is_unacknowledged = matches!(order.status, Some("SUBMITTING" | "SUBMIT_UNKNOWN" | "PENDING_CANCEL"));

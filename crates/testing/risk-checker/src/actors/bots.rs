@@ -1,6 +1,9 @@
-//! Bots, and the trader at the exchange: they enter, exit, protect and cancel, crash, and report what never happened.
+//! Bots, and the trader at the exchange: they enter, exit, protect and cancel, crash, and report what never
+//! happened.
 //!
-//! A *place* is the key of a position: account, symbol and strategy. An *exit* is an order that only reduces its position, and the *room* for exits is the part of the position that open orders do not close already. The percentages are weights of random choices.
+//! A *place* is the key of a position: account, symbol and strategy. An *exit* is an order that only reduces
+//! its position, and the *room* for exits is the part of the position that open orders do not close already.
+//! The percentages are weights of random choices.
 
 use super::Actors;
 use crate::model::Model;
@@ -15,7 +18,8 @@ pub(crate) const HEALTHY_TTL_MS: i64 = 10_000 * DAY_MS;
 const OPEN_ORDERS_MAX: usize = 10;
 
 impl Actors {
-    /// Lets a bot cancel an order, or send an entry, an exit or a replacement. Returns `None` if it has nothing to act on.
+    /// Lets a bot cancel an order, or send an entry, an exit or a replacement. Returns `None` if it has
+    /// nothing to act on.
     pub(super) fn trade(&mut self, model: &Model) -> Option<Event> {
         let place = self.choose_place(model);
         let is_crowded = model.orders.open().count() >= OPEN_ORDERS_MAX;
@@ -72,7 +76,8 @@ impl Actors {
         Some(Event::Submit(request))
     }
 
-    /// Picks a lease, and acquires it if it is free. In a run with crashes a held lease may be released, and a new grant may be so short that it expires.
+    /// Picks a lease, and acquires it if it is free. In a run with crashes a held lease may be released, and
+    /// a new grant may be so short that it expires.
     pub(super) fn acquire_or_release_lease(&mut self, model: &Model) -> Option<Event> {
         let lease = self.rng.pick(&Lease::ALL);
         let has_crashes = self.profile.has_crashes;
@@ -105,7 +110,8 @@ impl Actors {
             fee_asset: FeeAsset::Quote,
         });
 
-        // The cluster believes a trusted bot that reports its order as closed, so that mistake would not be the cluster's.
+        // The cluster believes a trusted bot that reports its order as closed, so that mistake would not be
+        // the cluster's.
         let can_close = order.place.account != Account::Trusted && self.rng.percent(50);
         let fact =
             if can_close { self.rng.pick(&[Fact::Canceled { filled: 0 }, Fact::Rejected]) } else { overfill };
@@ -117,7 +123,8 @@ impl Actors {
         }))
     }
 
-    /// Lets a person withdraw or deposit coins, or place a market order, directly at the exchange on the gateway account.
+    /// Lets a person withdraw or deposit coins, or place a market order, directly at the exchange on the
+    /// gateway account.
     pub(super) fn trade_by_hand(&mut self, model: &Model) -> Option<Event> {
         let place = Place { account: Account::Main, ..self.choose_place(model).by_hand() };
         let quantity = self.quantity();
@@ -129,7 +136,8 @@ impl Actors {
         })
     }
 
-    /// Returns the position for the next action: mostly the favourite one, so that the orders of a run affect each other.
+    /// Returns the position for the next action: mostly the favourite one, so that the orders of a run affect
+    /// each other.
     pub(super) fn choose_place(&mut self, model: &Model) -> Place {
         let mut place = self.profile.favourite;
         if self.rng.percent(30) {
@@ -177,7 +185,8 @@ impl Actors {
         Some(Request { pricing, reduce_only, ..Request::market(self.new_label(), place, side, quantity) })
     }
 
-    /// Returns a request that replaces an open order, mostly a stop or a leg of a list; `None` if there is no such order.
+    /// Returns a request that replaces an open order, mostly a stop or a leg of a list; `None` if there is no
+    /// such order.
     fn replacement(&mut self, model: &Model) -> Option<Request> {
         let prefers_stops = self.rng.percent(70);
         let old = self.rng.among(

@@ -1,8 +1,11 @@
 //! Exchange and market: places, fills and cancels orders, and queues the reports about them.
 //!
-//! The exchange itself makes no mistakes. Its reports come late, twice and out of order, and bots garble theirs.
+//! The exchange itself makes no mistakes. Its reports come late, twice and out of order, and bots garble
+//! theirs.
 //!
-//! `Account::Main` is the gateway account, whose orders the leader sends after a last check, the *gate*. A *conditional* replacement is placed only if the old order has no fills. A *list* is an OCO pair of a stop and a target.
+//! `Account::Main` is the gateway account, whose orders the leader sends after a last check, the *gate*. A
+//! *conditional* replacement is placed only if the old order has no fills. A *list* is an OCO pair of a stop
+//! and a target.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -131,7 +134,8 @@ impl Actors {
         }
     }
 
-    /// Rejects an order that is on its way, unless it is a replacement or a list. The report is the next event of the run.
+    /// Rejects an order that is on its way, unless it is a replacement or a list. The report is the next
+    /// event of the run.
     pub(super) fn reject_unsent(&mut self, label: Label) {
         let is_plain = |message: &Message| match message {
             Message::Order { request, .. } => request.replaces.is_none() && request.target.is_none(),
@@ -154,7 +158,8 @@ impl Actors {
         }));
     }
 
-    /// Fills a resting order. Stops are triggered less often than other orders are matched. Always returns `None`: the reports reach the log later.
+    /// Fills a resting order. Stops are triggered less often than other orders are matched. Always returns
+    /// `None`: the reports reach the log later.
     pub(super) fn match_order(&mut self) -> Option<Event> {
         let resting = self.rng.among(self.exchange.resting.values())?;
         if !resting.request.pricing.is_stop() || self.rng.percent(20) {
@@ -163,7 +168,8 @@ impl Actors {
         None
     }
 
-    /// Moves one price by a few percent, or in a wild market by a jump. Returns the event if the leader logs the new price.
+    /// Moves one price by a few percent, or in a wild market by a jump. Returns the event if the leader logs
+    /// the new price.
     pub(super) fn move_market(&mut self) -> Option<Event> {
         let symbol = self.rng.pick(&[
             self.profile.favourite.symbol,
@@ -208,7 +214,8 @@ impl Actors {
         Some(request)
     }
 
-    /// Fills the remainder of a resting order, or a third of it, near the market price, and queues the reports.
+    /// Fills the remainder of a resting order, or a third of it, near the market price, and queues the
+    /// reports.
     fn fill(&mut self, label: Label) {
         let Resting { request, filled } = self.exchange.resting[&label];
         let remaining = request.quantity - filled;
@@ -237,14 +244,16 @@ impl Actors {
         } else {
             self.exchange.resting.remove(&label);
 
-            // The fills alone show that an order is complete, unless it is by amount and so has no fixed quantity.
+            // The fills alone show that an order is complete, unless it is by amount and so has no fixed
+            // quantity.
             if matches!(request.pricing, Pricing::Amount(_)) || self.rng.percent(30) {
                 self.announce(label, request.place, Fact::Filled { filled: request.quantity });
             }
         }
     }
 
-    /// Queues the reports of a trade. The exchange's event has the rounded amount, and its answer to the order does not. The log gets one of the two, or both.
+    /// Queues the reports of a trade. The exchange's event has the rounded amount, and its answer to the
+    /// order does not. The log gets one of the two, or both.
     fn announce_trade(&mut self, request: &Request, trade: Trade) {
         // Buyers pay the fraction, and sellers lose it.
         let fraction = if request.side == Side::Buy { BALANCE_UNIT - 1 } else { 0 };
@@ -293,7 +302,8 @@ impl Actors {
         }
     }
 
-    /// Returns a fact as a bot reports it: without an amount, perhaps with a wrong price, or with its fee in the wrong asset.
+    /// Returns a fact as a bot reports it: without an amount, perhaps with a wrong price, or with its fee in
+    /// the wrong asset.
     fn garbled(&mut self, fact: Fact) -> Fact {
         let Fact::Trade(mut trade) = fact else { return fact };
         trade.amount = None;

@@ -1,4 +1,5 @@
-//! Leader: cancels for kill switches and lost leases, and opens the gateway account. Its sending is part of the exchange actor.
+//! Leader: cancels for kill switches and lost leases, and opens the gateway account. Its sending is part of
+//! the exchange actor.
 
 use super::Actors;
 use super::bots::open_orders;
@@ -9,7 +10,8 @@ use crate::step::{Canceler, Event};
 use crate::terms::{Account, ONE};
 
 impl Actors {
-    /// Returns the leader's next command: it reconciles the gateway account, records its opening balance, and then cancels one order that is due. Returns `None` if it has nothing to do.
+    /// Returns the leader's next command: it reconciles the gateway account, records its opening balance, and
+    /// then cancels one order that is due. Returns `None` if it has nothing to do.
     pub(super) fn lead(&mut self, model: &Model, cluster: &Cluster) -> Option<Event> {
         if model.desk.accounts.contains(&Account::Main) {
             if !model.switches.is_reconciled {

@@ -1,9 +1,11 @@
-//! Actors of a run: [`bots`], the [`operator`], the [`leader`] and the [`exchange`], with the market and the clock.
+//! Actors of a run: [`bots`], the [`operator`], the [`leader`] and the [`exchange`], with the market and the
+//! clock.
 //!
-//! They make up the steps from a seed, and judge nothing. They may look at the model and at the state machine, as people look at
-//! their screens.
+//! They make up the steps from a seed, and judge nothing. They may look at the model and at the state
+//! machine, as people look at their screens.
 //!
-//! The `Profile` of a seed decides which of them take part. The ranges and percentages in this folder are weights of random choices, and no rules of the product.
+//! The `Profile` of a seed decides which of them take part. The ranges and percentages in this folder are
+//! weights of random choices, and no rules of the product.
 
 pub(crate) mod bots;
 mod exchange;
@@ -116,7 +118,8 @@ impl Actors {
         }
     }
 
-    /// Jumps ahead by seconds or minutes, and in a run with a calendar also by days. Returns the leader's next entry.
+    /// Jumps ahead by seconds or minutes, and in a run with a calendar also by days. Returns the leader's
+    /// next entry.
     fn pass_time(&mut self) -> Option<Event> {
         self.now_ms += self.rng.pick(&[1_000, 3_000, 6_000, 11 * MINUTE_MS]);
         if !self.profile.has_calendar {

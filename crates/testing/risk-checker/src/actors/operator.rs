@@ -1,6 +1,7 @@
 //! Operator: writes the desk file, throws switches, and runs the commands that problems name.
 //!
-//! A *place* is the key of a position: account, symbol and strategy. A position or an order is *stranded* if the desk file no longer permits its place. The ranges and percentages are weights of random choices.
+//! A *place* is the key of a position: account, symbol and strategy. A position or an order is *stranded* if
+//! the desk file no longer permits its place. The ranges and percentages are weights of random choices.
 
 use domain::orders::reason::Mode;
 use domain::trading::BlockCause;
@@ -17,7 +18,8 @@ use crate::terms::{Account, Lease, ONE, Owner, Place, Scope, Strategy, Symbol, T
 const FLOODED_KEYS: usize = 12;
 
 impl Actors {
-    /// Puts the first steps of a run on the agenda. Each record is a step of its own, so that shrinking can remove it.
+    /// Puts the first steps of a run on the agenda. Each record is a step of its own, so that shrinking can
+    /// remove it.
     pub(super) fn open_desk(&mut self) {
         let mut edits = Vec::from(Symbol::TRADED.map(Edit::AddSymbol));
         edits.extend(self.rng.percent(65).then_some(Edit::AddSymbol(Symbol::Bnb)));
@@ -40,7 +42,8 @@ impl Actors {
         self.agenda.extend(self.profile.has_flood.then_some(Event::LimitKeys(FLOODED_KEYS)));
     }
 
-    /// Returns a random edit of the desk file: a removal, a rename, other settings, another start of the day, or new limits.
+    /// Returns a random edit of the desk file: a removal, a rename, other settings, another start of the day,
+    /// or new limits.
     pub(super) fn change_desk(&mut self, model: &Model) -> Option<Event> {
         let place = self.choose_place(model);
         let strategy = place.strategy?;
@@ -63,7 +66,8 @@ impl Actors {
         }))
     }
 
-    /// Returns a random intervention: a kill switch, a mode, the breaker, a closed symbol, a cancel or an adjustment.
+    /// Returns a random intervention: a kill switch, a mode, the breaker, a closed symbol, a cancel or an
+    /// adjustment.
     pub(super) fn switch(&mut self, model: &Model) -> Option<Event> {
         let place = self.choose_place(model);
         let owners = [Owner::Account(place.account), Owner::Strategy(place.strategy?)].map(Scope::Owner);
@@ -92,7 +96,8 @@ impl Actors {
         })
     }
 
-    /// Undoes a switch or a removal, or deals with a problem. Without that most runs would stop trading early.
+    /// Undoes a switch or a removal, or deals with a problem. Without that most runs would stop trading
+    /// early.
     pub(super) fn remedy(&mut self, model: &Model) -> Option<Event> {
         let Model { switches, desk, .. } = model;
         let mut remedies: Vec<Event> = switches.kills.iter().copied().map(Event::Unkill).collect();
@@ -120,7 +125,8 @@ impl Actors {
         Some(self.rng.pick(&remedies))
     }
 
-    /// Returns the command with which an operator answers a problem of `status`; `None` to leave it alone this time.
+    /// Returns the command with which an operator answers a problem of `status`; `None` to leave it alone
+    /// this time.
     fn deal_with(&mut self, problem: Problem, model: &Model) -> Option<Event> {
         match problem {
             Problem::ExitRefused(place) if self.has_risk_rules => {
@@ -155,7 +161,8 @@ impl Actors {
 
         let quantity = Some(model.books.position(place)).filter(|quantity| *quantity != 0)?;
 
-        // A move takes two adjustments: this one empties the old position, and the next step fills the new one.
+        // A move takes two adjustments: this one empties the old position, and the next step fills the new
+        // one.
         let targets = Strategy::ALL.into_iter().map(|strategy| Place { strategy: Some(strategy), ..place });
         let target = self.rng.among(targets.filter(|target| model.desk.permits(*target)));
         self.agenda.extend(target.map(|place| Event::Adjust { place, quantity, is_from_hand: false }));
@@ -172,7 +179,8 @@ impl Actors {
         }
     }
 
-    /// Draws a table of limits for an owner, on all symbols or on the favourite one. The values are near the usual sizes of orders, so that runs reach them.
+    /// Draws a table of limits for an owner, on all symbols or on the favourite one. The values are near the
+    /// usual sizes of orders, so that runs reach them.
     fn new_limits(&mut self, owner: Owner) -> Edit {
         let rng = &mut self.rng;
         let limits = Limits {

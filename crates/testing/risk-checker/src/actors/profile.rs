@@ -1,7 +1,7 @@
 //! Profile of a seed: which actors take part, and which mistakes they make.
 //!
-//! Each seed leaves most of them out (swarm testing). With everything at once, kill switches and refusals would keep every run
-//! from the states that take many steps to reach.
+//! Each seed leaves most of them out (swarm testing). With everything at once, kill switches and refusals
+//! would keep every run from the states that take many steps to reach.
 
 use super::rng::Rng;
 use crate::step::FeeAsset;
@@ -48,7 +48,8 @@ pub(super) struct Profile {
 }
 
 impl Profile {
-    /// Draws a profile. A run with a runaway bot starts without limits and has no switches, so that its orders pass.
+    /// Draws a profile. A run with a runaway bot starts without limits and has no switches, so that its
+    /// orders pass.
     pub(super) fn new(rng: &mut Rng) -> Self {
         let account = rng.pick(&[Account::Main, Account::Main, Account::Trusted, Account::Untrusted]);
         let strategy = Some(rng.pick(&[Strategy::Trend, Strategy::Maker]));

@@ -1,4 +1,5 @@
-//! Random numbers from a seed (SplitMix64). They are the checker's own, so that no new version of a library changes a seed.
+//! Random numbers from a seed (SplitMix64). They are the checker's own, so that no new version of a library
+//! changes a seed.
 
 /// Generator whose field is its state. The first state is the seed.
 pub(crate) struct Rng(pub(crate) u64);

@@ -1,6 +1,8 @@
 //! State machine under test, and the translation of the events of a futures run into its commands.
 //!
-//! The checker names an order or an amendment by a *label*, and the state machine by an id. A *finding* is a difference from the exchange, a liquidation or auto-deleveraging, or a loss of trades. An operator must accept it.
+//! The checker names an order or an amendment by a *label*, and the state machine by an id. A *finding* is a
+//! difference from the exchange, a liquidation or auto-deleveraging, or a loss of trades. An operator must
+//! accept it.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +47,8 @@ impl Cluster {
         action.resolve_wall_clock(model.wall_ms());
         let answer = self.log.apply(model.now_ms, action);
 
-        // Later events need the id of a new order or amendment. An external order gets its id at its first report.
+        // Later events need the id of a new order or amendment. An external order gets its id at its first
+        // report.
         let Answer::Order(about_order) = &answer else { return answer };
         match (event, &**about_order) {
             (
@@ -142,7 +145,8 @@ impl Cluster {
         Action::Order(Box::new(order))
     }
 
-    /// Returns a report as an adapter makes it: it names our own order by its client order id, and has one id of the exchange.
+    /// Returns a report as an adapter makes it: it names our own order by its client order id, and has one id
+    /// of the exchange.
     fn report(&self, report: &Report) -> orders::Report {
         let Report { order, has_stop_id, at_ms, fact } = *report;
         let venue_id = match has_stop_id {
@@ -167,7 +171,8 @@ impl Cluster {
         }
     }
 
-    /// Translates a reported fact. `venue_id` and `venue_ms` are the exchange's id of the order and its time of the fact.
+    /// Translates a reported fact. `venue_id` and `venue_ms` are the exchange's id of the order and its time
+    /// of the fact.
     fn fact(&self, fact: Fact, venue_id: &VenueOrderId, venue_ms: i64) -> orders::Fact {
         let status = |status, filled| orders::Fact::Status { status, cumulative: decimal(filled) };
         let reason = || Text::new("reason");
@@ -277,7 +282,8 @@ pub(super) fn position_key(position: Position) -> PositionKey {
     PositionKey { position_side: position.side, ..NAMES.position(position.place()) }
 }
 
-/// Translates a fact that the leader has read from the exchange about the account: a position, income or a setting.
+/// Translates a fact that the leader has read from the exchange about the account: a position, income or a
+/// setting.
 fn futures_entry(event: &Event, model: &Model) -> FuturesEntry {
     let venue_ms = model.wall_ms();
     let name = |position: Position| (NAMES.symbol(position.symbol), position.side);
@@ -343,7 +349,8 @@ fn futures_draft(file: &DeskFile, position_mode: PositionMode) -> Draft {
     draft
 }
 
-/// Returns the order that a request asks for, with the given idempotency key, in the name of the strategy that owns its symbol.
+/// Returns the order that a request asks for, with the given idempotency key, in the name of the strategy
+/// that owns its symbol.
 fn intent(request: &Request, key: domain::OrderKey, model: &Model) -> Intent {
     let Request { position, close_position, .. } = *request;
     let order_type = order_type(request);
@@ -368,7 +375,8 @@ fn intent(request: &Request, key: domain::OrderKey, model: &Model) -> Intent {
     }
 }
 
-/// Returns the terms of an order as the exchange shows them. A stop that closes the whole position has no quantity.
+/// Returns the terms of an order as the exchange shows them. A stop that closes the whole position has no
+/// quantity.
 fn terms(order: &Request) -> Terms {
     Terms {
         side: side(order.side),

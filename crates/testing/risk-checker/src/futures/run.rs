@@ -1,6 +1,8 @@
 //! One futures run: applies each step to the state machine and to the model, and then probes the rules.
 //!
-//! The *model* is the checker's own bookkeeping, by the rules of `docs/futures.md`. It *follows* an event by recording its effect. A *probe* compares the two sides, and notes a violation in the *tally*. The books are *spoiled* once the figures of the two sides differ, which ends the run.
+//! The *model* is the checker's own bookkeeping, by the rules of `docs/futures.md`. It *follows* an event by
+//! recording its effect. A *probe* compares the two sides, and notes a violation in the *tally*. The books
+//! are *spoiled* once the figures of the two sides differ, which ends the run.
 
 use domain::trading::SwitchResult;
 use domain::trading::command::TradingAnswer;
@@ -128,7 +130,8 @@ impl Run {
         }
     }
 
-    /// Returns whether the log has the order or the amendment that a report is about. An external order needs none: its first report creates it.
+    /// Returns whether the log has the order or the amendment that a report is about. An external order needs
+    /// none: its first report creates it.
     fn can_report(&self, report: &Report) -> bool {
         match report.fact {
             Fact::Amended { amendment, .. } => self.cluster.amendments.contains_key(&amendment),
@@ -168,7 +171,8 @@ impl Run {
         }
     }
 
-    /// Follows a command on the trading records. The probes show whether the state machine has followed it too.
+    /// Follows a command on the trading records. The probes show whether the state machine has followed it
+    /// too.
     fn follow_trading_action(&mut self, event: &Event, answer: &TradingAnswer) {
         assert!(
             !matches!(answer, TradingAnswer::Misconfigured { .. }),

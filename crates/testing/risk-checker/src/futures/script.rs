@@ -1,6 +1,7 @@
 //! Writes a futures run as a golden script for the test `desk_log` of the crate `domain`.
 //!
-//! A golden script has one command a line. The functions here return such lines, or arguments of them with a leading space.
+//! A golden script has one command a line. The functions here return such lines, or arguments of them with a
+//! leading space.
 
 use domain::orders::PositionSide;
 use domain::trading::futures::settings::PositionMode;
@@ -131,7 +132,8 @@ impl Run {
     fn report(&self, report: &Report) -> String {
         let Request { label, origin, position, side, quantity, price, .. } = report.order;
 
-        // A script names a bot's order by its key, a flatten's by its serial, and an external one by the exchange's id.
+        // A script names a bot's order by its key, a flatten's by its serial, and an external one by the
+        // exchange's id.
         let name = match origin {
             Origin::Bot => format!("o{label} as=client"),
             Origin::Flatten => format!("{} as=client", in_script(self.cluster.log.ids[&label].0)),
@@ -196,7 +198,8 @@ impl Run {
     }
 }
 
-/// Returns the lines that write and apply the first desk file: one futures account, and one strategy for each symbol.
+/// Returns the lines that write and apply the first desk file: one futures account, and one strategy for each
+/// symbol.
 fn configure(mode: PositionMode, cancel_after_ms: Option<i64>) -> String {
     let mut lines = vec!["kind binance-usdm".to_owned(), format!("account main futures={mode}")];
     let rules = format!(

@@ -12,7 +12,8 @@ use crate::desk_file::Limits;
 use crate::step::Canceler;
 use crate::terms::{Account, Amount, LOT, Label, Lease, Place, Price, Scope, Side, Strategy, Symbol, Table};
 
-/// Minimum notional of an order. One lot is below it at any price of a run, and the usual quantities are above it.
+/// Minimum notional of an order. One lot is below it at any price of a run, and the usual quantities are
+/// above it.
 pub(super) const NOTIONAL_MIN: Amount = 1_000 * LOT;
 
 #[derive(Clone, Copy, Debug)]
@@ -235,7 +236,8 @@ impl Request {
         }
     }
 
-    /// Returns a market order that the exchange lets only reduce a position, whose present quantity is `held`. In hedge mode its side ensures that, and in one-way mode `reduce_only`.
+    /// Returns a market order that the exchange lets only reduce a position, whose present quantity is
+    /// `held`. In hedge mode its side ensures that, and in one-way mode `reduce_only`.
     pub(super) fn reducing(label: Label, position: Position, held: Amount, quantity: Amount) -> Self {
         let side = position.closing_side().unwrap_or(Side::closing(held));
         Self {
@@ -257,7 +259,8 @@ impl Request {
 impl Report {
     /// Returns whether it comes from an answer or an event that has the order, with its id and its terms.
     pub(super) fn shows_order(&self) -> bool {
-        // These facts are the leader's own conclusions, drawn from a lost answer, a refusal or a query that found nothing.
+        // These facts are the leader's own conclusions, drawn from a lost answer, a refusal or a query that
+        // found nothing.
         let is_conclusion =
             matches!(self.fact, Fact::Amended { is_applied: None | Some(false), .. } | Fact::Ended);
         !is_conclusion && !matches!(self.fact, Fact::Rejected | Fact::NotSent)

@@ -1,9 +1,12 @@
 //! Books of the model: positions, the coins of the gateway account, and the counters of the day.
 //!
-//! The profit of the day is a running sum of gains: of each trade against the price at which its position is valued, and of each
-//! position when that price moves.
+//! The profit of the day is a running sum of gains: of each trade against the price at which its position is
+//! valued, and of each position when that price moves.
 //!
-//! A *place* is the key of a position, and a *table* the key of a set of limits and their counters. The *holdings* are the coins of the gateway account that belong to no position. *Old fees* are fees in the base asset of round trips that are closed: a bot that buys 1, gets 0.999 and sells 1 is flat, although its quantity is −0.001.
+//! A *place* is the key of a position, and a *table* the key of a set of limits and their counters. The
+//! *holdings* are the coins of the gateway account that belong to no position. *Old fees* are fees in the
+//! base asset of round trips that are closed: a bot that buys 1, gets 0.999 and sells 1 is flat, although its
+//! quantity is −0.001.
 
 use std::collections::BTreeMap;
 
@@ -61,7 +64,8 @@ impl Books {
         self.positions.get(&place).map_or(0, |position| position.quantity + position.old_fees)
     }
 
-    /// Counts the amount by which a completed sale has exceeded its position as old fees, as far as fees explain it.
+    /// Counts the amount by which a completed sale has exceeded its position as old fees, as far as fees
+    /// explain it.
     pub(super) fn write_off_fees(&mut self, place: Place, sold: Amount) {
         let deficit = -self.held(place);
         let Some(position) = self.positions.get_mut(&place) else { return };
@@ -84,7 +88,8 @@ impl Books {
         self.today.get(&table).copied().unwrap_or_default()
     }
 
-    /// Returns the part of a position by hand that sold coins from the holdings. `quantity` is the position to assume.
+    /// Returns the part of a position by hand that sold coins from the holdings. `quantity` is the position
+    /// to assume.
     pub(crate) fn sold_from_holdings(&self, place: Place, quantity: Amount) -> Amount {
         let is_by_hand = place.strategy.is_none() && place.account == Account::Main;
         let Some(balances) = self.balances.filter(|_| is_by_hand && quantity < 0) else { return 0 };
@@ -126,7 +131,8 @@ impl Books {
         if let Some(balances) = self.balances.as_mut().filter(|_| place.account == Account::Main) {
             balances[place.symbol as usize] += bought - base_fee;
 
-            // The exchange rounds the amount of a trade. Until it reports that amount, the balance is uncertain by one unit.
+            // The exchange rounds the amount of a trade. Until it reports that amount, the balance is
+            // uncertain by one unit.
             let exact = trade.quantity * trade.price;
             self.cash.received -= times * side.sign() * trade.amount.unwrap_or(exact);
             if trade.amount.is_none() && exact % BALANCE_UNIT != 0 {
@@ -134,14 +140,16 @@ impl Books {
             }
         }
 
-        // The counters of the day: the gain against the price of the valuation, less the fees, and the notional.
+        // The counters of the day: the gain against the price of the valuation, less the fees, and the
+        // notional.
         self.gain(place, at_risk * (valued_at - trade.price) - base_fee * valued_at - quote_fee);
         for table in place.tables() {
             self.today.entry(table).or_default().notional += times * trade.quantity * trade.price;
         }
     }
 
-    /// Values the positions in a symbol at the prices of their accounts. `own_fill` values one position that has no such price.
+    /// Values the positions in a symbol at the prices of their accounts. `own_fill` values one position that
+    /// has no such price.
     pub(super) fn revalue(
         &mut self,
         desk: &DeskFile,

@@ -1,6 +1,7 @@
 //! Exits in the model: how much a strategy can close, and which stops protect its position.
 //!
-//! A *place* is the key of a position. An *exit* is an order that makes its position smaller even if all other open orders on its side are filled too. `docs/risk.md` has the rules.
+//! A *place* is the key of a position. An *exit* is an order that makes its position smaller even if all
+//! other open orders on its side are filled too. `docs/risk.md` has the rules.
 
 use super::Model;
 use super::orders::{Order, worst_case};
@@ -18,7 +19,8 @@ impl Model {
         (self.closable(place, side) - self.orders.committed(place, side, None)).max(0) / LOT * LOT
     }
 
-    /// Returns the stops that protect a position: the oldest ones against it that together do not exceed it. Those that the exchange has confirmed come first, and those that are being canceled do not count.
+    /// Returns the stops that protect a position: the oldest ones against it that together do not exceed it.
+    /// Those that the exchange has confirmed come first, and those that are being canceled do not count.
     pub(crate) fn protective_stops(&self, place: Place) -> Vec<Label> {
         let side = Side::closing(self.books.held(place));
         let stays = |order: &&Order| !order.has_firm_cancel && !self.switches.cancels(order);
@@ -38,7 +40,8 @@ impl Model {
         chosen.iter().map(|stop| stop.label).collect()
     }
 
-    /// Returns whether the rules of `docs/protection.md` apply to a position. They need their feature level and a gateway account.
+    /// Returns whether the rules of `docs/protection.md` apply to a position. They need their feature level
+    /// and a gateway account.
     pub(crate) fn is_under_protection(&self, place: Place) -> bool {
         self.has_protection && place.account == Account::Main && self.desk.accounts.contains(&Account::Main)
     }
@@ -74,7 +77,8 @@ impl Model {
         (side.sign() * self.books.position(place.by_hand())).max(0)
     }
 
-    /// Returns the part of the position that only an untrusted bot vouches for, as orders on a side would close it.
+    /// Returns the part of the position that only an untrusted bot vouches for, as orders on a side would
+    /// close it.
     pub(crate) fn unauthorized(&self, place: Place, side: Side) -> Amount {
         let entries = self.orders.live().filter(|order| order.place == place && order.side != side);
         entries.map(Order::unauthorized).sum()
@@ -85,12 +89,14 @@ impl Model {
         self.with_fees(place, Side::Sell, self.certain(place, Side::Sell))
     }
 
-    /// Returns the quantity that all exits on a side can close together. A trade by hand on that side may have been meant to close the position, so it is taken off.
+    /// Returns the quantity that all exits on a side can close together. A trade by hand on that side may
+    /// have been meant to close the position, so it is taken off.
     fn closable(&self, place: Place, side: Side) -> Amount {
         self.with_fees(place, side, self.certain(place, side) - self.unassigned(place, side))
     }
 
-    /// Returns the quantity that protective stops can have together. Trades by hand lower it only once they exceed a tenth of the position.
+    /// Returns the quantity that protective stops can have together. Trades by hand lower it only once they
+    /// exceed a tenth of the position.
     fn protectable(&self, place: Place, side: Side) -> Amount {
         let position = self.certain(place, side);
         if self.unassigned(place, side) * 10 <= position {
@@ -100,12 +106,15 @@ impl Model {
         }
     }
 
-    /// Returns the quantity that orders on a side would close, without the fills that an untrusted bot reports beyond the authorised quantity of an entry. It is below zero if such orders would enlarge the position.
+    /// Returns the quantity that orders on a side would close, without the fills that an untrusted bot
+    /// reports beyond the authorised quantity of an entry. It is below zero if such orders would enlarge the
+    /// position.
     fn certain(&self, place: Place, side: Side) -> Amount {
         -side.sign() * self.books.held(place) - self.unauthorized(place, side)
     }
 
-    /// Adds the fees in the base asset to a long position, at most a tenth of it: a bot that bought 1 and got 0.999 may sell 1. The result is never below zero.
+    /// Adds the fees in the base asset to a long position, at most a tenth of it: a bot that bought 1 and got
+    /// 0.999 may sell 1. The result is never below zero.
     fn with_fees(&self, place: Place, side: Side, position: Amount) -> Amount {
         let fees =
             self.books.positions.get(&place).map_or(0, |position| position.base_fees - position.old_fees);

@@ -1,6 +1,7 @@
 //! Leases of the model, and the time since each strategy last had a working bot.
 //!
-//! The *delay* of a strategy is its `cancel_after_lease_loss_ms`: when it has had no working bot for that long, the cluster cancels its orders.
+//! The *delay* of a strategy is its `cancel_after_lease_loss_ms`: when it has had no working bot for that
+//! long, the cluster cancels its orders.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,7 +46,8 @@ impl Leases {
         self.grants[lease as usize] = Some(Grant { token, since_ms: now_ms, until_ms: now_ms + ttl_ms });
     }
 
-    /// Ends the grant of a lease, by a release or by its expiry. `is_failure` is true unless the bot has released it in good order.
+    /// Ends the grant of a lease, by a release or by its expiry. `is_failure` is true unless the bot has
+    /// released it in good order.
     pub(crate) fn end(&mut self, desk: &DeskFile, lease: Lease, is_failure: bool, now_ms: i64) {
         let Some(grant) = self.grants[lease as usize].take() else { return };
 
@@ -54,7 +56,8 @@ impl Leases {
             // A grant of unknown age counts as held since the start of the run.
             let granted_ms = if self.configured_in_grant.remove(&strategy) { 0 } else { grant.since_ms };
 
-            // A crash loop must not keep orders alive, so a failed grant restarts the delay only if it has lasted as long.
+            // A crash loop must not keep orders alive, so a failed grant restarts the delay only if it has
+            // lasted as long.
             let restarts_delay = !is_failure || now_ms - granted_ms >= delay_ms(desk, strategy);
             if restarts_delay {
                 *since_ms = now_ms;

@@ -1,12 +1,17 @@
-//! Model of the desk: the books as the rules of `docs/risk.md` define them, and the answers that follow from them.
+//! Model of the desk: the books as the rules of `docs/risk.md` define them, and the answers that follow from
+//! them.
 //!
-//! It must never ask `domain` for a figure or a class. From the state machine it learns only whether a command was carried out.
+//! It must never ask `domain` for a figure or a class. From the state machine it learns only whether a
+//! command was carried out.
 //!
 //! * Records: [`orders`], [`books`] (positions and the day), [`prices`], [`leases`], [`switches`].
 //! * Changes: this file follows the commands of people, and [`reports`] those about orders.
-//! * Conclusions: [`exits`] (room for exits, protective stops), [`verdict`] (controls against an order), [`problems`].
+//! * Conclusions: [`exits`] (room for exits, protective stops), [`verdict`] (controls against an order),
+//!   [`problems`].
 //!
-//! A *place* is the key of a position, and a *label* the number of an order. An *incident* is a past event that `status` must or may still show as a problem. Its expectation is ordered `No < Either < Yes`, so `min(Expected::Either)` turns "must" into "may".
+//! A *place* is the key of a position, and a *label* the number of an order. An *incident* is a past event
+//! that `status` must or may still show as a problem. Its expectation is ordered `No < Either < Yes`, so
+//! `min(Expected::Either)` turns "must" into "may".
 
 pub(crate) mod books;
 mod exits;
@@ -88,7 +93,8 @@ impl Model {
         is_over
     }
 
-    /// Follows `desk set-day`: a day that was ahead of the clock now ends at the next midnight, and keeps its counters.
+    /// Follows `desk set-day`: a day that was ahead of the clock now ends at the next midnight, and keeps its
+    /// counters.
     pub(crate) fn set_day(&mut self) {
         self.roll_day(self.wall_ms());
         self.day_ends_ms = Some(self.midnight_after(self.wall_ms()));
@@ -147,7 +153,8 @@ impl Model {
         }
     }
 
-    /// Adds one order. `is_conditional`: it replaces an order that stays until the exchange shows the new one.
+    /// Adds one order. `is_conditional`: it replaces an order that stays until the exchange shows the new
+    /// one.
     fn place_order(&mut self, request: &Request, is_conditional: bool) {
         let order = self.order_for(request, is_conditional);
         if let Some(old) = request.replaces {
@@ -163,7 +170,8 @@ impl Model {
         }
         self.orders.insert(order);
 
-        // An exit that passes ends the problem of a refused one. A new stop may take the place of a canceled one.
+        // An exit that passes ends the problem of a refused one. A new stop may take the place of a canceled
+        // one.
         let committed = self.orders.committed(order.place, order.side, None);
         if self.is_exit(order.place, order.side, committed) {
             let incidents = self.incidents.entry(order.place).or_default();
@@ -200,7 +208,8 @@ impl Model {
         self.end_incidents_if_closed(place);
     }
 
-    /// Begins a mass cancel, or repeats the one under way. Returns the number of protective stops in its scope.
+    /// Begins a mass cancel, or repeats the one under way. Returns the number of protective stops in its
+    /// scope.
     pub(crate) fn mass_cancel(&mut self, scope: Scope, keep_stops: bool) -> usize {
         let in_scope = self.orders.live().map(|order| order.place).filter(|place| scope.covers(*place));
         let places: BTreeSet<Place> = in_scope.filter(|place| place.account == Account::Main).collect();
@@ -231,7 +240,8 @@ impl Model {
         Order::new(&counted, market, replaced)
     }
 
-    /// Returns the quantity with which an order counts for the limits. For a buy by amount it is an estimate in whole lots, and zero if there is neither a market price nor an estimate of the bot.
+    /// Returns the quantity with which an order counts for the limits. For a buy by amount it is an estimate
+    /// in whole lots, and zero if there is neither a market price nor an estimate of the bot.
     fn counted_quantity(&self, request: &Request, market: Option<Price>) -> Amount {
         let Pricing::Amount(amount) = request.pricing else { return request.quantity };
 

@@ -1,6 +1,7 @@
 //! Orders of the model, and the sums of the quantities that may still be filled.
 //!
-//! A *list* is an OCO pair: a stop, and a target with the next label. A *conditional* replacement is placed only if the old order has no fills.
+//! A *list* is an OCO pair: a stop, and a target with the next label. A *conditional* replacement is placed
+//! only if the old order has no fills.
 
 use std::collections::BTreeSet;
 use std::ops::Index;
@@ -19,7 +20,8 @@ pub(crate) struct Order {
     /// Most that the whole order could be worth when it was authorised; `None` if no price was known.
     pub(crate) worth: Option<Amount>,
     pub(crate) other_leg: Option<Label>,
-    /// First order of its list or its conditional replacements, or the order itself. The exchange fills only one order of a chain.
+    /// First order of its list or its conditional replacements, or the order itself. The exchange fills only
+    /// one order of a chain.
     pub(crate) chain: Label,
     /// Order that stays unless the exchange shows this one.
     pub(crate) conditional_on: Option<Label>,
@@ -100,7 +102,8 @@ impl Order {
 
     /// Returns the quantity by which the order can still move the position.
     pub(crate) fn remaining(&self) -> Amount {
-        // A closed order still moves it by the fills that its status has announced, and that have not arrived.
+        // A closed order still moves it by the fills that its status has announced, and that have not
+        // arrived.
         let filled_max = if self.is_closed { self.announced } else { self.quantity.max(self.announced) };
         (filled_max - self.booked).max(0)
     }
@@ -151,7 +154,8 @@ impl Orders {
         self.by_label.len()
     }
 
-    /// Returns the quantity that the orders on one side of a position can fill together, with a new order if there is one.
+    /// Returns the quantity that the orders on one side of a position can fill together, with a new order if
+    /// there is one.
     pub(crate) fn committed(&self, place: Place, side: Side, new: Option<&Order>) -> Amount {
         let orders = self.live().chain(new).filter(|order| order.place == place && order.side == side);
         worst_case(orders, Order::remaining)
@@ -175,7 +179,8 @@ impl Orders {
         }
     }
 
-    /// Changes an order, and decides anew whether it counts for limits. A late fill can make a closed order count again.
+    /// Changes an order, and decides anew whether it counts for limits. A late fill can make a closed order
+    /// count again.
     pub(super) fn change(&mut self, label: Label, change: impl FnOnce(&mut Order)) {
         let order = self.by_label[label].as_mut().expect("steps about unknown orders are skipped");
         change(order);
@@ -196,7 +201,8 @@ impl Index<Label> for Orders {
     }
 }
 
-/// Sums an amount over orders, which must come oldest first. The exchange fills only one order of a chain, so each chain counts with its greatest.
+/// Sums an amount over orders, which must come oldest first. The exchange fills only one order of a chain, so
+/// each chain counts with its greatest.
 pub(crate) fn worst_case<'a>(
     orders: impl Iterator<Item = &'a Order>,
     amount: fn(&Order) -> Amount,

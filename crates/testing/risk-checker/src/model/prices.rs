@@ -16,7 +16,8 @@ pub(crate) struct Prices {
 }
 
 impl Prices {
-    /// Returns the market price as an account sees it: the exchange's, or on the trusted account a later one of its bots.
+    /// Returns the market price as an account sees it: the exchange's, or on the trusted account a later one
+    /// of its bots.
     pub(crate) fn for_account(&self, desk: &DeskFile, account: Account, symbol: Symbol) -> Option<Price> {
         let reported = self.trusted_bots[symbol as usize].filter(|_| account == Account::Trusted);
 

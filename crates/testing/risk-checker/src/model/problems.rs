@@ -1,6 +1,7 @@
 //! Problems that `status` must show by the model, and those about which the rules leave it free.
 //!
-//! A *place* is the key of a position. Some problems follow from the present books, and others from an *incident*, a past event of a position.
+//! A *place* is the key of a position. Some problems follow from the present books, and others from an
+//! *incident*, a past event of a position.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +27,8 @@ pub(crate) enum Problem {
     FeesLeftOut(Account),
 }
 
-/// Whether `status` must not, may, or must show a problem. The order matters: `min(Either)` turns "must" into "may".
+/// Whether `status` must not, may, or must show a problem. The order matters: `min(Either)` turns "must" into
+/// "may".
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Expected {
     #[default]
@@ -83,7 +85,8 @@ impl Model {
         }
     }
 
-    /// Updates the incidents of a position whose quantity has changed. They end if it is closed. Otherwise a smaller position may no longer miss its canceled stop.
+    /// Updates the incidents of a position whose quantity has changed. They end if it is closed. Otherwise a
+    /// smaller position may no longer miss its canceled stop.
     pub(super) fn end_incidents_if_closed(&mut self, place: Place) {
         if !self.is_tradable(place) {
             let incidents = self.incidents.entry(place).or_default();
@@ -148,7 +151,8 @@ impl Model {
         strategy.is_some_and(|strategy| self.leases.grant(strategy.lease()).is_some())
     }
 
-    /// Stops demanding the problem of a canceled stop where the position has confirmed stops, which may have replaced it.
+    /// Stops demanding the problem of a canceled stop where the position has confirmed stops, which may have
+    /// replaced it.
     pub(super) fn follow_cover(&mut self) {
         let protected = self.incidents.keys().copied().filter(|place| self.is_under_protection(*place));
         for place in Vec::from_iter(protected.filter(|place| self.stop_cover(*place) > 0)) {
@@ -156,7 +160,8 @@ impl Model {
         }
     }
 
-    /// Leaves it open whether `status` shows a canceled stop. A smaller position or other stops can make up for it, and the model does not keep the amounts to decide that.
+    /// Leaves it open whether `status` shows a canceled stop. A smaller position or other stops can make up
+    /// for it, and the model does not keep the amounts to decide that.
     fn doubt_canceled_stop(&mut self, place: Place) {
         let incidents = self.incidents.entry(place).or_default();
         incidents.canceled_stop = incidents.canceled_stop.min(Expected::Either);

@@ -1,6 +1,7 @@
 //! Effect of a report on the model, by the trust in its source.
 //!
-//! The exchange is always trusted, and a bot only on `Account::Trusted`. A trade can be reported twice by each source, in any order, and must be booked once. `docs/risk.md` has the rules under "Reports of bots".
+//! The exchange is always trusted, and a bot only on `Account::Trusted`. A trade can be reported twice by
+//! each source, in any order, and must be booked once. `docs/risk.md` has the rules under "Reports of bots".
 
 use std::collections::BTreeMap;
 
@@ -47,7 +48,8 @@ impl Model {
     pub(crate) fn defect_of(&self, report: &Report) -> Option<Defect> {
         let account = self.orders[report.order].place.account;
 
-        // An untrusted bot's fee in the base asset above a tenth of the fill is taken for a mistake in the asset or the amount.
+        // An untrusted bot's fee in the base asset above a tenth of the fill is taken for a mistake in the
+        // asset or the amount.
         let has_absurd_fee =
             matches!(report.fact, Fact::Trade(trade) if 10 * trade.fee_in(FeeAsset::Base) > trade.quantity);
 
@@ -59,7 +61,8 @@ impl Model {
         }
     }
 
-    /// Returns whether a report counts like the exchange's. Trust is a setting of the account, and ends with it.
+    /// Returns whether a report counts like the exchange's. Trust is a setting of the account, and ends with
+    /// it.
     pub(crate) fn is_trusted(&self, report: &Report) -> bool {
         let account = self.orders[report.order].place.account;
         report.source == Source::Exchange
@@ -97,13 +100,15 @@ impl Model {
         booking
     }
 
-    /// Books a reported trade, or corrects an earlier version of it, and takes its price. Returns which of these happened.
+    /// Books a reported trade, or corrects an earlier version of it, and takes its price. Returns which of
+    /// these happened.
     fn trade(&mut self, report: &Report, reported: Trade, is_trusted: bool) -> Booking {
         let Order { label, place, side, .. } = self.orders[report.order];
         let is_from_bot = report.source == Source::Bot;
         let known = self.journal.get(&(label, reported.at_ms)).copied();
 
-        // Choose the version of the trade that counts. The exchange's beats a bot's, and a bot's price that is far off the market is replaced.
+        // Choose the version of the trade that counts. The exchange's beats a bot's, and a bot's price that
+        // is far off the market is replaced.
         let refuting = self.prices.refuting(place.symbol, reported.price, self.now_ms);
         let refuting = refuting.filter(|_| is_from_bot && self.desk.describes(place));
         let (booking, trade) = match (known, refuting) {

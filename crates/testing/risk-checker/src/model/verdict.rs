@@ -1,6 +1,9 @@
 //! Verdict of the model on an order: the controls that must refuse it, and those that must let it pass.
 //!
-//! An *exit* is an order that only reduces its position, and several controls give way to it; the table is in `docs/risk.md`, under "A way out". A *place* is the key of a position, and a *table* the key of a set of limits. A *conditional* replacement counts with the greater of its two orders instead of their sum. The `judge_` functions add their controls to a verdict.
+//! An *exit* is an order that only reduces its position, and several controls give way to it; the table is in
+//! `docs/risk.md`, under "A way out". A *place* is the key of a position, and a *table* the key of a set of
+//! limits. A *conditional* replacement counts with the greater of its two orders instead of their sum. The
+//! `judge_` functions add their controls to a verdict.
 
 use domain::orders::reason::Mode;
 use domain::trading::BlockCause;
@@ -66,7 +69,8 @@ impl Model {
             old.place.account == Account::Main && old.side == request.side && !has_fills
         });
 
-        // The cluster uses it to move a protective stop, and for a replacement that would be refused otherwise.
+        // The cluster uses it to move a protective stop, and for a replacement that would be refused
+        // otherwise.
         let moves_stop = || {
             request.replaces.is_some_and(|old| {
                 self.protective_stops(request.place).contains(&self.orders[old].stop_leg())
@@ -79,7 +83,8 @@ impl Model {
         }
     }
 
-    /// Returns the verdict of the gate on an order that is authorised and not sent yet. The gate asks no limit again.
+    /// Returns the verdict of the gate on an order that is authorised and not sent yet. The gate asks no
+    /// limit again.
     pub(crate) fn verdict_at_gate(&self, order: &Order, reduce_only: bool) -> Verdict {
         let committed = self.orders.committed(order.place, order.side, None);
         let mut verdict =
@@ -88,7 +93,8 @@ impl Model {
         verdict
     }
 
-    /// Returns the greatest quantity of a new order that no `position_max` refuses; `None` without such a limit.
+    /// Returns the greatest quantity of a new order that no `position_max` refuses; `None` without such a
+    /// limit.
     pub(crate) fn room_for_entry(&self, place: Place, side: Side) -> Option<Amount> {
         let room = |(table, limits): (Table, &Limits)| {
             Some(limits.position_max? - self.worst_position(table.owner, place, side, None))
@@ -156,7 +162,8 @@ impl Model {
         verdict.refuse_unless(Control::ReduceOnly, must_reduce, verdict.is_exit);
     }
 
-    /// Adds the limits of one table on quantity, number of open orders and notional. Exits pass them only with `limit_exits = false`.
+    /// Adds the limits of one table on quantity, number of open orders and notional. Exits pass them only
+    /// with `limit_exits = false`.
     fn judge_size(
         &self,
         request: &Request,
@@ -205,7 +212,8 @@ impl Model {
         let Some(position_max) = limits.position_max else { return };
         let worst_after = self.worst_position(table.owner, place, side, Some(order));
 
-        // An exit passes the limit, unless the limit sums several positions: there an exit can remove a hedge, and take the sum further from zero.
+        // An exit passes the limit, unless the limit sums several positions: there an exit can remove a
+        // hedge, and take the sum further from zero.
         let is_shared = match table.owner {
             Owner::Account(_) => true,
             Owner::Strategy(strategy) => {
@@ -276,7 +284,8 @@ impl Verdict {
         self.refuse_unless(control, is_met, false);
     }
 
-    /// Records a control whose condition is met: as waived if the order is exempt from it, and else as refusing.
+    /// Records a control whose condition is met: as waived if the order is exempt from it, and else as
+    /// refusing.
     pub(crate) fn refuse_unless(&mut self, control: Control, is_met: bool, is_exempt: bool) {
         if !is_met {
             return;

@@ -2,7 +2,8 @@
 //!
 //! A difference is named after the event that caused it.
 //!
-//! Each `compare_` function reads figures from the state machine (`found`) and from the model (`expected`), and records a violation of the given `kind` if they differ. A *place* is the key of a position.
+//! Each `compare_` function reads figures from the state machine (`found`) and from the model (`expected`),
+//! and records a violation of the given `kind` if they differ. A *place* is the key of a position.
 
 use domain::orders::Reason;
 use domain::trading::Total;
@@ -34,7 +35,8 @@ impl Run {
         self.model.report(report)
     }
 
-    /// Compares the figures that an event can change. `touched` is the position that the event is about, and `booking` how the model has booked its trade.
+    /// Compares the figures that an event can change. `touched` is the position that the event is about, and
+    /// `booking` how the model has booked its trade.
     pub(super) fn probe_books(&mut self, event: &Event, touched: Option<Place>, booking: Option<Booking>) {
         match (*event, touched, booking) {
             (Event::Report(report), Some(place), Some(booking)) => self.probe_trade(&report, place, booking),
@@ -71,7 +73,8 @@ impl Run {
         });
     }
 
-    /// Compares everything that a reported trade can change: its position, prices, cash and the counters of the day.
+    /// Compares everything that a reported trade can change: its position, prices, cash and the counters of
+    /// the day.
     fn probe_trade(&mut self, report: &Report, place: Place, booking: Booking) {
         let kind_of_booking = match booking {
             Booking::AsReported => None,
@@ -101,9 +104,11 @@ impl Run {
         );
     }
 
-    /// Returns the name for a difference in the counters of the day, after its likely cause: a fee in BNB, or a sale by hand from the holdings.
+    /// Returns the name for a difference in the counters of the day, after its likely cause: a fee in BNB, or
+    /// a sale by hand from the holdings.
     fn kind_for_day(&self, symbol: Symbol, concerns_bnb: bool) -> Kind {
-        // Asks whether the holdings would cover the smallest sale, −1: a purchase may just have closed the position by hand.
+        // Asks whether the holdings would cover the smallest sale, −1: a purchase may just have closed the
+        // position by hand.
         let by_hand = Place { account: Account::Main, symbol, strategy: None };
         let has_cover = self.model.books.positions.contains_key(&by_hand)
             && self.model.books.sold_from_holdings(by_hand, -1) > 0;
@@ -124,7 +129,8 @@ impl Run {
         }
     }
 
-    /// Compares the quantity of a position, the open quantity on each side, and the number of its open orders.
+    /// Compares the quantity of a position, the open quantity on each side, and the number of its open
+    /// orders.
     fn compare_position(&mut self, kind: Kind, place: Place) {
         let state = &self.cluster.state;
         let orders = &self.model.orders;
@@ -145,7 +151,8 @@ impl Run {
         });
     }
 
-    /// Compares the money that trades have moved on the gateway account, and the allowance for amounts that are not known yet.
+    /// Compares the money that trades have moved on the gateway account, and the allowance for amounts that
+    /// are not known yet.
     fn compare_cash(&mut self) {
         let balances = self.cluster.state.trading().balances.get(&NAMES.account(Account::Main));
         let Some(balance) =

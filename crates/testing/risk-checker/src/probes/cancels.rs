@@ -1,7 +1,9 @@
-//! Probes of cancels: people can cancel and move what a desk file has stranded, and the cluster cancels all orders of a kill switch
-//! or a lost lease but the protective stops that it was told to keep.
+//! Probes of cancels: people can cancel and move what a desk file has stranded, and the cluster cancels all
+//! orders of a kill switch or a lost lease but the protective stops that it was told to keep.
 //!
-//! An order or a position is *stranded* if the desk file no longer permits its account, symbol or strategy. An order is *abandoned* if its strategy has lost its lease for too long. `tally.check` records a violation of a kind unless its condition holds.
+//! An order or a position is *stranded* if the desk file no longer permits its account, symbol or strategy.
+//! An order is *abandoned* if its strategy has lost its lease for too long. `tally.check` records a violation
+//! of a kind unless its condition holds.
 
 use domain::orders::Reason;
 use domain::orders::reason::Mode;
@@ -15,7 +17,8 @@ use crate::terms::{Account, Label, Scope};
 use crate::violation::Kind;
 
 impl Run {
-    /// Judges the answer to a cancel, and records the cancel in the model if it passed. `reasons` are those of its refusal.
+    /// Judges the answer to a cancel, and records the cancel in the model if it passed. `reasons` are those
+    /// of its refusal.
     pub(crate) fn follow_cancel(&mut self, label: Label, by: Canceler, reasons: &[Reason]) {
         let model = &self.model;
         let order = &model.orders[label];
@@ -67,7 +70,8 @@ impl Run {
         });
     }
 
-    /// Records a mass cancel in the model. For a new one, checks the number of protective stops that it reports as canceled.
+    /// Records a mass cancel in the model. For a new one, checks the number of protective stops that it
+    /// reports as canceled.
     pub(crate) fn follow_mass_cancel(&mut self, scope: Scope, keep_stops: bool) {
         let is_new = self.model.switches.mass_cancel.is_none();
         let stops = self.model.mass_cancel(scope, keep_stops);

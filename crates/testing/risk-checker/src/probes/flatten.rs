@@ -1,7 +1,9 @@
-//! Probe of a flatten on Spot, on a copy of the state. No exchange keeps its sales within the positions, so the log must: it waits
-//! for the cancels, passes every limit and switch, and never sells the holdings or takes the account below zero.
+//! Probe of a flatten on Spot, on a copy of the state. No exchange keeps its sales within the positions, so
+//! the log must: it waits for the cancels, passes every limit and switch, and never sells the holdings or
+//! takes the account below zero.
 //!
-//! A *flatten* is a kill switch that cancels all orders and then closes all positions. A *place* is the key of a position, and the *holdings* are the account's coins that belong to no position.
+//! A *flatten* is a kill switch that cancels all orders and then closes all positions. A *place* is the key
+//! of a position, and the *holdings* are the account's coins that belong to no position.
 
 use domain::Answer;
 
@@ -13,7 +15,8 @@ use crate::terms::{Account, Amount, LOT, Label, Place, Side};
 use crate::violation::Kind;
 
 impl Run {
-    /// Tries a flatten of each strategy's position on the gateway account, unless something else could refuse its sales.
+    /// Tries a flatten of each strategy's position on the gateway account, unless something else could refuse
+    /// its sales.
     pub(super) fn probe_flatten(&mut self) {
         let switches = &self.model.switches;
         if !switches.is_reconciled || switches.is_breaker_open || self.model.key_room.is_some() {
@@ -32,7 +35,8 @@ impl Run {
         }
     }
 
-    /// Plays the leader's part in a flatten of one position, and tries sales that are too early, too large, right, and repeated.
+    /// Plays the leader's part in a flatten of one position, and tries sales that are too early, too large,
+    /// right, and repeated.
     fn flatten_copy(&mut self, place: Place) {
         let (mut cluster, mut model) = (self.cluster.clone(), self.model.clone());
         self.perform_on_copy(&mut cluster, &model, Event::Flatten);
@@ -60,7 +64,8 @@ impl Run {
             model.report(&report);
         }
 
-        // The quantity to sell: the position without the sales that may already have closed a part of it. Under the protection rules it is at most the sum of the account's positions in the symbol.
+        // The quantity to sell: the position without the sales that may already have closed a part of it.
+        // Under the protection rules it is at most the sum of the account's positions in the symbol.
         let uncertain = model.orders.committed(place, Side::Sell, None) + model.unassigned(place, Side::Sell);
         let mut held = model.books.held(place) - uncertain;
         if is_protected {
@@ -79,7 +84,8 @@ impl Run {
         }
     }
 
-    /// Proposes a sale of the flatten. It must pass if `kind` is `FlattenRefused`, and be refused otherwise; `kind` is the violation if it is not so.
+    /// Proposes a sale of the flatten. It must pass if `kind` is `FlattenRefused`, and be refused otherwise;
+    /// `kind` is the violation if it is not so.
     fn try_sale(
         &mut self,
         cluster: &mut Cluster,

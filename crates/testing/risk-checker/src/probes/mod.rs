@@ -1,4 +1,5 @@
-//! Probes: compare the behaviour of the state machine with the model. None of them changes the state of the run.
+//! Probes: compare the behaviour of the state machine with the model. None of them changes the state of the
+//! run.
 //!
 //! * [`orders`]: does each order pass or fail as the model says, also one that no bot has sent?
 //! * [`books`]: do reports, prices and days leave the same figures?
@@ -28,7 +29,8 @@ const FLATTEN_EVERY: i64 = 127;
 const IMAGE_EVERY: i64 = 499;
 
 impl Run {
-    /// Probes the rules after an event. The books come first, because no other finding counts once they differ.
+    /// Probes the rules after an event. The books come first, because no other finding counts once they
+    /// differ.
     pub(crate) fn probe(&mut self, event: &Event, booking: Option<Booking>) {
         let touched = self.place_of(event);
         self.probe_books(event, touched, booking);
@@ -68,12 +70,14 @@ impl Run {
         }
     }
 
-    /// Returns whether a costly probe has its turn. The time of the step decides, so that a replay has the same turns.
+    /// Returns whether a costly probe has its turn. The time of the step decides, so that a replay has the
+    /// same turns.
     fn is_due(&self, every: i64) -> bool {
         self.is_thorough || self.model.now_ms % every == 0
     }
 
-    /// Returns whether a report has shown a conditional replacement before the end of its old order. That lasts a few steps only.
+    /// Returns whether a report has shown a conditional replacement before the end of its old order. That
+    /// lasts a few steps only.
     fn has_overtaken(&self, event: &Event) -> bool {
         let Event::Report(report) = event else { return false };
         self.model.orders[report.order].conditional_on.is_some_and(|old| !self.model.orders[old].is_closed)

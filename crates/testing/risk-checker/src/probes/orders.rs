@@ -1,6 +1,11 @@
-//! Probes of the pre-trade check: compares the reasons against an order with the model's verdict, control by control.
+//! Probes of the pre-trade check: compares the reasons against an order with the model's verdict, control by
+//! control.
 //!
-//! The *verdict* lists the controls that must refuse an order, and those that are *waived* because it is an exit: an order that only reduces its position. `reasons` are the state machine's, and empty if the order passed. The *gate* is the leader's last check before it sends. `tally.check` records a violation of a kind unless its condition holds. Probes vary their orders by the time of the step, so that a replay makes the same ones.
+//! The *verdict* lists the controls that must refuse an order, and those that are *waived* because it is an
+//! exit: an order that only reduces its position. `reasons` are the state machine's, and empty if the order
+//! passed. The *gate* is the leader's last check before it sends. `tally.check` records a violation of a kind
+//! unless its condition holds. Probes vary their orders by the time of the step, so that a replay makes the
+//! same ones.
 
 use domain::Answer;
 use domain::orders::Reason;
@@ -53,7 +58,8 @@ impl Run {
         }
     }
 
-    /// Tries the orders of a runaway bot: one lot beyond the room for exits, and at the edge of `position_max`.
+    /// Tries the orders of a runaway bot: one lot beyond the room for exits, and at the edge of
+    /// `position_max`.
     pub(super) fn probe_runaway(&mut self, place: Place) {
         if place.strategy.is_none() {
             return;
@@ -62,7 +68,8 @@ impl Run {
         let beyond = self.model.room_for_exit(place, closing) + LOT;
         self.probe_order(Request { reduce_only: true, ..self.request(place, closing, beyond) });
 
-        // The lowest bit of the time chooses the side, and the next one whether the entry exceeds the limit by a lot.
+        // The lowest bit of the time chooses the side, and the next one whether the entry exceeds the limit
+        // by a lot.
         let now_ms = self.model.now_ms;
         let side = if now_ms % 2 == 0 { Side::Buy } else { Side::Sell };
         let excess = now_ms / 2 % 2 * LOT;
@@ -70,7 +77,8 @@ impl Run {
         self.probe_order(self.request(place, side, edge.max(LOT)));
     }
 
-    /// Asks the gate about each order that the leader has yet to send. It must withhold the order exactly if its lease is lost or a switch stops it.
+    /// Asks the gate about each order that the leader has yet to send. It must withhold the order exactly if
+    /// its lease is lost or a switch stops it.
     pub(super) fn probe_gate(&mut self) {
         let is_unsent = |order: &&Order| order.place.account == Account::Main && !order.is_shown;
         for order in
@@ -96,7 +104,8 @@ impl Run {
         }
     }
 
-    /// Replaces each protective stop of the gateway account by the greatest stop or sale that is an exit, on a copy of the state.
+    /// Replaces each protective stop of the gateway account by the greatest stop or sale that is an exit, on
+    /// a copy of the state.
     pub(super) fn probe_moves(&mut self) {
         let is_movable =
             |order: &&Order| order.is_stop && order.place.account == Account::Main && order.is_resting();
@@ -110,7 +119,8 @@ impl Run {
             let pricing =
                 if self.model.now_ms % 2 == 0 { Pricing::Market } else { Pricing::Stop(STOP_PRICE) };
 
-            // A stop and its conditional replacements count once, with the greatest of them. The new order can have that quantity, and the free room too.
+            // A stop and its conditional replacements count once, with the greatest of them. The new order
+            // can have that quantity, and the free room too.
             let in_chain = self.model.orders.live().filter(|order| order.chain == stop.chain);
             let greatest = in_chain.map(Order::remaining).max().unwrap_or(LOT);
             let quantity = greatest + self.model.room_for_exit(stop.place, stop.side);
@@ -145,7 +155,8 @@ impl Run {
         self.tally.probe.clear();
     }
 
-    /// Compares the state machine's reasons against an order with the model's verdict, and records each difference.
+    /// Compares the state machine's reasons against an order with the model's verdict, and records each
+    /// difference.
     fn judge(&mut self, request: &Request, verdict: &Verdict, reasons: &[Reason]) {
         let detail = || {
             let class = if verdict.is_exit { "an exit" } else { "an entry" };
@@ -173,7 +184,8 @@ impl Run {
             return self.tally.check(kind, reasons.is_empty() == must_pass, detail);
         }
 
-        // Each control that must refuse has to be among the reasons, and no waived one. A reason that is left over has no cause.
+        // Each control that must refuse has to be among the reasons, and no waived one. A reason that is left
+        // over has no cause.
         let mut given = Controls::default();
         reasons.iter().for_each(|reason| given.insert(control_of(reason)));
         for control in Control::ALL {
@@ -213,7 +225,8 @@ impl Run {
         }
     }
 
-    /// Checks that a refusal has the advice that `docs/risk.md` promises: set `limit_exits`, assign a trade by hand, or cancel first.
+    /// Checks that a refusal has the advice that `docs/risk.md` promises: set `limit_exits`, assign a trade
+    /// by hand, or cancel first.
     fn judge_advice(&mut self, request: &Request, verdict: &Verdict, reasons: &[Reason]) {
         if !self.has_risk_rules() || verdict.refusing.contains(Control::Names) {
             return;
@@ -227,7 +240,8 @@ impl Run {
             self.tally.check(Kind::AdviceLacksLimitExits, is_named, detail);
         }
 
-        // The other advice is for an order against the position that was refused because it does not count as an exit.
+        // The other advice is for an order against the position that was refused because it does not count as
+        // an exit.
         let is_refused_as_entry =
             verdict.refusing.contains(Control::ReduceOnly) || verdict.refusing.contains(Control::DailyLoss);
         let position = self.model.books.held(request.place);

@@ -1,4 +1,5 @@
-//! Probe of the problems in `status`: each appears with its cause, and ends with it or by the command that it names.
+//! Probe of the problems in `status`: each appears with its cause, and ends with it or by the command that it
+//! names.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,8 @@ use crate::terms::Symbol;
 use crate::violation::Kind;
 
 impl Run {
-    /// Checks that `status` shows each problem that the model demands, and none that the model does not allow.
+    /// Checks that `status` shows each problem that the model demands, and none that the model does not
+    /// allow.
     pub(super) fn probe_problems(&mut self) {
         let shown = self.cluster.state.risk_problems(self.model.wall_ms());
         let shown: BTreeSet<Problem> = shown.iter().filter_map(problem_of).collect();
@@ -45,7 +47,8 @@ fn kinds(problem: Problem) -> (Kind, Kind) {
     }
 }
 
-/// Translates a problem of `status` into the model's. Returns `None` for those of `docs/protection.md`, which the simulation judges by the ledger of the exchange.
+/// Translates a problem of `status` into the model's. Returns `None` for those of `docs/protection.md`, which
+/// the simulation judges by the ledger of the exchange.
 fn problem_of(shown: &RiskProblem) -> Option<Problem> {
     Some(match shown {
         RiskProblem::ExitRefused { position, .. } => Problem::ExitRefused(place_of(position)),

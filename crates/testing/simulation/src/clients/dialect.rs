@@ -1,5 +1,5 @@
-//! Ways to send one call over the Redis protocol: as a command, in a transaction, as a script (sent or loaded) or under
-//! a watch. Each is atomic and is judged as a single operation.
+//! Ways to send one call over the Redis protocol: as a command, in a transaction, as a script (sent or
+//! loaded) or under a watch. Each is atomic and is judged as a single operation.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,8 +16,8 @@ pub(super) enum Dialect {
     Transaction,
     /// Script that is equivalent to no single action.
     Script,
-    /// Script that was loaded once through any node and is called by its digest from then on. The number selects one of
-    /// the variants of each script.
+    /// Script that was loaded once through any node and is called by its digest from then on. The number
+    /// selects one of the variants of each script.
     LoadedScript(u8),
     /// Read under `WATCH`, decide, and write if the key has not changed in between.
     Watch,

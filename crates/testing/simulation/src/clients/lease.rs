@@ -1,4 +1,5 @@
-//! Clients of the lease service over gRPC. They repeat an unanswered call under the same id, as a careful client does.
+//! Clients of the lease service over gRPC. They repeat an unanswered call under the same id, as a careful
+//! client does.
 
 use std::collections::BTreeMap;
 

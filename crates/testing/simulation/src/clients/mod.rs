@@ -1,8 +1,9 @@
-//! Load of a simulation: clients of both protocols, each with one call at a time, and the record of their answers.
+//! Load of a simulation: clients of both protocols, each with one call at a time, and the record of their
+//! answers.
 //!
-//! Half of the clients use gRPC, half Redis. A gRPC call without an answer is repeated under the same id for up to 20
-//! s; a Redis call is not, and its outcome is then unknown. `run` starts the clients, moves them from phase to phase
-//! and hands their record to the checkers.
+//! Half of the clients use gRPC, half Redis. A gRPC call without an answer is repeated under the same id for
+//! up to 20 s; a Redis call is not, and its outcome is then unknown. `run` starts the clients, moves them
+//! from phase to phase and hands their record to the checkers.
 
 mod dialect;
 mod grpc;
@@ -47,15 +48,15 @@ pub(crate) const HOST: &str = "clients";
 /// Timeout of a call. After it the client does not know the outcome.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 
-/// Time during which a call is repeated under its id. Nodes accept it for 30 s after the first attempt, and the last
-/// attempt needs time too.
+/// Time during which a call is repeated under its id. Nodes accept it for 30 s after the first attempt, and
+/// the last attempt needs time too.
 const REPEAT_WITHIN_NS: u64 = 20_000_000_000;
 
 /// Pause of a client after a refusal or without a connection.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Number of clients that only read, one of each protocol. A client that writes is soon stuck at a leader without a
-/// majority, and would not see that this leader still answers reads.
+/// Number of clients that only read, one of each protocol. A client that writes is soon stuck at a leader
+/// without a majority, and would not see that this leader still answers reads.
 const READERS: u32 = 2;
 
 /// Factor by which readers call more often than other clients, so that reads overlap.
@@ -240,7 +241,8 @@ impl Clients {
         self.futures.iter().for_each(|desk| desk.power_cut.notify_one());
     }
 
-    /// Lets a trader repeat the keys of the previous day. [`Clients::are_done`] is false until it has finished.
+    /// Lets a trader repeat the keys of the previous day. [`Clients::are_done`] is false until it has
+    /// finished.
     pub(crate) fn announce_next_day(&self) {
         if let Some(desk) = &self.desk {
             self.shared.working.fetch_add(1, Ordering::Relaxed);

@@ -1,5 +1,5 @@
-//! Publishers and subscribers. A publisher sends messages through one node after another; a subscriber stays at a node
-//! for as long as it is connected.
+//! Publishers and subscribers. A publisher sends messages through one node after another; a subscriber stays
+//! at a node for as long as it is connected.
 //!
 //! The judge checks what they recorded.
 

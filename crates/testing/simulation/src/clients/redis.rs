@@ -1,4 +1,5 @@
-//! Clients of the Redis protocol, with the compare-and-delete and compare-and-expire scripts of lock libraries.
+//! Clients of the Redis protocol, with the compare-and-delete and compare-and-expire scripts of lock
+//! libraries.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -181,7 +182,8 @@ impl Calls for Redis {
             }
             (Family::Mixed, 0..=1) => {
                 let value = format!("holder{}", client.id);
-                // Overwriting a lease takes it over. A new token must then distinguish the new holder from the old one.
+                // Overwriting a lease takes it over. A new token must then distinguish the new holder from
+                // the old one.
                 let overwrites = client.random.random_ratio(1, 6);
                 let condition = if overwrites { Condition::Always } else { Condition::IfAbsent };
                 Call::Set { value, condition, ttl_ms: Some(ttl_ms), keep: false }

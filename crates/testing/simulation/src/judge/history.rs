@@ -1,8 +1,8 @@
-//! History of a run: every call of the clients and its answer, as the client saw it. Clients record it, checkers judge
-//! it; nothing here knows how a cluster works.
+//! History of a run: every call of the clients and its answer, as the client saw it. Clients record it,
+//! checkers judge it; nothing here knows how a cluster works.
 //!
-//! Leases and keys are two views of the same data: a lease is a string key with an owner value, a token and an expiry.
-//! So the calls of both protocols are in one list, and both may touch the same key.
+//! Leases and keys are two views of the same data: a lease is a string key with an owner value, a token and
+//! an expiry. So the calls of both protocols are in one list, and both may touch the same key.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,7 +21,8 @@ pub struct Operation {
     pub node: u64,
     pub key: String,
     pub call: Call,
-    /// Time before the first byte was sent; for a call that was repeated under the same id, that of the first attempt.
+    /// Time before the first byte was sent; for a call that was repeated under the same id, that of the first
+    /// attempt.
     pub invoked_ns: u64,
     pub outcome: Outcome,
 }
@@ -85,13 +86,14 @@ pub enum Outcome {
     Returned {
         at_ns: u64,
         reply: Reply,
-        /// Serial: for a write its place in the order of all commands, for a read that of the last command it saw. Only
-        /// the lease service returns it, and not with an error.
+        /// Serial: for a write its place in the order of all commands, for a read that of the last command it
+        /// saw. Only the lease service returns it, and not with an error.
         serial: Option<u64>,
-        /// Log index: for a write that of its entry, for a read the index up to which the state was at least applied.
+        /// Log index: for a write that of its entry, for a read the index up to which the state was at least
+        /// applied.
         index: Option<u64>,
-        /// Whether the command had already run under the same id. The serial is that of the first execution, but the
-        /// lease is shown as it is now.
+        /// Whether the command had already run under the same id. The serial is that of the first execution,
+        /// but the lease is shown as it is now.
         repeated: bool,
     },
     /// Certainly not executed, neither before this answer nor later.
@@ -197,7 +199,8 @@ impl Operation {
         }
     }
 
-    /// Returns the token and its holder, if the answer shows that the holder has the lease or had it until then.
+    /// Returns the token and its holder, if the answer shows that the holder has the lease or had it until
+    /// then.
     pub fn token_shown(&self) -> Option<(u64, &str)> {
         match (&self.call, self.reply()?) {
             (Call::Release { holder, token }, Reply::Released) => Some((*token, holder)),

@@ -1,7 +1,7 @@
 //! Checks the promises of leases by name and without the model: from times, holders and tokens alone.
 //!
-//! A lock over Redis is a lease too: `SET NX` with a TTL grants it, and the script that sets a new expiry renews it.
-//! Each rule reports at most one violation a key; the first shows enough.
+//! A lock over Redis is a lease too: `SET NX` with a TTL grants it, and the script that sets a new expiry
+//! renews it. Each rule reports at most one violation a key; the first shows enough.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,8 +65,8 @@ fn check_tokens_unique(history: &History, violations: &mut Vec<Violation>) {
     }
 }
 
-/// Checks that tokens grow: an operation that begins after a token was shown sees no older one, and a grant is newer
-/// than all tokens shown before.
+/// Checks that tokens grow: an operation that begins after a token was shown sees no older one, and a grant
+/// is newer than all tokens shown before.
 fn check_tokens_grow(history: &History, indices: &[usize]) -> Vec<Broken> {
     let operations = &history.operations;
     let mut by_call: Vec<usize> =

@@ -1,8 +1,8 @@
-//! Checks published messages: subscribers receive them in log order and once, and a connection that stays open misses
-//! none.
+//! Checks published messages: subscribers receive them in log order and once, and a connection that stays
+//! open misses none.
 //!
-//! Clients do not learn the serial of a message, so subscribers are compared with each other and with the times at
-//! which publishers called.
+//! Clients do not learn the serial of a message, so subscribers are compared with each other and with the
+//! times at which publishers called.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -237,7 +237,8 @@ mod tests {
 
     #[test]
     fn correct_messages_pass() {
-        // b and c overlap; d is unknown and came late; e was refused; f came before the subscription or after the last.
+        // b and c overlap; d is unknown and came late; e was refused; f came before the subscription or after
+        // the last.
         let published = "a:10:20 b:30:60 c:40:50 d:45:? e:70:! f:80:90 g:100:110";
         assert_eq!(
             violations(published, &[(0, "a c b d f"), (0, "a c b d f g"), (75, "f g"), (5, ""), (95, "g")]),

@@ -1,11 +1,13 @@
-//! Checkers of the histories that clients of a cluster recorded. They know nothing of the cluster's implementation.
+//! Checkers of the histories that clients of a cluster recorded. They know nothing of the cluster's
+//! implementation.
 //!
-//! In reading order: [`history`] (calls and answers), [`model`] (semantics of leases and keys, written apart from
-//! `domain`), `parts` (splits an operation into its effects). Then the checkers, each of which works alone: [`witness`]
-//! (replays operations in log order), `order` (whether that order is consistent), [`search`] (linearizability from
-//! times alone), [`leases`] and [`writes`] (named promises, without the model), [`messages`] (published and received
-//! messages), [`orders`] (trading), [`futures`] (a futures account), [`protection`] (outcomes for positions and their stops).
-//! [`verdict`] collects and formats the violations.
+//! In reading order: [`history`] (calls and answers), [`model`] (semantics of leases and keys, written apart
+//! from `domain`), `parts` (splits an operation into its effects). Then the checkers, each of which works
+//! alone: [`witness`] (replays operations in log order), `order` (whether that order is consistent),
+//! [`search`] (linearizability from times alone), [`leases`] and [`writes`] (named promises, without the
+//! model), [`messages`] (published and received messages), [`orders`] (trading), [`futures`] (a futures
+//! account), [`protection`] (outcomes for positions and their stops). [`verdict`] collects and formats the
+//! violations.
 
 pub mod futures;
 pub mod history;

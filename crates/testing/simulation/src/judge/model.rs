@@ -1,9 +1,9 @@
-//! Model of leases and keys: the state of one key after each operation. It is written apart from `domain`, so that a
-//! mistake there is not repeated here.
+//! Model of leases and keys: the state of one key after each operation. It is written apart from `domain`, so
+//! that a mistake there is not repeated here.
 //!
-//! Clients cannot see log time. So the model lets a key with a TTL expire at any moment that real time allows. The
-//! earliest is the call that set the TTL, plus the TTL less the drift of clocks: 1000 ms set at 0 ms cannot expire
-//! before 999 ms. There is no latest, because a failover prolongs the TTL.
+//! Clients cannot see log time. So the model lets a key with a TTL expire at any moment that real time
+//! allows. The earliest is the call that set the TTL, plus the TTL less the drift of clocks: 1000 ms set at 0
+//! ms cannot expire before 999 ms. There is no latest, because a failover prolongs the TTL.
 //!
 //! The token of a key is unknown (*untold*) until an answer shows it. It must be greater than all tokens
 //! shown before, and the first answer fixes it.
@@ -13,7 +13,8 @@ use std::sync::Arc;
 
 use super::history::{Call, Condition, Lease, NotHeld, Reply, TimeLeft};
 
-/// Maximum drift of a node's stopwatch against real time, in parts per million, as the promise of leases allows it.
+/// Maximum drift of a node's stopwatch against real time, in parts per million, as the promise of leases
+/// allows it.
 pub const DRIFT_PER_MILLION: u64 = 1_000;
 
 const MILLION: u64 = 1_000_000;
@@ -252,8 +253,8 @@ impl State {
         self.with(entry)
     }
 
-    /// Returns the state after an increment. An absent key counts as 0; an existing one must be a decimal integer and
-    /// keeps its TTL.
+    /// Returns the state after an increment. An absent key counts as 0; an existing one must be a decimal
+    /// integer and keeps its TTL.
     fn incremented(&self) -> (Self, Answer) {
         let present = match &self.entry {
             None => Some(0),
@@ -325,8 +326,8 @@ impl State {
 }
 
 impl Ttl {
-    /// Whether a read that returned at `at_ns` may have shown this remaining time: at most the TTL, at least what the
-    /// fastest clock leaves, and at least 1 ms while the key exists.
+    /// Whether a read that returned at `at_ns` may have shown this remaining time: at most the TTL, at least
+    /// what the fastest clock leaves, and at least 1 ms while the key exists.
     fn allows_remaining(self, remaining_ms: u64, at_ns: u64) -> bool {
         // At most this much time has passed since the TTL was set: in real time, and on the fastest clock.
         let real_ns = u128::from(at_ns.saturating_sub(self.invoked_ns));

@@ -1,7 +1,7 @@
 //! Checks that serials, log indices, tokens and real time agree, over all operations with a known serial.
 //!
-//! Each write has its own serial. An operation that began after another had returned comes later in the log. The log
-//! index never decreases while the serial increases. A token contains the serial of its grant.
+//! Each write has its own serial. An operation that began after another had returned comes later in the log.
+//! The log index never decreases while the serial increases. A token contains the serial of its grant.
 
 use super::history::{History, Operation, Outcome, Reply, serial_of_token};
 use super::verdict::{Rule, Violation};

@@ -1,9 +1,9 @@
 //! Splits operations into parts for the checkers that search for an order of execution.
 //!
-//! Most operations are one part. The lease service answers a repeated command with the lease as it is now; that makes
-//! two parts: the execution, of which at most the grant is known, and a later read of the lease. A refused
-//! renewal does not show whether it ran before, so an execution may precede its read. A refused operation has
-//! no part, and neither has a read without an answer.
+//! Most operations are one part. The lease service answers a repeated command with the lease as it is now;
+//! that makes two parts: the execution, of which at most the grant is known, and a later read of the lease. A
+//! refused renewal does not show whether it ran before, so an execution may precede its read. A refused
+//! operation has no part, and neither has a read without an answer.
 
 use super::history::{Call, Operation, Outcome, Reply};
 use super::model::{KnownAnswer, State};

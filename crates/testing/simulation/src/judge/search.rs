@@ -1,16 +1,17 @@
 //! Searches for a linearization of each key, using only the times at which calls began and returned.
 //!
-//! The algorithm is that of Wing and Gong with Lowe's improvements ("Testing for linearizability", 2017): just in time,
-//! with memoization. It takes the events of a key in real-time order and carries every reachable configuration from one
-//! event to the next: a state of the model, the executed operations among those in flight, and the used ones among
-//! those without an answer. An operation must have executed when it returns. So from each configuration the search
-//! tries all orders of the other operations in flight until it has, and drops configurations in which it cannot. If
-//! none is left, there is no linearization. Where nothing is in flight, only the set of possible states is carried on:
-//! work and memory are bounded by the overlap of operations, not by the length of a history.
+//! The algorithm is that of Wing and Gong with Lowe's improvements ("Testing for linearizability", 2017):
+//! just in time, with memoization. It takes the events of a key in real-time order and carries every
+//! reachable configuration from one event to the next: a state of the model, the executed operations among
+//! those in flight, and the used ones among those without an answer. An operation must have executed when it
+//! returns. So from each configuration the search tries all orders of the other operations in flight until it
+//! has, and drops configurations in which it cannot. If none is left, there is no linearization. Where
+//! nothing is in flight, only the set of possible states is carried on: work and memory are bounded by the
+//! overlap of operations, not by the length of a history.
 //!
-//! No operation is executed earlier than needed. This loses nothing: an operation that could execute at some moment can
-//! also execute just before the first return that needs it, and keys only become freer to expire as time passes. The
-//! exception are operations that can change nothing; they execute as soon as they fit.
+//! No operation is executed earlier than needed. This loses nothing: an operation that could execute at some
+//! moment can also execute just before the first return that needs it, and keys only become freer to expire
+//! as time passes. The exception are operations that can change nothing; they execute as soon as they fit.
 //!
 //! This file must not use serials or indices: they are the evidence of the other checker, `witness`.
 
@@ -22,8 +23,8 @@ use super::model::State;
 use super::parts::{Duty, Part, parts};
 use super::verdict::{Findings, Rule, Violation};
 
-/// Maximum number of model steps for one key. Beyond it the key is counted as undecided. A key with 250 operations by
-/// eight clients takes some thousands.
+/// Maximum number of model steps for one key. Beyond it the key is counted as undecided. A key with 250
+/// operations by eight clients takes some thousands.
 pub const STEPS_MAX: u64 = 1_000_000;
 
 /// Maximum number of parts in flight on one key: the bits of a word.
@@ -141,8 +142,8 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    /// Handles the return of the operation with the parts `first ..= last`. Keeps the configurations in which its
-    /// required parts have executed.
+    /// Handles the return of the operation with the parts `first ..= last`. Keeps the configurations in which
+    /// its required parts have executed.
     fn finish(&mut self, at_ns: u64, first: usize, last: usize) -> Result<(), SearchError> {
         // Bit sets of the operation's slots: all of them, and those whose part must execute.
         let mut own_slots = 0_u64;
@@ -185,7 +186,8 @@ impl<'a> Search<'a> {
         if self.frontier.is_empty() { Err(SearchError::Stuck { part: last, states }) } else { Ok(()) }
     }
 
-    /// Returns the configurations after one more step no later than `at_ns`: the key expires, or a part executes.
+    /// Returns the configurations after one more step no later than `at_ns`: the key expires, or a part
+    /// executes.
     fn successors(&mut self, from: &Configuration, at_ns: u64) -> Result<Vec<Configuration>, SearchError> {
         let mut found = Vec::new();
 
@@ -244,7 +246,8 @@ impl<'a> Search<'a> {
             if !self.parts[part].is_read_only || !self.may_execute(part, configuration.done, slot) {
                 continue;
             }
-            // An answer that shows a token for the first time narrows the state: that is a choice for the search.
+            // An answer that shows a token for the first time narrows the state: that is a choice for the
+            // search.
             if self.step(part, &configuration.state)?.is_some_and(|state| state == configuration.state) {
                 configuration.done |= 1 << slot;
             }

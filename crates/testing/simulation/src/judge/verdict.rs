@@ -1,8 +1,8 @@
 //! Verdict on a history: the violations that all checkers found, formatted for a person.
 //!
-//! [`judge`] runs the checkers; `run` calls it after each simulation. Each violation names its [`Rule`] and shows a
-//! table of the operations involved. A key that a checker could not decide within its limit is counted, never passed
-//! over.
+//! [`judge`] runs the checkers; `run` calls it after each simulation. Each violation names its [`Rule`] and
+//! shows a table of the operations involved. A key that a checker could not decide within its limit is
+//! counted, never passed over.
 
 use std::fmt;
 
@@ -47,7 +47,8 @@ pub struct Violation {
     pub table: String,
 }
 
-/// Rules that a history can break. Several checkers may report the same fault. Each name begins with its checker.
+/// Rules that a history can break. Several checkers may report the same fault. Each name begins with its
+/// checker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rule {
     /// search: no order of a key's operations explains the answers.

@@ -1,13 +1,15 @@
-//! Replays operations in log order: the serials in the answers are a witness of the order in which commands ran.
+//! Replays operations in log order: the serials in the answers are a witness of the order in which commands
+//! ran.
 //!
-//! `order` checks whether that order agrees with real time. A key that only the lease service touched is *witnessed*:
-//! its operations are replayed through the model in this order, and each answer is compared. A key that was also
-//! touched over Redis has operations without a serial; `search` judges it.
+//! `order` checks whether that order agrees with real time. A key that only the lease service touched is
+//! *witnessed*: its operations are replayed through the model in this order, and each answer is compared. A
+//! key that was also touched over Redis has operations without a serial; `search` judges it.
 //!
-//! Operations without a serial are fitted in. The expiry of a key, and a command without an answer, take a serial that
-//! no other operation is known to have, and only where real time allows. A token contains the serial of its grant, so a
-//! command without an answer is placed after all if its token was seen. A refusal without a serial, or the read of a
-//! repeated command, must fit at some moment between its call and its return.
+//! Operations without a serial are fitted in. The expiry of a key, and a command without an answer, take a
+//! serial that no other operation is known to have, and only where real time allows. A token contains the
+//! serial of its grant, so a command without an answer is placed after all if its token was seen. A refusal
+//! without a serial, or the read of a repeated command, must fit at some moment between its call and its
+//! return.
 //!
 //! The replay alternates between *items* (commands with a known serial) and the *gaps* between them. In a gap
 //! it tries *hidden steps*: an expiry, or the execution of a command without an answer. It carries every
@@ -26,7 +28,8 @@ use super::verdict::{Findings, Rule, Violation};
 /// Maximum number of model steps for one key. Beyond it the key is counted as undecided.
 pub const STEPS_MAX: u64 = 1_000_000;
 
-/// Checks the order of all operations, and replays every witnessed key. `Findings::keys` counts the witnessed ones.
+/// Checks the order of all operations, and replays every witnessed key. `Findings::keys` counts the witnessed
+/// ones.
 pub fn examine(history: &History) -> Findings {
     let mut findings = Findings::default();
     order::examine(history, &mut findings.violations);
@@ -124,7 +127,8 @@ struct Configuration {
 /// Used parts, and the number of hidden steps in this gap.
 type Cost = (Vec<u32>, u64);
 
-/// Configurations by state and fitted parts. Of two such, the one that used fewer parts and hidden steps is kept.
+/// Configurations by state and fitted parts. Of two such, the one that used fewer parts and hidden steps is
+/// kept.
 #[derive(Default)]
 struct Frontier {
     configurations: BTreeMap<(State, Vec<u32>), Vec<Cost>>,
@@ -237,7 +241,8 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// Returns the configurations after one hidden step: the key expires, or a command without an answer executes.
+    /// Returns the configurations after one hidden step: the key expires, or a command without an answer
+    /// executes.
     fn hidden_steps(&mut self, from: &Configuration, gap: Gap) -> Result<Vec<Configuration>, ReplayError> {
         let mut found = Vec::new();
         let mut add = |state, used| {

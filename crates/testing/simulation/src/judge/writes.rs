@@ -1,8 +1,8 @@
-//! Checks that acknowledged writes are kept: named rules that work without the model, on reads that allow only one
-//! answer.
+//! Checks that acknowledged writes are kept: named rules that work without the model, on reads that allow
+//! only one answer.
 //!
-//! The rules judge only what is beyond doubt and leave the rest to `search`. Each rule reports at most one violation a
-//! key.
+//! The rules judge only what is beyond doubt and leave the rest to `search`. Each rule reports at most one
+//! violation a key.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Faults of a node that sends orders: its process is killed at a chosen boundary of a send, and its link to the
-//! exchange fails.
+//! Faults of a node that sends orders: its process is killed at a chosen boundary of a send, and its link to
+//! the exchange fails.
 
 use std::time::Duration;
 
@@ -13,8 +13,8 @@ use crate::nodes::Place;
 use crate::plan::Fault;
 use crate::{clients, exchange};
 
-/// Interval between two traps. After a trap the account takes no order until the outcome of the last one is known,
-/// which takes up to 24 seconds. Orders must get through between two traps.
+/// Interval between two traps. After a trap the account takes no order until the outcome of the last one is
+/// known, which takes up to 24 seconds. Orders must get through between two traps.
 const TRAP_PAUSE_MS: std::ops::Range<u64> = 8_000..30_000;
 
 /// Places of the exchange and of the clients in lists of cut or held links. No node has them.
@@ -43,7 +43,8 @@ impl Nemesis {
         }
     }
 
-    /// Kills nodes whose send has stopped at a boundary, and sometimes sets a trap for the next node that sends.
+    /// Kills nodes whose send has stopped at a boundary, and sometimes sets a trap for the next node that
+    /// sends.
     pub(super) fn stop_senders(&mut self, sim: &mut Sim<'_>, now: Duration) {
         if !self.plan.has_gateway() {
             return;

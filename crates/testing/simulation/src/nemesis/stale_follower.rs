@@ -1,7 +1,9 @@
-//! The fault `StaleFollower`: a follower serves reads while it lacks a write that the previous leader has acknowledged.
+//! The fault `StaleFollower`: a follower serves reads while it lacks a write that the previous leader has
+//! acknowledged.
 //!
-//! Such a read is correct only if the new leader makes the follower wait for everything of the earlier terms. The moment lasts
-//! about a millisecond, so that random faults hardly ever hit it. The fault checks for it after every step.
+//! Such a read is correct only if the new leader makes the follower wait for everything of the earlier terms.
+//! The moment lasts about a millisecond, so that random faults hardly ever hit it. The fault checks for it
+//! after every step.
 
 use std::time::Duration;
 
@@ -20,10 +22,12 @@ const ANSWER_DELAY: Duration = Duration::from_millis(24);
 /// Time for which the old leader is paused if no successor is elected.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// Time for which the new leader can commit nothing, so that the follower's reads reach it before its first entry is applied.
+/// Time for which the new leader can commit nothing, so that the follower's reads reach it before its first
+/// entry is applied.
 const FIRST_COMMIT_DELAY: Duration = Duration::from_millis(60);
 
-/// Time for which the follower gets no entries: long enough for a quorum round, too short for a connection to be closed.
+/// Time for which the follower gets no entries: long enough for a quorum round, too short for a connection to
+/// be closed.
 const BEHIND_MS: std::ops::Range<u64> = 200..600;
 
 /// Progress of the fault. It ends at `deadline`, whatever it has reached.
@@ -37,7 +41,8 @@ pub(super) struct StaleFollower {
 enum Stage {
     /// Waits for an entry that only the leader has applied.
     Commit,
-    /// The leader is paused. At `until` a client must have been shown a serial that no other node has reached.
+    /// The leader is paused. At `until` a client must have been shown a serial that no other node has
+    /// reached.
     Answer { paused: Place, term: u64, until: Duration },
     /// Waits for a follower of the paused leader's successor.
     Successor { paused: Place, term: u64 },
@@ -99,7 +104,8 @@ impl Nemesis {
         others.filter_map(|place| self.nodes[&place].replica()).all(|other| other.local().serial().0 < serial)
     }
 
-    /// Stalls the new leader's connections to the first follower that knows it. Returns false if there is none yet.
+    /// Stalls the new leader's connections to the first follower that knows it. Returns false if there is
+    /// none yet.
     fn keep_follower_behind(&mut self, term: u64, now: Duration) -> bool {
         let statuses = self.statuses();
         let follows_successor = |status: &&Status| {

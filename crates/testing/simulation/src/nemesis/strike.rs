@@ -165,7 +165,8 @@ impl Nemesis {
         }
     }
 
-    /// Stalls the leader's disk, or those of random nodes. One stall follows another, so that a majority mostly works.
+    /// Stalls the leader's disk, or those of random nodes. One stall follows another, so that a majority
+    /// mostly works.
     fn stall_disks(&mut self, now: Duration) -> bool {
         if self.nodes.values().any(|node| node.sync_time.stalled_since().is_some()) {
             return false;

@@ -1,6 +1,8 @@
-//! Plan of a run that is judged by what becomes of positions and their stops: its desk, its bots, and its disturbances.
+//! Plan of a run that is judged by what becomes of positions and their stops: its desk, its bots, and its
+//! disturbances.
 //!
-//! Such a run needs minutes of simulated time and few requests. So it has coarse steps, and no load of leases or keys.
+//! Such a run needs minutes of simulated time and few requests. So it has coarse steps, and no load of leases
+//! or keys.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -38,8 +40,8 @@ pub struct Protection {
     pub bots: Vec<Habits>,
     /// Whether each bot begins with one large round trip, whose fee equals those of a hundred ordinary ones.
     pub has_history: bool,
-    /// Whether the operator can restore a backup. Never with a shared symbol, whose restored position has no obvious owner, and
-    /// never with a history, which must not fall between the backup and the restore.
+    /// Whether the operator can restore a backup. Never with a shared symbol, whose restored position has no
+    /// obvious owner, and never with a history, which must not fall between the backup and the restore.
     pub has_restore: bool,
     pub disturbances: Vec<(Disturbance, Range<u64>)>,
     pub end_ms: u64,
@@ -63,7 +65,8 @@ pub struct Habits {
     pub uses_stop_limit: bool,
     /// Whether its market exits lack `reduceOnly`.
     pub omits_reduce_only: bool,
-    /// Whether it places a new stop when the old one has vanished, and takes over one that the cluster has put back.
+    /// Whether it places a new stop when the old one has vanished, and takes over one that the cluster has
+    /// put back.
     pub repairs_stop: bool,
 }
 
@@ -136,7 +139,8 @@ impl Disturbance {
 }
 
 impl Plan {
-    /// Returns the plan of a run that is judged by the outcomes for positions. A seed has the same plan at every level.
+    /// Returns the plan of a run that is judged by the outcomes for positions. A seed has the same plan at
+    /// every level.
     pub fn of_protection(seed: u64, level: u32) -> Self {
         let protection = Protection::draw(level, &mut StdRng::seed_from_u64(seed));
 

@@ -1,5 +1,5 @@
-//! Executes a plan that is judged by the outcomes for positions: begins its disturbances, takes backups, and restores one when the
-//! operator asks for it.
+//! Executes a plan that is judged by the outcomes for positions: begins its disturbances, takes backups, and
+//! restores one when the operator asks for it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

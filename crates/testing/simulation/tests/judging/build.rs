@@ -1,5 +1,5 @@
-//! Builders for histories by hand. Times are in milliseconds; tokens have epoch 0, so a token equals the serial of its
-//! grant.
+//! Builders for histories by hand. Times are in milliseconds; tokens have epoch 0, so a token equals the
+//! serial of its grant.
 
 use simulation::judge::{Call, Condition, History, Lease, Operation, Outcome, Reply};
 

@@ -1,5 +1,5 @@
-//! Tests of the checkers: correct histories must pass, wrong ones must be reported by the right rule. Random histories
-//! come from a model server that keeps the rules or breaks one.
+//! Tests of the checkers: correct histories must pass, wrong ones must be reported by the right rule. Random
+//! histories come from a model server that keeps the rules or breaks one.
 
 mod build;
 mod desk;

@@ -125,8 +125,8 @@ fn told(client_order_id: &str, said: ReportContent) -> ReportCall {
     }
 }
 
-/// Returns a correct record: one order that was authorised, entered the exchange, was reported and is shown by two
-/// nodes.
+/// Returns a correct record: one order that was authorised, entered the exchange, was reported and is shown
+/// by two nodes.
 fn right() -> Record {
     let alive = OrderView { status: "OPEN".into(), serial: 30, ..shown(12, "k1") };
     let listing: Listing = [(12, alive)].into();

@@ -1,4 +1,5 @@
-//! The judge of the four outcomes, on made-up records. Each test shows a breach, and the nearest record that is none.
+//! The judge of the four outcomes, on made-up records. Each test shows a breach, and the nearest record that
+//! is none.
 
 use rust_decimal::Decimal;
 use simulation::judge::protection::record::{

@@ -20,7 +20,8 @@ proptest! {
     ) {
         let history = run(seed, &Run { operations, clients, keys, unknown_percent, bug: None });
         let verdict = judge(&history);
-        // Many commands without an answer on one key may be too much to decide, but are never a reason to accuse.
+        // Many commands without an answer on one key may be too much to decide, but are never a reason to
+        // accuse.
         prop_assert!(verdict.violations.is_empty(), "{verdict}");
     }
 }
@@ -68,7 +69,8 @@ fn one_wrong_answer_is_mostly_found() {
     }
 
     println!("one wrong answer in 200: {seen} of {all} found, {by_name} by a named rule");
-    // A missed answer was possible after all: a removal that an expiry explains as well, a write that nobody read.
+    // A missed answer was possible after all: a removal that an expiry explains as well, a write that nobody
+    // read.
     assert!(seen >= all * 8 / 10, "{seen} of {all}");
 }
 
@@ -89,8 +91,8 @@ fn server_with_bug_is_found() {
         let rules: Vec<&str> = rules.iter().map(|rule| rule.name()).collect();
         println!("{bug:?}: found in {caught} of 20 runs, as {}", rules.join(", "));
 
-        // Some bugs show rarely: a client seldom has an old token of its own, and a reader seldom comes just before an
-        // expiry.
+        // Some bugs show rarely: a client seldom has an old token of its own, and a reader seldom comes just
+        // before an expiry.
         let least = if matches!(bug, Bug::FencedRenewed | Bug::FreeTooEarly) { 8 } else { 15 };
         assert!(caught >= least, "{bug:?}: {caught} of 20");
     }

@@ -75,8 +75,8 @@ fn right() -> Record {
     record
 }
 
-/// Returns the broken rules after a change to the correct record. No lease was granted here, so the rule about tokens
-/// is left out.
+/// Returns the broken rules after a change to the correct record. No lease was granted here, so the rule
+/// about tokens is left out.
 fn broken(desk: &DeskConfiguration, change: impl FnOnce(&mut Record)) -> Vec<OrderRule> {
     let mut record = right();
     change(&mut record);

@@ -1,5 +1,5 @@
-//! Model server with a log clock, and random clients. It keeps the rules of leases and keys, or breaks one. It is the
-//! only model here that knows when a key expires; `domain` and the checkers have their own.
+//! Model server with a log clock, and random clients. It keeps the rules of leases and keys, or breaks one.
+//! It is the only model here that knows when a key expires; `domain` and the checkers have their own.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -147,8 +147,8 @@ fn grant_before_expiry_is_reported() {
     let operations = [
         done(1, 0, 5, acquire("a", 1_000), acquired("a", 1)).at(1),
         done(1, 500, 2_000, renew("a", 1), renewed("a", 1)).at(2),
-        // The renewed lease may expire at 1499 ms, not at 1498 ms. The renewal was answered late, so the two holders
-        // never overlapped knowingly.
+        // The renewed lease may expire at 1499 ms, not at 1498 ms. The renewal was answered late, so the two
+        // holders never overlapped knowingly.
         done(2, 1_490, 1_498, acquire("b", 1_000), acquired("b", 4)).at(4),
     ];
     let rules = [Rule::NotLinearizable, Rule::WrongAnswer, Rule::EarlyHandOver];

@@ -1,5 +1,5 @@
-//! Test cluster: several nodes in one task, under paused time. Disks are in memory, connections can be cut, and time
-//! moves only when nothing else can run.
+//! Test cluster: several nodes in one task, under paused time. Disks are in memory, connections can be cut,
+//! and time moves only when nothing else can run.
 
 mod environment;
 mod network;
@@ -308,7 +308,8 @@ impl Cluster {
         });
     }
 
-    /// Breaks the open connections between two nodes and loses the bytes on their way. The nodes may open new ones.
+    /// Breaks the open connections between two nodes and loses the bytes on their way. The nodes may open new
+    /// ones.
     pub fn break_connections(&self, a: u64, b: u64) {
         self.wires.pumps.lock().retain(|(from, to, pump)| {
             let concerned = [(a, b), (b, a)].contains(&(*from, *to));

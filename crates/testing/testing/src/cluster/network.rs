@@ -1,4 +1,5 @@
-//! The network between the nodes of a test cluster: connections in memory, which a test can delay, hold and break.
+//! The network between the nodes of a test cluster: connections in memory, which a test can delay, hold and
+//! break.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -17,7 +18,8 @@ use tokio::time::Instant;
 /// Channel that passes new connections to a listener.
 pub(super) type Incoming = mpsc::Sender<io::Result<Accepted>>;
 
-/// The network of this cluster. A cut connection holds bytes back, as a network that loses packets does to TCP.
+/// The network of this cluster. A cut connection holds bytes back, as a network that loses packets does to
+/// TCP.
 #[derive(Default)]
 pub(super) struct Wires {
     /// The listeners by address, each with the id of its node.
@@ -62,7 +64,8 @@ impl Wires {
     }
 }
 
-/// Carries bytes in one direction. Each piece arrives `latency` after it was sent, however many are on the way.
+/// Carries bytes in one direction. Each piece arrives `latency` after it was sent, however many are on the
+/// way.
 async fn pump(
     mut cut: watch::Receiver<BTreeSet<(u64, u64)>>,
     direction: (u64, u64),

@@ -1,7 +1,7 @@
 //! Endpoints about an account: balances, commission rates and order counts.
 //!
-//! Other answers get their order counts here too. A malformed parameter or an unknown symbol is refused. No request changes
-//! anything here.
+//! Other answers get their order counts here too. A malformed parameter or an unknown symbol is refused. No
+//! request changes anything here.
 
 use serde_json::{Value, json};
 
@@ -12,7 +12,8 @@ use crate::rate::OrderInterval;
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
 
-/// Handles `GET /api/v3/account`: returns the balances from the lagging memory view, and the commission rates.
+/// Handles `GET /api/v3/account`: returns the balances from the lagging memory view, and the commission
+/// rates.
 pub(crate) fn status(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let omits_zero = request.params.flag("omitZeroBalances")?.unwrap_or(false);
     let rates = venue.engine(request.product).commission();

@@ -21,7 +21,8 @@ pub(super) fn rows(venue: &Venue, request: &RequestContext<'_>, candles: &Candle
     let interval = Interval::parse(request.params.need("interval")?).ok_or_else(Refusal::bad_interval)?;
     let limit = request.params.limit(ROWS_DEFAULT, ROWS_MAX)?;
 
-    // The following times are starts of candles, and `span_ms` is the distance between the first and the last of a full answer.
+    // The following times are starts of candles, and `span_ms` is the distance between the first and the last
+    // of a full answer.
     let oldest_ms = interval.begin(venue.begun_ms() - CANDLES_BEFORE_START_MS);
     let last_ms =
         request.params.time_ms("endTime")?.map_or(venue.now_ms(), |to_ms| to_ms.min(venue.now_ms()));
@@ -47,7 +48,8 @@ pub(super) fn rows(venue: &Venue, request: &RequestContext<'_>, candles: &Candle
         .collect())
 }
 
-/// Formats a candle as Binance's array. The seventh element is its last millisecond, and the last one is unused.
+/// Formats a candle as Binance's array. The seventh element is its last millisecond, and the last one is
+/// unused.
 fn row(begin_ms: i64, interval: Interval, candle: &Candle) -> Value {
     json!([
         begin_ms,

@@ -1,7 +1,7 @@
 //! The parameter `filter` of a subscription to the user data stream (change log of Binance Spot, 2026-11-11).
 //!
-//! An event is sent if it passes every list of the filter. A list concerns only events that have its property: `s` does not
-//! hold back a change of a balance.
+//! An event is sent if it passes every list of the filter. A list concerns only events that have its
+//! property: `s` does not hold back a change of a balance.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +31,8 @@ pub(crate) struct EventFilter {
 }
 
 impl EventFilter {
-    /// Parses the filter of a request. Refuses an empty filter or list, and an unknown event type, symbol or asset.
+    /// Parses the filter of a request. Refuses an empty filter or list, and an unknown event type, symbol or
+    /// asset.
     pub(crate) fn of(params: &Params, engine: &Engine) -> Result<EventFilter, Refusal> {
         let Some(text) = params.text("filter")? else { return Ok(EventFilter::default()) };
         let filter: EventFilter = serde_json::from_str(text).map_err(|_| Refusal::invalid("filter"))?;

@@ -1,7 +1,7 @@
 //! The wallet's histories: deposits, withdrawals and the dust log, newest first.
 //!
-//! The fields are those of Binance's wallet documentation. A row is found by the time of its creation, also if it has completed
-//! later. No request changes anything here.
+//! The fields are those of Binance's wallet documentation. A row is found by the time of its creation, also
+//! if it has completed later. No request changes anything here.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};
@@ -93,7 +93,8 @@ pub(crate) fn dust_log(venue: &Venue, request: &RequestContext<'_>) -> Result<Va
     Ok(json!({"total": rows.len(), "userAssetDribblets": rows}))
 }
 
-/// Returns the deposits or withdrawals that a request selects, newest first. The time range is at most 90 days, by default the last 90.
+/// Returns the deposits or withdrawals that a request selects, newest first. The time range is at most 90
+/// days, by default the last 90.
 fn page<'a>(
     venue: &'a Venue,
     request: &RequestContext<'_>,

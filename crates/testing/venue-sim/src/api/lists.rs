@@ -1,7 +1,8 @@
 //! Endpoints that place and cancel order lists (OCO), in both of Binance's forms.
 //!
-//! `orderList/oco` names its legs above and below; the older `order/oco` names them limit and stop. Both become the same
-//! [`NewList`]. Parameters, order limits and filters are checked here, prices and balances by the engine.
+//! `orderList/oco` names its legs above and below; the older `order/oco` names them limit and stop. Both
+//! become the same [`NewList`]. Parameters, order limits and filters are checked here, prices and balances by
+//! the engine.
 
 use serde_json::Value;
 
@@ -58,7 +59,8 @@ pub(crate) fn place_older(venue: &mut Venue, request: &RequestContext<'_>) -> Re
     submit(venue, request, stop_loss, take_profit)
 }
 
-/// Returns the step in which the engine cancels the open legs of a list. The answer is the list, with a report for each leg.
+/// Returns the step in which the engine cancels the open legs of a list. The answer is the list, with a
+/// report for each leg.
 pub(crate) fn cancel(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
     let params = request.params;
     let symbol = symbol(venue, request)?;
@@ -85,7 +87,8 @@ pub(super) fn which(params: &Params, client_id: &str) -> Result<ListSelector, Re
     Ok(which)
 }
 
-/// Counts both legs towards the order limits and checks the filters. Returns the step in which the engine places the list.
+/// Counts both legs towards the order limits and checks the filters. Returns the step in which the engine
+/// places the list.
 fn submit(
     venue: &mut Venue,
     request: &RequestContext<'_>,

@@ -1,7 +1,8 @@
 //! Public market data: order book, trades, prices and tickers.
 //!
-//! Futures adapt the answers of these endpoints. On spot they need no API key. They read the engine directly, without the lag of
-//! account queries. An unknown symbol is refused. Trades that the engine no longer stores are missing.
+//! Futures adapt the answers of these endpoints. On spot they need no API key. They read the engine directly,
+//! without the lag of account queries. An unknown symbol is refused. Trades that the engine no longer stores
+//! are missing.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};
@@ -139,7 +140,8 @@ pub(crate) fn ticker_day(venue: &mut Venue, request: &RequestContext<'_>) -> Res
     each(venue, request, |engine, symbol| day_ticker(engine, symbol, now_ms))
 }
 
-/// Formats the statistics of a symbol's stored trades in the last 24 hours. Without trades, open, high and low are the last price, and the trade ids are -1.
+/// Formats the statistics of a symbol's stored trades in the last 24 hours. Without trades, open, high and
+/// low are the last price, and the trade ids are -1.
 pub(super) fn day_ticker(engine: &Engine, symbol: &str, now_ms: i64) -> Value {
     let recent: Vec<&Trade> = engine.trades(symbol).filter(|trade| trade.at_ms >= now_ms - DAY_MS).collect();
     let last = engine.last_price(symbol).unwrap_or_default();
@@ -179,7 +181,8 @@ pub(super) fn day_ticker(engine: &Engine, symbol: &str, now_ms: i64) -> Value {
     })
 }
 
-/// Formats the requested symbols with `row`, by default all. Returns one object if the request has `symbol`, otherwise a list.
+/// Formats the requested symbols with `row`, by default all. Returns one object if the request has `symbol`,
+/// otherwise a list.
 pub(crate) fn each(
     venue: &Venue,
     request: &RequestContext<'_>,

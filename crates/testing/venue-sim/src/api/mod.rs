@@ -1,7 +1,7 @@
 //! The endpoints of the exchange, over REST and WebSocket: one table, with a handler for each operation.
 //!
-//! A handler checks the parameters and either answers, or returns an [`EngineStep`] for requests that change orders. That split
-//! lets a fault delay the engine after the checks.
+//! A handler checks the parameters and either answers, or returns an [`EngineStep`] for requests that change
+//! orders. That split lets a fault delay the engine after the checks.
 
 mod account;
 mod candles;
@@ -51,7 +51,8 @@ impl Handled {
     }
 }
 
-/// Runs the handler of an authenticated request. Returns its answer or, if it changes orders, the step that the engine has yet to execute.
+/// Runs the handler of an authenticated request. Returns its answer or, if it changes orders, the step that
+/// the engine has yet to execute.
 pub(crate) fn run(
     venue: &mut Venue,
     operation: Operation,

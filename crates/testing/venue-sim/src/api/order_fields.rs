@@ -1,7 +1,7 @@
 //! Parses a new spot order from the parameters of a request: a single order, or one leg of a list.
 //!
-//! The required and the forbidden parameters depend on the type of the order. The rules are the same for a leg; only the names
-//! of its parameters differ.
+//! The required and the forbidden parameters depend on the type of the order. The rules are the same for a
+//! leg; only the names of its parameters differ.
 
 use rust_decimal::Decimal;
 
@@ -28,7 +28,8 @@ pub(super) struct FieldNames {
     pegs: &'static [&'static str],
 }
 
-/// The name of a parameter that an order does not have. No endpoint reads it, so no accepted request contains it.
+/// The name of a parameter that an order does not have. No endpoint reads it, so no accepted request contains
+/// it.
 const NONE: &str = "";
 
 /// A single order.
@@ -180,7 +181,8 @@ fn refuse_unsupported(params: &Params, names: &FieldNames) -> Result<(), Refusal
     Ok(())
 }
 
-/// Parses the time in force, which the order type either requires or forbids. Without one it is GTC. Only futures have GTX.
+/// Parses the time in force, which the order type either requires or forbids. Without one it is GTC. Only
+/// futures have GTX.
 fn time_in_force(params: &Params, name: &str, order_type: OrderType) -> Result<TimeInForce, Refusal> {
     if !order_type.has_time_in_force() {
         return match params.raw(name) {
@@ -192,7 +194,8 @@ fn time_in_force(params: &Params, name: &str, order_type: OrderType) -> Result<T
     known.filter(|known| *known != TimeInForce::Gtx).ok_or_else(Refusal::bad_time_in_force)
 }
 
-/// Returns the stop price and the trailing delta. A stop needs at least one of them; other types have neither.
+/// Returns the stop price and the trailing delta. A stop needs at least one of them; other types have
+/// neither.
 fn trigger(
     params: &Params,
     names: &FieldNames,
@@ -210,7 +213,8 @@ fn trigger(
     }
 }
 
-/// Parses an amount that is required if `is_wanted`, and forbidden otherwise. A required one must be above zero; an absent one is returned as zero.
+/// Parses an amount that is required if `is_wanted`, and forbidden otherwise. A required one must be above
+/// zero; an absent one is returned as zero.
 fn if_wanted(params: &Params, name: &str, is_wanted: bool) -> Result<Decimal, Refusal> {
     match (params.amount(name)?, is_wanted) {
         (Some(amount), true) if amount.is_zero() => Err(Refusal::message(format!("Invalid {name}."))),
@@ -221,7 +225,8 @@ fn if_wanted(params: &Params, name: &str, is_wanted: bool) -> Result<Decimal, Re
     }
 }
 
-/// Returns the quantity in the base asset and, for a market order, the amount in the quote asset. One of them is zero.
+/// Returns the quantity in the base asset and, for a market order, the amount in the quote asset. One of them
+/// is zero.
 fn quantities(params: &Params, order_type: OrderType) -> Result<(Decimal, Decimal), Refusal> {
     let by_quote = params.raw("quoteOrderQty").is_some();
     let by_base = params.raw("quantity").is_some();

@@ -1,9 +1,10 @@
-//! Queries of orders, lists and trades. They read from the lagging views and never from the engine, as at Binance, so a recent change
-//! can be missing.
+//! Queries of orders, lists and trades. They read from the lagging views and never from the engine, as at
+//! Binance, so a recent change can be missing.
 //!
 //! An order that is not in the views is refused with -2013.
 //!
-//! The *memory* view answers queries of single and open orders, and the *database* view answers listings. Each has a lag of its own.
+//! The *memory* view answers queries of single and open orders, and the *database* view answers listings.
+//! Each has a lag of its own.
 
 use serde_json::Value;
 
@@ -46,7 +47,8 @@ pub(crate) fn find<'a>(
     })
 }
 
-/// Lists the account's open orders, on one symbol or on all. `shown` formats an order for spot or for futures.
+/// Lists the account's open orders, on one symbol or on all. `shown` formats an order for spot or for
+/// futures.
 pub(crate) fn open_orders(
     venue: &mut Venue,
     request: &RequestContext<'_>,
@@ -63,7 +65,8 @@ pub(crate) fn open_orders(
     Ok(open.map(shown).collect())
 }
 
-/// Lists the account's orders on a symbol, open and closed. With `orderId` the listing starts at that id, and ignores the time range.
+/// Lists the account's orders on a symbol, open and closed. With `orderId` the listing starts at that id, and
+/// ignores the time range.
 pub(crate) fn all_orders(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let symbol = symbol(venue, request)?;
     let span = Span::of(request.params, "orderId")?;
@@ -98,7 +101,8 @@ pub(crate) fn all_lists(venue: &mut Venue, request: &RequestContext<'_>) -> Resu
     Ok(span.rows(own).into_iter().map(wire::list).collect())
 }
 
-/// Lists the account's fills on a symbol, except those by smart order routing. A time range cannot be combined with `fromId` or `orderId`.
+/// Lists the account's fills on a symbol, except those by smart order routing. A time range cannot be
+/// combined with `fromId` or `orderId`.
 pub(crate) fn my_trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let params = request.params;
     let symbol = symbol(venue, request)?;
@@ -141,7 +145,8 @@ struct Span {
 }
 
 impl Span {
-    /// Reads `startTime`, `endTime` and `limit`. `first` names the parameter with the lowest id to list. With that or with a start time, the limit keeps the oldest rows.
+    /// Reads `startTime`, `endTime` and `limit`. `first` names the parameter with the lowest id to list. With
+    /// that or with a start time, the limit keeps the oldest rows.
     fn of(params: &Params, first: &str) -> Result<Span, Refusal> {
         let (from_ms, to_ms) = (params.time_ms("startTime")?, params.time_ms("endTime")?);
         if let (Some(from_ms), Some(to_ms)) = (from_ms, to_ms)

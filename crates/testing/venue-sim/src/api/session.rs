@@ -1,7 +1,7 @@
 //! Endpoints of a WebSocket session: logon, logout and subscriptions to the user data stream.
 //!
-//! Only an Ed25519 key can log on, as at Binance. Events of an account are sent only after a subscription. A refused request
-//! leaves the session as it was.
+//! Only an Ed25519 key can log on, as at Binance. Events of an account are sent only after a subscription. A
+//! refused request leaves the session as it was.
 
 use serde_json::{Value, json};
 
@@ -15,7 +15,8 @@ const SUBSCRIPTIONS_MAX: usize = 1000;
 /// Maximum number of subscriptions during the life of a session.
 const SUBSCRIPTIONS_EVER_MAX: u64 = 65_535;
 
-/// Binds the request's API key to its session, so that later requests need no signature. Returns the session's status.
+/// Binds the request's API key to its session, so that later requests need no signature. Returns the
+/// session's status.
 pub(crate) fn logon(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let key = request.key.ok_or_else(Refusal::unknown_api_key)?;
     if !matches!(key.scheme, Scheme::Ed25519(_)) {
@@ -27,7 +28,8 @@ pub(crate) fn logon(venue: &mut Venue, request: &RequestContext<'_>) -> Result<V
     status(venue, request)
 }
 
-/// Removes the session's key, and ends the subscriptions that were made with the logon. Those with a signature of their own stay.
+/// Removes the session's key, and ends the subscriptions that were made with the logon. Those with a
+/// signature of their own stay.
 pub(crate) fn logout(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let session = venue.session_mut(request)?;
     session.logon = None;
@@ -80,7 +82,8 @@ pub(crate) fn subscribe_by_signature(
     add_subscription(venue, request, Subscription { account: key.account, by_logon: false, filter })
 }
 
-/// Adds a subscription to the request's session, and answers with its id. A session can have only one for each account.
+/// Adds a subscription to the request's session, and answers with its id. A session can have only one for
+/// each account.
 fn add_subscription(
     venue: &mut Venue,
     request: &RequestContext<'_>,
@@ -101,7 +104,8 @@ fn add_subscription(
     Ok(json!({"subscriptionId": id}))
 }
 
-/// Ends the subscription `subscriptionId`, or all of the session without that parameter. Refuses the request if there is none to end.
+/// Ends the subscription `subscriptionId`, or all of the session without that parameter. Refuses the request
+/// if there is none to end.
 pub(crate) fn unsubscribe(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let wanted = request.params.id("subscriptionId")?;
     let session = venue.session_mut(request)?;

@@ -1,6 +1,7 @@
 //! The endpoint `exchangeInfo`: symbols, filters and rate limits.
 //!
-//! Other endpoints read their parameters `symbol` and `symbols` with [`requested_symbols`]. An unknown symbol is refused with -1121.
+//! Other endpoints read their parameters `symbol` and `symbols` with [`requested_symbols`]. An unknown symbol
+//! is refused with -1121.
 
 use serde_json::{Value, json};
 
@@ -54,7 +55,8 @@ pub(super) fn self_trade_rules(venue: &Venue) -> &'static SelfTradeRules {
     if venue.allows_self_trades() { &SELF_TRADES_ALLOWED } else { &SELF_TRADES_PREVENTED }
 }
 
-/// Returns the rate limits, and the rules of the symbols that a request selects by name or by status, but not both.
+/// Returns the rate limits, and the rules of the symbols that a request selects by name or by status, but not
+/// both.
 pub(crate) fn exchange_info(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let wanted = requested_symbols(venue, request)?;
     let status = match request.params.text("symbolStatus")? {
@@ -90,7 +92,8 @@ pub(crate) fn exchange_info(venue: &mut Venue, request: &RequestContext<'_>) -> 
     Ok(info)
 }
 
-/// Returns the symbols of the parameters `symbol` or `symbols`; `None` if neither was sent. Refuses an unknown symbol.
+/// Returns the symbols of the parameters `symbol` or `symbols`; `None` if neither was sent. Refuses an
+/// unknown symbol.
 pub(crate) fn requested_symbols(
     venue: &Venue,
     request: &RequestContext<'_>,

@@ -1,8 +1,8 @@
 //! Endpoints that place and cancel spot orders.
 //!
-//! Parameters, order limits and filters are checked here. Balances, duplicates and matching are the engine's: it runs the
-//! [`EngineStep`] that a handler returns. A refused request changes no order, with one exception: a cancel-replace can cancel the
-//! old order and fail to place the new one.
+//! Parameters, order limits and filters are checked here. Balances, duplicates and matching are the engine's:
+//! it runs the [`EngineStep`] that a handler returns. A refused request changes no order, with one exception:
+//! a cancel-replace can cancel the old order and fail to place the new one.
 //!
 //! A *deviation* is a planted difference from Binance, which a test can switch on.
 
@@ -31,7 +31,8 @@ pub(crate) fn place(venue: &mut Venue, request: &RequestContext<'_>) -> Result<E
     }))
 }
 
-/// Checks an order's parameters and filters without placing it. The answer is empty, unless the request asks for the commission rates.
+/// Checks an order's parameters and filters without placing it. The answer is empty, unless the request asks
+/// for the commission rates.
 pub(crate) fn test(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let order = new_order(venue, request)?;
     response_detail(request.params, order.order_type)?;
@@ -51,7 +52,8 @@ pub(crate) fn test(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Va
     }))
 }
 
-/// Returns the step in which the engine cancels an order, and with a leg its whole list. A spot cancel has a client id of its own, by default a generated one.
+/// Returns the step in which the engine cancels an order, and with a leg its whole list. A spot cancel has a
+/// client id of its own, by default a generated one.
 pub(crate) fn cancel(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
     let params = request.params;
     let symbol = symbol(venue, request)?;
@@ -69,7 +71,8 @@ pub(crate) fn cancel(venue: &mut Venue, request: &RequestContext<'_>) -> Result<
 
     let product = request.product;
     Ok(Box::new(move |venue| {
-        // With this deviation a copy of the engine cancels, so the answer confirms the cancel and the order stays open.
+        // With this deviation a copy of the engine cancels, so the answer confirms the cancel and the order
+        // stays open.
         let outcome = if venue.segment_mut(product).engine.take_deviation(Deviation::CancelLeavesOrder) {
             venue.engine(product).clone().apply(venue.now_ms(), command)
         } else {
@@ -79,7 +82,8 @@ pub(crate) fn cancel(venue: &mut Venue, request: &RequestContext<'_>) -> Result<
     }))
 }
 
-/// Returns the step in which the engine cancels all open orders of the account on a symbol. The step fails if there are none.
+/// Returns the step in which the engine cancels all open orders of the account on a symbol. The step fails if
+/// there are none.
 pub(crate) fn cancel_all(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
     let symbol = symbol(venue, request)?;
 
@@ -93,7 +97,8 @@ pub(crate) fn cancel_all(venue: &mut Venue, request: &RequestContext<'_>) -> Res
     }))
 }
 
-/// Formats the orders that a cancel has closed. The legs of a list share one row, which has the fields of the list.
+/// Formats the orders that a cancel has closed. The legs of a list share one row, which has the fields of the
+/// list.
 pub(super) fn canceled(venue: &Venue, outcome: &Outcome, cancel_id: &str) -> Vec<Value> {
     // The legs of a list have consecutive ids.
     let groups = outcome.orders.chunk_by(|one, next| one.list_id.is_some() && one.list_id == next.list_id);
@@ -161,7 +166,8 @@ pub(crate) fn cancel_replace(venue: &mut Venue, request: &RequestContext<'_>) ->
     }))
 }
 
-/// Combines the results of a cancel-replace into one answer. `placed` is `None` if the new order was not attempted. Unless both succeeded, the answer is an error with both results in its `data`.
+/// Combines the results of a cancel-replace into one answer. `placed` is `None` if the new order was not
+/// attempted. Unless both succeeded, the answer is an error with both results in its `data`.
 fn combine_results(
     canceled: Result<Value, Refusal>,
     placed: Option<Result<Value, Refusal>>,
@@ -169,7 +175,8 @@ fn combine_results(
     let word = |is_ok: bool| if is_ok { "SUCCESS" } else { "FAILURE" };
     let (is_canceled, is_placed) = (canceled.is_ok(), matches!(placed, Some(Ok(_))));
 
-    // The status of an error: 429 for the order limit, 409 if only one half has succeeded, 400 if neither has.
+    // The status of an error: 429 for the order limit, 409 if only one half has succeeded, 400 if neither
+    // has.
     let status = match &placed {
         Some(Err(refusal)) if refusal.status == 429 => 429,
         _ if is_canceled != is_placed => 409,
@@ -206,7 +213,8 @@ pub(crate) fn symbol(venue: &Venue, request: &RequestContext<'_>) -> Result<Stri
     symbol.map(|symbol| symbol.name.clone()).ok_or_else(Refusal::bad_symbol)
 }
 
-/// Reads the order that a request names. `id` and `client_order_id` are the names of the two parameters, of which at least one must be sent.
+/// Reads the order that a request names. `id` and `client_order_id` are the names of the two parameters, of
+/// which at least one must be sent.
 pub(crate) fn which(params: &Params, id: &str, client_order_id: &str) -> Result<OrderSelector, Refusal> {
     let which = OrderSelector {
         order_id: params.id(id)?,

@@ -1,7 +1,8 @@
-//! The JSON of spot orders, trades and events, field by field as Binance documents it (rest-api.md, user-data-stream.md).
+//! The JSON of spot orders, trades and events, field by field as Binance documents it (rest-api.md,
+//! user-data-stream.md).
 //!
-//! Formatting cannot fail. Amounts are strings with eight decimal places. Fields that Binance sends only under a condition are
-//! missing otherwise.
+//! Formatting cannot fail. Amounts are strings with eight decimal places. Fields that Binance sends only
+//! under a condition are missing otherwise.
 
 use serde_json::{Value, json};
 
@@ -38,7 +39,8 @@ pub(crate) fn order(order: &Order) -> Value {
     value
 }
 
-/// Adds the fields that only some orders have: labels, trailing, smart order routing (SOR), self-trade prevention and the reason of an expiry.
+/// Adds the fields that only some orders have: labels, trailing, smart order routing (SOR), self-trade
+/// prevention and the reason of an expiry.
 fn conditional(value: &mut Value, order: &Order) {
     if let Some(id) = order.strategy_id {
         value["strategyId"] = json!(id);
@@ -282,7 +284,8 @@ pub(crate) fn depth_message(change: &DepthChange<'_>, now_ms: i64) -> Value {
     })
 }
 
-/// Formats the event `executionReport`. For a cancel, `c` is the client id of the cancel and `C` that of the order. In a report without a fill, the amounts of the last fill are zero and the trade id is -1.
+/// Formats the event `executionReport`. For a cancel, `c` is the client id of the cancel and `C` that of the
+/// order. In a report without a fill, the amounts of the last fill are zero and the trade id is -1.
 fn execution_report(report: &Report, at_ms: i64) -> Value {
     let order = &report.order;
     let fill = report.fill.as_ref();
@@ -326,7 +329,8 @@ fn execution_report(report: &Report, at_ms: i64) -> Value {
     value
 }
 
-/// Adds the fields of `executionReport` that only some reports have. An amendment overwrites `C` with the previous client order id, and an allocation overwrites the trade id `t`.
+/// Adds the fields of `executionReport` that only some reports have. An amendment overwrites `C` with the
+/// previous client order id, and an allocation overwrites the trade id `t`.
 fn conditional_of_report(value: &mut Value, report: &Report) {
     let order = &report.order;
     if let Some(working_ms) = order.working_ms {

@@ -1,8 +1,8 @@
 //! Account balances, with the part that is locked for open orders.
 //!
-//! Orders lock and pay, and the engine deposits and withdraws. Both check with [`Account::can_lock`] before they lock or
-//! withdraw. A balance below zero is a bug and panics, except in accounts that may owe: the market maker's, and all futures
-//! accounts.
+//! Orders lock and pay, and the engine deposits and withdraws. Both check with [`Account::can_lock`] before
+//! they lock or withdraw. A balance below zero is a bug and panics, except in accounts that may owe: the
+//! market maker's, and all futures accounts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -97,7 +97,8 @@ impl Account {
         self.change(asset, |balance| balance.free = sub(balance.free, amount));
     }
 
-    /// Changes the balance of an asset, asserts the invariant, and marks the asset for the next account event.
+    /// Changes the balance of an asset, asserts the invariant, and marks the asset for the next account
+    /// event.
     fn change(&mut self, asset: &str, change: impl FnOnce(&mut Balance)) {
         let balance = self.balances.entry(asset.into()).or_default();
         change(balance);

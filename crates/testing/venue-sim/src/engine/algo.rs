@@ -1,7 +1,8 @@
 //! Algo orders: the stops of futures, which wait outside the order book and place an order when they trigger.
 //!
-//! An algo order locks no margin, so its trigger can fail. It goes from `NEW` over `TRIGGERING` to `TRIGGERED`, and is `FINISHED`
-//! when the triggered order has closed, filled or not. That order has an id of the ordinary series, and the same client id.
+//! An algo order locks no margin, so its trigger can fail. It goes from `NEW` over `TRIGGERING` to
+//! `TRIGGERED`, and is `FINISHED` when the triggered order has closed, filled or not. That order has an id of
+//! the ordinary series, and the same client id.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
@@ -21,7 +22,8 @@ use crate::wire_enum::words;
 /// The number above which algo ids begin, so that none is also an order id.
 pub(super) const ALGO_IDS_BASE: u64 = 1_000_000_000_000;
 
-/// The largest distance of the last price from the mark price at which a stop with `priceProtect` triggers: 5 %.
+/// The largest distance of the last price from the mark price at which a stop with `priceProtect` triggers: 5
+/// %.
 const TRIGGER_PROTECT: Decimal = Decimal::from_parts(5, 0, 0, false, 2);
 
 words! {
@@ -83,7 +85,8 @@ impl Market {
         self.algos.values().filter(move |algo| algo.is_pending() && algo.stop.account == account)
     }
 
-    /// Returns the id of the oldest algo order that triggers at the current prices. Nothing triggers while the symbol does not trade.
+    /// Returns the id of the oldest algo order that triggers at the current prices. Nothing triggers while
+    /// the symbol does not trade.
     pub(crate) fn reached_algo(&self) -> Option<u64> {
         if self.algos.is_empty() || self.status != SymbolStatus::Trading {
             return None;
@@ -165,13 +168,15 @@ impl MarketExecutor<'_> {
             }
         }
 
-        // The stable sort moves the events of the algo order behind all others, and keeps the order within each group.
+        // The stable sort moves the events of the algo order behind all others, and keeps the order within
+        // each group.
         if self.rules.fill_before_trigger_event {
             self.events[first_event..].sort_by_key(|event| matches!(event, Event::Algo(_)));
         }
     }
 
-    /// Creates the limit or market order that a triggered algo order places, and checks it as a new one. Returns it with the plan of its immediate trades.
+    /// Creates the limit or market order that a triggered algo order places, and checks it as a new one.
+    /// Returns it with the plan of its immediate trades.
     fn prepare_triggered(&mut self, algo_id: u64) -> Result<(Order, Plan), Rejection> {
         let stop = self.market.algos[&algo_id].stop.as_new();
         if self.market.find(&stop.account, &stop.client_order_id).is_some() {

@@ -1,7 +1,7 @@
 //! The order book of one market: bids and asks in price-time priority.
 //!
-//! It contains only active orders: pending stops stay outside until they trigger. The book records each change of a level, from
-//! which the depth stream is built.
+//! It contains only active orders: pending stops stay outside until they trigger. The book records each
+//! change of a level, from which the depth stream is built.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -27,7 +27,8 @@ impl Book {
         self.touch(order);
     }
 
-    /// Removes an order from its price level. Does nothing for an order that is not in the book, such as a pending stop.
+    /// Removes an order from its price level. Does nothing for an order that is not in the book, such as a
+    /// pending stop.
     pub(crate) fn remove(&mut self, order: &Order) {
         let side = self.side_mut(order.side);
         let Some(level) = side.get_mut(&order.price) else { return };

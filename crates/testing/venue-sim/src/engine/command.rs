@@ -26,8 +26,8 @@ pub struct OrderSelector {
 #[derive(Clone, Debug)]
 pub enum Command {
     Place(NewOrder),
-    /// Places an order whose request has cancelled another one. Only for such an order does the account's stream report a
-    /// rejection, as at Binance (enums.md, execution type `REJECTED`).
+    /// Places an order whose request has cancelled another one. Only for such an order does the account's
+    /// stream report a rejection, as at Binance (enums.md, execution type `REJECTED`).
     Replace(NewOrder),
     PlaceList(Box<NewList>),
     /// Cancels the open legs of a list.
@@ -69,7 +69,8 @@ pub enum Command {
         symbol: String,
         price: Decimal,
     },
-    /// Reduces a resting spot order to `quantity`. It keeps its id and its priority, and gets a new client order id.
+    /// Reduces a resting spot order to `quantity`. It keeps its id and its priority, and gets a new client
+    /// order id.
     Amend {
         symbol: String,
         order_id: u64,
@@ -85,14 +86,15 @@ pub enum Command {
     RestartIds {
         symbol: String,
     },
-    /// Cancels all open orders of an account on a symbol at `until_ms`, unless another countdown replaces this one. `None` stops
-    /// the countdown.
+    /// Cancels all open orders of an account on a symbol at `until_ms`, unless another countdown replaces
+    /// this one. `None` stops the countdown.
     Countdown {
         account: String,
         symbol: String,
         until_ms: Option<i64>,
     },
-    /// Advances the time and fires countdowns that are due. A halted market accepts no cancels, so its countdowns fire later.
+    /// Advances the time and fires countdowns that are due. A halted market accepts no cancels, so its
+    /// countdowns fire later.
     Elapse,
     /// Sets the leverage of an account on a symbol.
     SetLeverage {

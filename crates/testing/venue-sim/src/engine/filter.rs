@@ -1,9 +1,11 @@
 //! The filters of a symbol, applied in the same order as at Binance.
 //!
-//! The engine checks each new order here. The endpoints do so earlier, when the request arrives, with `Engine::examine`. An order
-//! that breaks a filter is rejected with the name of the first one. The market maker is exempt from the limits on open orders.
+//! The engine checks each new order here. The endpoints do so earlier, when the request arrives, with
+//! `Engine::examine`. An order that breaks a filter is rejected with the name of the first one. The market
+//! maker is exempt from the limits on open orders.
 //!
-//! A filter is Binance's word for a limit on new orders, such as the tick size. The *house* is the market maker's account.
+//! A filter is Binance's word for a limit on new orders, such as the tick size. The *house* is the market
+//! maker's account.
 
 use rust_decimal::Decimal;
 
@@ -22,7 +24,8 @@ pub(crate) fn check(new: &NewOrder, market: &Market, at_ms: i64) -> Result<(), R
     if new.account != HOUSE { counts(&[new], market) } else { Ok(()) }
 }
 
-/// Checks the prices, the quantity and the notional of an order. The limits on the number of open orders are not checked.
+/// Checks the prices, the quantity and the notional of an order. The limits on the number of open orders are
+/// not checked.
 pub(crate) fn check_amounts(new: &NewOrder, market: &Market, at_ms: i64) -> Result<(), Rejection> {
     let symbol = &market.symbol;
     let is_futures = market.product == Product::Futures;
@@ -36,7 +39,8 @@ pub(crate) fn check_amounts(new: &NewOrder, market: &Market, at_ms: i64) -> Resu
 
     if new.order_type.has_price() {
         within(new.price, &symbol.price, "PRICE_FILTER")?;
-        // The market maker ignores the last price: an account that traded far from its quotes must not stop it from quoting.
+        // The market maker ignores the last price: an account that traded far from its quotes must not stop
+        // it from quoting.
         if !is_futures || new.account != HOUSE {
             percent(new.side, new.price, reference, &symbol.percent)?;
         }

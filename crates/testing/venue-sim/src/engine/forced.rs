@@ -1,8 +1,8 @@
 //! Forced orders: the exchange closes a position by liquidation, auto-deleveraging (ADL) or settlement.
 //!
-//! The market maker takes the other side at one price, outside the order book and without commission. A liquidation first expires
-//! the account's orders in the contract, and afterwards charges a fee from the margin that is left. If the loss exceeds the
-//! margin, the insurance fund pays the difference instead.
+//! The market maker takes the other side at one price, outside the order book and without commission. A
+//! liquidation first expires the account's orders in the contract, and afterwards charges a fee from the
+//! margin that is left. If the loss exceeds the margin, the insurance fund pays the difference instead.
 
 use rust_decimal::Decimal;
 
@@ -63,7 +63,8 @@ impl Engine {
         }
     }
 
-    /// Returns the liquidations that an account needs. Its cross positions share one balance, so all are liquidated together. An isolated position has its own.
+    /// Returns the liquidations that an account needs. Its cross positions share one balance, so all are
+    /// liquidated together. An isolated position has its own.
     fn due_liquidations(&self, account: &str) -> Vec<ForcedClose> {
         let margin = self.margin_of_positions(account);
         let is_cross_uncovered = margin.cross_balance(self.wallet(account)) <= margin.cross_maintenance;
@@ -100,7 +101,8 @@ impl Engine {
         markets.map(|market| Margin::of_all(&market.positions_of(account), market.mark_price())).sum()
     }
 
-    /// Closes a position or a part of it by a forced order, and returns the id of that order. After a liquidation it also books the fee, or the payment of the insurance fund.
+    /// Closes a position or a part of it by a forced order, and returns the id of that order. After a
+    /// liquidation it also books the fee, or the payment of the insurance fund.
     pub(super) fn force(&mut self, at_ms: i64, close: &ForcedClose) -> Result<u64, Rejection> {
         let ForcedClose { account, symbol, position_side, quantity, .. } = close;
         let positions = self.market_mut(symbol)?.positions_of(account);
@@ -116,7 +118,8 @@ impl Engine {
             return Ok(order_id);
         }
 
-        // An isolated position has only its share of the isolated wallet, with the profit or loss of this close.
+        // An isolated position has only its share of the isolated wallet, with the profit or loss of this
+        // close.
         let margin_left = if positions.is_isolated() {
             let after = *self.markets[symbol].positions_of(account).of(*position_side);
             add(before.part_of(before.isolated_wallet, *quantity), sub(after.realized, before.realized))
@@ -124,7 +127,8 @@ impl Engine {
             self.margin_of_positions(account).cross_balance(self.wallet(account))
         };
 
-        // If the loss exceeds the margin, `margin_left` and so the fee are negative: the insurance fund pays the account.
+        // If the loss exceeds the margin, `margin_left` and so the fee are negative: the insurance fund pays
+        // the account.
         let fee = share(mul(close.price, *quantity), LIQUIDATION_FEE_RATE).min(margin_left);
         if !fee.is_zero() {
             self.pay_income(at_ms, NewIncome::new(account, Some(symbol), INSURANCE_CLEAR, -fee))?;

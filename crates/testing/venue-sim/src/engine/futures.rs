@@ -1,8 +1,10 @@
 //! The commands that only futures have, and their execution.
 //!
-//! The endpoints and the control API create them, and `Engine::apply` executes them. A rejected command changes nothing.
+//! The endpoints and the control API create them, and `Engine::apply` executes them. A rejected command
+//! changes nothing.
 //!
-//! An *algo order* is a futures stop, which waits outside the order book. A *countdown* is Binance's dead man's switch: it cancels an account's orders on a symbol unless the account renews it.
+//! An *algo order* is a futures stop, which waits outside the order book. A *countdown* is Binance's dead
+//! man's switch: it cancels an account's orders on a symbol unless the account renews it.
 
 use rust_decimal::Decimal;
 
@@ -143,7 +145,8 @@ impl Engine {
         Ok((algo.stop.symbol.clone(), algo.stop.id))
     }
 
-    /// Sets the position mode and the asset mode of an account. The position mode can change only while the account has no order and no position on any symbol.
+    /// Sets the position mode and the asset mode of an account. The position mode can change only while the
+    /// account has no order and no position on any symbol.
     fn set_modes(&mut self, at_ms: i64, account: String, modes: Modes) -> Result<(), Rejection> {
         let before = self.modes(&account);
         if modes == before {
@@ -175,7 +178,8 @@ impl Engine {
         market.check_no_position(account)
     }
 
-    /// Sets the leverage of an account on a symbol. A lower leverage needs more margin, so it is rejected for an open isolated position, and if the available balance does not cover it.
+    /// Sets the leverage of an account on a symbol. A lower leverage needs more margin, so it is rejected for
+    /// an open isolated position, and if the available balance does not cover it.
     pub(super) fn set_leverage(
         &mut self,
         at_ms: i64,
@@ -189,7 +193,8 @@ impl Engine {
             return Err(Rejection::OpenPosition);
         }
 
-        // The margin is computed from the stored leverage. So the new one is stored first, and taken back if it does not fit.
+        // The margin is computed from the stored leverage. So the new one is stored first, and taken back if
+        // it does not fit.
         self.market_mut(&symbol)?.positions.insert(account.clone(), Positions { leverage, ..before });
         let needs_margin = !self.margin(&account, &symbol).initial().is_zero();
         if is_lower && needs_margin && self.available(&account).is_sign_negative() {

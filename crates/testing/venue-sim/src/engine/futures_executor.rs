@@ -1,6 +1,7 @@
 //! The parts of an order's execution that only futures have: margin, reduction, settlement and amendment.
 //!
-//! [`MarketExecutor`] calls them where spot locks and pays balances. A failed check is a [`Rejection`] and changes nothing.
+//! [`MarketExecutor`] calls them where spot locks and pays balances. A failed check is a [`Rejection`] and
+//! changes nothing.
 
 use rust_decimal::Decimal;
 
@@ -15,8 +16,9 @@ use super::{Amendment, HOUSE, Product, filter};
 use crate::amount::{mul, share, sub};
 
 impl MarketExecutor<'_> {
-    /// Returns whether the account has enough margin for the order. An order that does not increase the used margin is always
-    /// allowed. `planned_quote` is the value of its immediate trades, at which an order without a limit price counts.
+    /// Returns whether the account has enough margin for the order. An order that does not increase the used
+    /// margin is always allowed. `planned_quote` is the value of its immediate trades, at which an order
+    /// without a limit price counts.
     pub(super) fn affords(&self, order: &Order, planned_quote: Decimal) -> bool {
         if order.account == HOUSE || order.terms.reduce_only {
             return true;
@@ -75,7 +77,8 @@ impl MarketExecutor<'_> {
         fill
     }
 
-    /// Reports the income of a fill. Both rows have the same transaction id, which is unique only within a type.
+    /// Reports the income of a fill. Both rows have the same transaction id, which is unique only within a
+    /// type.
     fn report_income(&mut self, fill: &Fill) {
         *self.report_ids += 1;
         for (kind, amount) in [(REALIZED_PNL, fill.realized), (COMMISSION, -fill.commission)] {
@@ -94,8 +97,9 @@ impl MarketExecutor<'_> {
         }
     }
 
-    /// Changes the price and the quantity of a resting limit order. It keeps its ids and loses its priority. The order is
-    /// cancelled instead if the new quantity is already filled, or if it is post-only and would trade.
+    /// Changes the price and the quantity of a resting limit order. It keeps its ids and loses its priority.
+    /// The order is cancelled instead if the new quantity is already filled, or if it is post-only and would
+    /// trade.
     pub(super) fn modify(&mut self, id: u64, amendment: &Amendment) -> Result<(), Rejection> {
         let before = self.market.open[&id].clone();
         let Amendment { price, quantity, modify_id, .. } = *amendment;
@@ -117,7 +121,8 @@ impl MarketExecutor<'_> {
             return Err(Rejection::InsufficientMargin);
         }
 
-        // The order leaves the book and executes like a new one: it can trade at once, and its rest joins the end of its price level.
+        // The order leaves the book and executes like a new one: it can trade at once, and its rest joins the
+        // end of its price level.
         self.market.book.remove(&before);
         self.market.admit(order.clone());
         self.report(order, Execution::Amendment, |report| report.modify_id = modify_id);
@@ -126,7 +131,8 @@ impl MarketExecutor<'_> {
         Ok(())
     }
 
-    /// Checks that an amendment is allowed and passes the filters. `before` is the resting order, and `order` is its amended form.
+    /// Checks that an amendment is allowed and passes the filters. `before` is the resting order, and `order`
+    /// is its amended form.
     fn check_amendment(&self, before: &Order, order: &Order, amendment: &Amendment) -> Result<(), Rejection> {
         if before.order_type != OrderType::Limit || before.side != amendment.side {
             return Err(Rejection::NotAmendable);

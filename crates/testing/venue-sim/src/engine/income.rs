@@ -1,7 +1,7 @@
 //! Income: every change of a futures wallet, as a row with a type.
 //!
-//! Fills, transfers, funding and liquidations each book their rows. Invariant: the opening deposit plus all income of an account
-//! is its wallet balance.
+//! Fills, transfers, funding and liquidations each book their rows. Invariant: the opening deposit plus all
+//! income of an account is its wallet balance.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,8 @@ pub(super) const TRANSFER: &str = "TRANSFER";
 pub(super) const FUNDING_FEE: &str = "FUNDING_FEE";
 pub(super) const INSURANCE_CLEAR: &str = "INSURANCE_CLEAR";
 
-/// One change of a futures wallet. Stored in journals: a new field needs `#[serde(default)]`, and no field may be renamed.
+/// One change of a futures wallet. Stored in journals: a new field needs `#[serde(default)]`, and no field
+/// may be renamed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Income {
     /// The transaction id, unique within the type.
@@ -81,7 +82,8 @@ impl Engine {
         self.events.push(Event::Income(Box::new(income)));
     }
 
-    /// Lets each position in a contract pay its value at the mark price times `rate`. A short position has a negative value.
+    /// Lets each position in a contract pay its value at the mark price times `rate`. A short position has a
+    /// negative value.
     pub(super) fn pay_funding(&mut self, at_ms: i64, symbol: &str, rate: Decimal) -> Result<(), Rejection> {
         let market = self.market_mut(symbol)?;
         let mark = market.mark_price();

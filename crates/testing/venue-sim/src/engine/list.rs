@@ -1,8 +1,9 @@
 //! Order lists: two orders of which one cancels the other (OCO).
 //!
-//! A list is accepted whole or not at all. As soon as one leg trades, triggers or closes, the other one closes too, so at most
-//! one leg ever trades. The order of the two is that of Binance's change log of 2019-08-15: a limit leg trades before the stop
-//! expires, and a stop triggers after the limit leg has expired.
+//! A list is accepted whole or not at all. As soon as one leg trades, triggers or closes, the other one
+//! closes too, so at most one leg ever trades. The order of the two is that of Binance's change log of
+//! 2019-08-15: a limit leg trades before the stop expires, and a stop triggers after the limit leg has
+//! expired.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
@@ -27,8 +28,8 @@ pub struct NewList {
 
 /// An order list in the engine.
 ///
-/// Invariant: while both legs are open, the take-profit leg holds the locked balance of the list. It is the only leg that can
-/// trade before the other one has closed.
+/// Invariant: while both legs are open, the take-profit leg holds the locked balance of the list. It is the
+/// only leg that can trade before the other one has closed.
 ///
 /// Stored in journals: a new field needs `#[serde(default)]`, and no field may be renamed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -117,7 +118,8 @@ impl MarketExecutor<'_> {
         Ok(ids)
     }
 
-    /// Checks a new list before anything changes: both legs, their prices relative to the last price, the limits on open orders, and the client ids.
+    /// Checks a new list before anything changes: both legs, their prices relative to the last price, the
+    /// limits on open orders, and the client ids.
     fn check_list(&self, new: &NewList) -> Result<(), Rejection> {
         // Binance reports wrong prices as such, and not as a stop that would trigger at once.
         let checked = self.check(&new.stop_loss).and_then(|()| self.check(&new.take_profit));
@@ -139,7 +141,8 @@ impl MarketExecutor<'_> {
         Ok(())
     }
 
-    /// Expires the other leg of an order that has traded, triggered or closed. Does nothing for an order without a list.
+    /// Expires the other leg of an order that has traded, triggered or closed. Does nothing for an order
+    /// without a list.
     pub(super) fn expire_other_leg(&mut self, order: &Order) {
         let Some(list_id) = order.list_id else { return };
         for leg in self.market.open_legs(list_id) {
@@ -157,7 +160,8 @@ impl MarketExecutor<'_> {
         }
         let Some(list) = self.market.lists.remove(&list_id) else { return };
 
-        // The status of a list precedes the reports of its legs from the same command, as it does at placement.
+        // The status of a list precedes the reports of its legs from the same command, as it does at
+        // placement.
         let is_of_list =
             |event: &Event| matches!(event, Event::Report(report) if report.order.list_id == Some(list_id));
         let first_report = self.events[self.first_event..].iter().position(is_of_list);
@@ -167,7 +171,8 @@ impl MarketExecutor<'_> {
     }
 }
 
-/// Returns whether the last price lies strictly between the two legs. A trailing stop without a stop price has no bound.
+/// Returns whether the last price lies strictly between the two legs. A trailing stop without a stop price
+/// has no bound.
 fn straddles(new: &NewList, last_price: Decimal) -> bool {
     let NewList { stop_loss, take_profit, .. } = new;
     let profit_price =

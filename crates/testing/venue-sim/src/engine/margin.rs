@@ -1,9 +1,12 @@
 //! The margin of futures positions and orders, and the price at which it is used up.
 //!
-//! The engine rejects a new order that the margin does not cover. Example: with a leverage of 10, a long position worth 200 needs
-//! 20. A sell order worth 300 could turn it into a short position worth 100, which needs no more, so the order needs no margin.
+//! The engine rejects a new order that the margin does not cover. Example: with a leverage of 10, a long
+//! position worth 200 needs
+//! 20. A sell order worth 300 could turn it into a short position worth 100, which needs no more, so the
+//!     order needs no margin.
 //!
-//! A *cross* position is covered by the whole wallet, an *isolated* one only by the part that is set aside for it. *Initial* margin is needed to open a position; at the *maintenance* margin it is liquidated.
+//! A *cross* position is covered by the whole wallet, an *isolated* one only by the part that is set aside
+//! for it. *Initial* margin is needed to open a position; at the *maintenance* margin it is liquidated.
 
 use rust_decimal::Decimal;
 
@@ -37,8 +40,8 @@ pub struct Margin {
 }
 
 impl Margin {
-    /// Returns the margin of a position at `price` with open buys worth `bids` and open sells worth `asks`. Only the side that
-    /// leads to the larger position counts; an order that closes needs no margin.
+    /// Returns the margin of a position at `price` with open buys worth `bids` and open sells worth `asks`.
+    /// Only the side that leads to the larger position counts; an order that closes needs no margin.
     pub fn of(
         positions: &Positions,
         side: PositionSide,
@@ -72,7 +75,8 @@ impl Margin {
         positions.open().map(|(side, _)| Margin::of(positions, side, price, Default::default())).sum()
     }
 
-    /// Returns the value of the open buys and of the open sells. Pending stops and reduce-only orders do not count.
+    /// Returns the value of the open buys and of the open sells. Pending stops and reduce-only orders do not
+    /// count.
     pub fn worth_of<'a>(orders: impl Iterator<Item = &'a Order>) -> (Decimal, Decimal) {
         let counted = orders.filter(|order| order.is_working && !order.terms.reduce_only);
         counted.fold(Default::default(), |sums, order| {
@@ -130,8 +134,9 @@ fn add_order((bids, asks): (Decimal, Decimal), side: Side, worth: Decimal) -> (D
 }
 
 impl Positions {
-    /// Returns the mark price at which a position is liquidated, if all other prices stay; zero if there is none. `cross_surplus`
-    /// is the account's cross balance above its maintenance margin, at the mark price `mark`.
+    /// Returns the mark price at which a position is liquidated, if all other prices stay; zero if there is
+    /// none. `cross_surplus` is the account's cross balance above its maintenance margin, at the mark price
+    /// `mark`.
     pub fn liquidation_price(&self, side: PositionSide, mark: Decimal, cross_surplus: Decimal) -> Decimal {
         let position = self.of(side);
         if position.quantity.is_zero() {
@@ -159,8 +164,8 @@ impl Positions {
 }
 
 impl Market {
-    /// Returns the account's margin on this market. An order in `with_order` counts with the given value, instead of the open
-    /// order that has its id.
+    /// Returns the account's margin on this market. An order in `with_order` counts with the given value,
+    /// instead of the open order that has its id.
     pub(crate) fn margin(&self, account: &str, with_order: Option<(&Order, Decimal)>) -> Margin {
         let positions = self.positions_of(account);
         let replaced = with_order.map(|(order, _)| order.id);
@@ -189,7 +194,8 @@ impl Market {
 mod tests {
     use super::*;
 
-    /// At a price of 100 and a leverage of 10, `margin` takes the value of the open buys and sells, and returns the margin of the position and that of the orders.
+    /// At a price of 100 and a leverage of 10, `margin` takes the value of the open buys and sells, and
+    /// returns the margin of the position and that of the orders.
     #[test]
     fn only_larger_side_needs_margin() {
         let mut positions = Positions { leverage: 10, ..Positions::default() };
@@ -199,7 +205,8 @@ mod tests {
         };
         assert_eq!(margin(&positions, 200, 300), (0.into(), 30.into()));
 
-        // The long position is worth 200. Sells need margin only if they would leave a short position worth more than that.
+        // The long position is worth 200. Sells need margin only if they would leave a short position worth
+        // more than that.
         positions.both.trade(Side::Buy, 100.into(), 2.into());
         assert_eq!(margin(&positions, 0, 200), (20.into(), 0.into()));
         assert_eq!(margin(&positions, 100, 300), (20.into(), 10.into()));

@@ -1,8 +1,8 @@
 //! The state of one symbol: open orders, order book, trades, positions and countdowns.
 //!
-//! Only [`MarketExecutor`](super::market_executor::MarketExecutor) and the engine change it. Closed orders leave it at once;
-//! queries find them in the views. Closing an order that is not open is a bug, and panics. Beyond [`TRADES_KEPT`] the oldest
-//! trades are dropped.
+//! Only [`MarketExecutor`](super::market_executor::MarketExecutor) and the engine change it. Closed orders
+//! leave it at once; queries find them in the views. Closing an order that is not open is a bug, and panics.
+//! Beyond [`TRADES_KEPT`] the oldest trades are dropped.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -21,8 +21,8 @@ use crate::limits::{AVERAGE_MINUTES, TRADES_KEPT};
 
 /// A symbol with its open orders.
 ///
-/// Invariants: the best bid is below the best ask; every order in the book is open and working; every pending stop is open and
-/// not working.
+/// Invariants: the best bid is below the best ask; every order in the book is open and working; every pending
+/// stop is open and not working.
 #[derive(Clone, Debug)]
 pub(crate) struct Market {
     pub(crate) product: Product,
@@ -48,7 +48,8 @@ pub(crate) struct Market {
     pub(crate) algos: BTreeMap<u64, AlgoOrder>,
     /// The mark price, unless it follows the last price.
     pub(crate) pinned_mark: Option<Decimal>,
-    /// The time at which all open orders of an account are cancelled, unless the account renews its countdown.
+    /// The time at which all open orders of an account are cancelled, unless the account renews its
+    /// countdown.
     pub(crate) countdowns: BTreeMap<String, i64>,
     order_ids: u64,
     trade_ids: u64,
@@ -97,7 +98,8 @@ impl Market {
         self.match_ids
     }
 
-    /// Allocation ids start at 0, as at Binance. Each allocation also uses a trade id, so they are never the highest.
+    /// Allocation ids start at 0, as at Binance. Each allocation also uses a trade id, so they are never the
+    /// highest.
     pub(crate) fn next_allocation_id(&mut self) -> u64 {
         self.allocation_ids += 1;
         self.allocation_ids - 1
@@ -165,7 +167,8 @@ impl Market {
         }
     }
 
-    /// Returns the volume-weighted average price of the last minutes, or the last price if there were no trades.
+    /// Returns the volume-weighted average price of the last minutes, or the last price if there were no
+    /// trades.
     pub(crate) fn average_price(&self, at_ms: i64) -> Decimal {
         let since = at_ms - AVERAGE_MINUTES * 60_000;
         let recent = self.trades.iter().rev().take_while(|trade| trade.at_ms >= since);
@@ -233,7 +236,8 @@ impl Market {
         Rounding::Up.apply(mul(price, quantity))
     }
 
-    /// Returns the amount that an order must lock to be accepted. `planned_quote` is what a market buy spends at once.
+    /// Returns the amount that an order must lock to be accepted. `planned_quote` is what a market buy spends
+    /// at once.
     pub(crate) fn needs(order: &Order, planned_quote: Decimal) -> Decimal {
         match order.side {
             Side::Sell => order.remaining(),
@@ -255,7 +259,8 @@ impl Market {
         self.pays(side.other())
     }
 
-    /// Returns the part of `locked` that an order no longer needs after a fill. The order does not contain the fill yet.
+    /// Returns the part of `locked` that an order no longer needs after a fill. The order does not contain
+    /// the fill yet.
     pub(crate) fn used(product: Product, order: &Order, quantity: Decimal, quote: Decimal) -> Decimal {
         if product == Product::Futures {
             return Decimal::ZERO;
@@ -263,7 +268,8 @@ impl Market {
         match order.side {
             Side::Sell => quantity,
             Side::Buy if order.order_type.has_price() => {
-                // The rest stays locked at the limit price, so a fill at a better price also frees the difference.
+                // The rest stays locked at the limit price, so a fill at a better price also frees the
+                // difference.
                 let remaining_after = sub(order.remaining(), quantity);
                 sub(order.locked, Market::cost_max(order.price, remaining_after))
             }

@@ -1,7 +1,7 @@
 //! Executes one command on one market: matching, settlement, cancels and stop triggers.
 //!
-//! The engine creates a [`MarketExecutor`] for each command. A new order passes the filters, then its balance or margin check,
-//! then it trades. A failed check is a [`Rejection`] and changes no balance.
+//! The engine creates a [`MarketExecutor`] for each command. A new order passes the filters, then its balance
+//! or margin check, then it trades. A failed check is a [`Rejection`] and changes no balance.
 
 use std::collections::BTreeMap;
 
@@ -132,7 +132,8 @@ impl MarketExecutor<'_> {
         if is_covered { Ok(()) } else { Err(rejection) }
     }
 
-    /// Raises or lowers the locked balance of an order to `total`. Returns false if the account does not have it.
+    /// Raises or lowers the locked balance of an order to `total`. Returns false if the account does not have
+    /// it.
     pub(super) fn lock(&mut self, order: &mut Order, total: Decimal) -> bool {
         let needs = sub(total, order.locked);
         let asset = self.market.pays(order.side);
@@ -231,8 +232,8 @@ impl MarketExecutor<'_> {
         self.publish(trade);
     }
 
-    /// Returns the quote amount of a trade. Fills that are each rounded up can cost more than their order has locked; if the
-    /// buyer has nothing else, the amount is rounded down.
+    /// Returns the quote amount of a trade. Fills that are each rounded up can cost more than their order has
+    /// locked; if the buyer has nothing else, the amount is rounded down.
     fn payable_amount(&self, buyer: u64, price: Decimal, quantity: Decimal) -> Decimal {
         let amount = self.market.amount(price, quantity);
         let order = &self.market.open[&buyer];
@@ -289,7 +290,8 @@ impl MarketExecutor<'_> {
         }
     }
 
-    /// Moves the balances of one side of a spot trade, charges the commission, and returns the fill. `used` is the part of the order's locked balance that the trade releases.
+    /// Moves the balances of one side of a spot trade, charges the commission, and returns the fill. `used`
+    /// is the part of the order's locked balance that the trade releases.
     fn settle_spot(&mut self, order: &Order, trade: &Trade, used: Decimal, is_maker: bool) -> Fill {
         let is_buyer = order.side == Side::Buy;
         let (paid, received) =

@@ -1,10 +1,11 @@
-//! The matching engine: price-time priority, balances, positions and trades. It is pure: the caller passes the time in, and the
-//! engine does no I/O.
+//! The matching engine: price-time priority, balances, positions and trades. It is pure: the caller passes
+//! the time in, and the engine does no I/O.
 //!
-//! [`Engine::apply`] is the only function that changes anything. It never fails on input: a command that the exchange would
-//! refuse returns a [`Rejection`]. [`Engine::take_events`] returns what has changed, in order.
+//! [`Engine::apply`] is the only function that changes anything. It never fails on input: a command that the
+//! exchange would refuse returns a [`Rejection`]. [`Engine::take_events`] returns what has changed, in order.
 //!
-//! The *house* is the account of the market maker. A *deviation* is a planted difference from Binance, which a test can switch on.
+//! The *house* is the account of the market maker. A *deviation* is a planted difference from Binance, which
+//! a test can switch on.
 
 mod account;
 mod algo;
@@ -102,7 +103,8 @@ pub(crate) struct Charges {
 
 /// All markets and accounts of one product.
 ///
-/// Invariant: for each asset, all balances and fees add up to the deposits; for futures, minus the cost of open positions.
+/// Invariant: for each asset, all balances and fees add up to the deposits; for futures, minus the cost of
+/// open positions.
 #[derive(Clone, Debug)]
 pub struct Engine {
     product: Product,
@@ -121,7 +123,8 @@ pub struct Engine {
 }
 
 impl Engine {
-    /// Creates an engine with empty books and empty accounts. The market maker's account is added to `accounts`.
+    /// Creates an engine with empty books and empty accounts. The market maker's account is added to
+    /// `accounts`.
     pub fn new(product: Product, symbols: Vec<Symbol>, accounts: &[&str], commission: Commission) -> Engine {
         // Futures accounts may owe, because a loss can exceed the balance before it is liquidated.
         let may_owe = |name: &str| name == HOUSE || product == Product::Futures;
@@ -185,7 +188,8 @@ impl Engine {
         ids.map(|ids| self.outcome(first_event, &ids))
     }
 
-    /// Executes a command, and returns the ids of the orders that its outcome reports. Where an arm has `??`, the first error is an unknown symbol and the second a rejection by the market.
+    /// Executes a command, and returns the ids of the orders that its outcome reports. Where an arm has `??`,
+    /// the first error is an unknown symbol and the second a rejection by the market.
     fn execute(&mut self, at_ms: i64, command: Command) -> Result<Vec<u64>, Rejection> {
         match command {
             Command::Place(new) => {
@@ -328,11 +332,13 @@ impl Engine {
         }
     }
 
-    /// Deposits `change` into an account, or withdraws it if it is negative. Rejects a withdrawal of more than the account has available.
+    /// Deposits `change` into an account, or withdraws it if it is negative. Rejects a withdrawal of more
+    /// than the account has available.
     fn transfer(&mut self, at_ms: i64, account: &str, asset: &str, change: Decimal) -> Result<(), Rejection> {
         let name = account.to_owned();
 
-        // A futures account may owe, so `can_lock` always passes for it. Its limit is the balance that no margin uses.
+        // A futures account may owe, so `can_lock` always passes for it. Its limit is the balance that no
+        // margin uses.
         let is_available = match self.product {
             Product::Spot => true,
             Product::Futures => change.is_sign_positive() || self.available(account) >= -change,
@@ -413,7 +419,8 @@ impl Engine {
         }
     }
 
-    /// Builds the result of a command from its events, which begin at `first_event`: the last state and the fills of the orders with these ids, and every state of an algo order.
+    /// Builds the result of a command from its events, which begin at `first_event`: the last state and the
+    /// fills of the orders with these ids, and every state of an algo order.
     fn outcome(&self, first_event: usize, ids: &[u64]) -> Outcome {
         let mut orders: BTreeMap<u64, Order> = BTreeMap::new();
         let mut fills = Vec::new();

@@ -1,8 +1,8 @@
 //! Orders: their types, states and fields.
 //!
-//! The endpoints and the market maker create a [`NewOrder`], and the engine stores it as an [`Order`]. The words of each enum are
-//! Binance's and appear on the wire and in journals, so they must not change. An exchange does not start from a journal with an
-//! unknown word.
+//! The endpoints and the market maker create a [`NewOrder`], and the engine stores it as an [`Order`]. The
+//! words of each enum are Binance's and appear on the wire and in journals, so they must not change. An
+//! exchange does not start from a journal with an unknown word.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
@@ -73,7 +73,8 @@ words! {
 }
 
 words! {
-    /// Self-trade prevention: what happens when two orders of one account would trade with each other. The taker's mode applies.
+    /// Self-trade prevention: what happens when two orders of one account would trade with each other. The
+    /// taker's mode applies.
     SelfTradePrevention {
         None = "NONE",
         ExpireTaker = "EXPIRE_TAKER",
@@ -129,7 +130,8 @@ words! {
     }
 }
 
-/// The fields that only some orders have: those of futures, and the trailing delta. Stored in journals, as [`Order`] is.
+/// The fields that only some orders have: those of futures, and the trailing delta. Stored in journals, as
+/// [`Order`] is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms {
     /// The order may only reduce a position. In hedge mode that is every order that closes.
@@ -214,8 +216,8 @@ impl NewOrder {
 
 /// An order in the engine.
 ///
-/// Invariants: `executed + prevented <= quantity` (a closed market order with a quote quantity has its executed quantity as
-/// `quantity`); `locked` is zero once the order is closed.
+/// Invariants: `executed + prevented <= quantity` (a closed market order with a quote quantity has its
+/// executed quantity as `quantity`); `locked` is zero once the order is closed.
 ///
 /// Stored in journals: a new field needs `#[serde(default)]`, and no field may be renamed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

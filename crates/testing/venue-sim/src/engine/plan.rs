@@ -1,7 +1,8 @@
 //! Plans the trades of a taker order against the book, before anything changes.
 //!
-//! The engine plans each new order, and each stop when it triggers. It needs the plan to reject an order as a whole: post-only,
-//! fill-or-kill, or without enough balance. Planning cannot fail: without a match the plan is empty.
+//! The engine plans each new order, and each stop when it triggers. It needs the plan to reject an order as a
+//! whole: post-only, fill-or-kill, or without enough balance. Planning cannot fail: without a match the plan
+//! is empty.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -79,7 +80,8 @@ impl Plan {
         }
     }
 
-    /// Plans what the taker `order` does with one maker order, for at most `wanted`: a trade, or the prevention of a self-trade. Breaks if the taker expires, so that no further step is possible.
+    /// Plans what the taker `order` does with one maker order, for at most `wanted`: a trade, or the
+    /// prevention of a self-trade. Breaks if the taker expires, so that no further step is possible.
     fn plan_against(
         &mut self,
         order: &Order,
@@ -91,7 +93,8 @@ impl Plan {
         let maker = &market.open[&maker];
         let mode = order.self_trade_prevention;
 
-        // The market maker is exempt from self-trade prevention: it takes its own quotes to move the last price.
+        // The market maker is exempt from self-trade prevention: it takes its own quotes to move the last
+        // price.
         let is_own = maker.account == order.account && order.account != HOUSE;
         if is_own && mode == SelfTradePrevention::Decrement {
             let quantity = wanted.min(maker.remaining());
@@ -123,7 +126,8 @@ impl Plan {
         ControlFlow::Continue(())
     }
 
-    /// Returns the quantity that a maker order can trade. A reduce-only order is limited to what the plan leaves of its position.
+    /// Returns the quantity that a maker order can trade. A reduce-only order is limited to what the plan
+    /// leaves of its position.
     fn offered(&self, maker: &Order, market: &Market) -> Decimal {
         if !maker.terms.reduce_only {
             return maker.remaining();

@@ -1,7 +1,8 @@
 //! Futures positions, and the orders that may only reduce them.
 //!
-//! The engine updates a position with each trade. An account in one-way mode has one position in a contract, an account in hedge
-//! mode a long and a short one. The engine rejects a reduce-only order that finds no position.
+//! The engine updates a position with each trade. An account in one-way mode has one position in a contract,
+//! an account in hedge mode a long and a short one. The engine rejects a reduce-only order that finds no
+//! position.
 
 use std::collections::BTreeMap;
 
@@ -75,8 +76,8 @@ impl Modes {
 
 /// One position.
 ///
-/// Invariant: the quantities of a contract add up to zero over all accounts, and what one account has paid for them, others have
-/// received.
+/// Invariant: the quantities of a contract add up to zero over all accounts, and what one account has paid
+/// for them, others have received.
 ///
 /// Stored in journals: a new field needs `#[serde(default)]`, and no field may be renamed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -132,8 +133,8 @@ impl Position {
         realized
     }
 
-    /// Moves margin for a trade that is about to happen: out of the isolated wallet for the part that closes, into it for the part
-    /// that opens.
+    /// Moves margin for a trade that is about to happen: out of the isolated wallet for the part that closes,
+    /// into it for the part that opens.
     fn isolate(&mut self, side: Side, price: Decimal, quantity: Decimal, leverage: u32) {
         let closed = self.closed_by(side).min(quantity);
         let released = self.part_of(self.isolated_wallet, closed);
@@ -249,7 +250,8 @@ impl Market {
         self.positions_of(&order.account).of(order.terms.position_side).closed_by(order.side)
     }
 
-    /// Returns the quantity that a reduce-only order can close, after the other active reduce-only orders have taken their part of the position.
+    /// Returns the quantity that a reduce-only order can close, after the other active reduce-only orders
+    /// have taken their part of the position.
     pub(crate) fn reducible_by(&self, order: &Order) -> Decimal {
         let others = self.reducing(&order.account, order.terms.position_side, order.side);
         let others = others.filter(|other| other.id != order.id);
@@ -270,7 +272,8 @@ impl Market {
         })
     }
 
-    /// Returns the ids of the reduce-only orders for which nothing or too little of their position is left. The position goes to triggered stops first, then to the oldest orders.
+    /// Returns the ids of the reduce-only orders for which nothing or too little of their position is left.
+    /// The position goes to triggered stops first, then to the oldest orders.
     pub(crate) fn beyond_position(&self) -> Vec<u64> {
         let reduces = |order: &&Order| order.is_working && order.terms.reduce_only && order.account != HOUSE;
         let mut reducing: Vec<&Order> = self.open.values().filter(reduces).collect();
@@ -299,7 +302,8 @@ mod tests {
         text.parse().unwrap()
     }
 
-    /// Each row: side, price and quantity of a trade, then its realized profit, the position and its entry price.
+    /// Each row: side, price and quantity of a trade, then its realized profit, the position and its entry
+    /// price.
     #[test]
     fn position_opens_grows_flips_and_closes() {
         let mut position = Position::default();

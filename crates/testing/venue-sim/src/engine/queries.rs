@@ -1,7 +1,8 @@
 //! Read access to the engine: symbols, orders, balances, margin and market data.
 //!
-//! The endpoints, the market streams and the tests call these functions. None of them changes an order or a balance. An unknown
-//! symbol or account gives `None` or an empty result; only the checks of new orders return a [`Rejection`].
+//! The endpoints, the market streams and the tests call these functions. None of them changes an order or a
+//! balance. An unknown symbol or account gives `None` or an empty result; only the checks of new orders
+//! return a [`Rejection`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -146,8 +147,8 @@ impl Engine {
         Some(depth)
     }
 
-    /// Returns the total amount of each asset: all balances and fees, minus the cost of open positions. Only deposits and
-    /// withdrawals may change it.
+    /// Returns the total amount of each asset: all balances and fees, minus the cost of open positions. Only
+    /// deposits and withdrawals may change it.
     pub fn supply(&self) -> BTreeMap<String, Decimal> {
         let mut supply = self.fees.clone();
         for market in self.markets.values() {

@@ -1,7 +1,7 @@
 //! The reasons why the engine rejects a command, with Binance's messages.
 //!
-//! The client gets them as an error answer, in the format of spot or of futures. Clients compare these messages, so they must
-//! stay exactly as Binance writes them.
+//! The client gets them as an error answer, in the format of spot or of futures. Clients compare these
+//! messages, so they must stay exactly as Binance writes them.
 
 use rust_decimal::Decimal;
 use thiserror::Error;

@@ -1,9 +1,11 @@
 //! Reads the state of an engine for the journal, and restores it after a restart.
 //!
-//! The recorder of the journal reads the ids, prices and countdowns after each change. `venue::segment` restores them once,
-//! before the first command. Data about an unknown symbol is an error, and the exchange does not start.
+//! The recorder of the journal reads the ids, prices and countdowns after each change. `venue::segment`
+//! restores them once, before the first command. Data about an unknown symbol is an error, and the exchange
+//! does not start.
 //!
-//! *Marks* are the values from which an engine continues, apart from orders and accounts: the highest id, the prices and the countdowns.
+//! *Marks* are the values from which an engine continues, apart from orders and accounts: the highest id, the
+//! prices and the countdowns.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +17,8 @@ use super::account::Account;
 use super::{AlgoOrder, Balance, Engine, HOUSE, Market, Modes, Order, OrderList, Positions, Product};
 use crate::amount::{sub, text};
 
-/// The balances, positions and modes of an account. Stored in journals: a new field needs `#[serde(default)]`, and no field may
-/// be renamed.
+/// The balances, positions and modes of an account. Stored in journals: a new field needs
+/// `#[serde(default)]`, and no field may be renamed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Holdings {
     pub(crate) updated_ms: i64,
@@ -80,7 +82,8 @@ impl Engine {
         }
     }
 
-    /// Returns the highest value of the id counters, on any market. The id of an algo order counts without `ALGO_IDS_BASE`.
+    /// Returns the highest value of the id counters, on any market. The id of an algo order counts without
+    /// `ALGO_IDS_BASE`.
     pub(crate) fn highest_id(&self) -> u64 {
         self.markets
             .values()
@@ -130,7 +133,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Restores an account. The market maker gets the other side of every position, but its balances start anew.
+    /// Restores an account. The market maker gets the other side of every position, but its balances start
+    /// anew.
     pub(crate) fn resume_account(&mut self, name: &str, restored: &Holdings) -> Result<(), UnknownSymbol> {
         let may_owe = self.product == Product::Futures;
         let account = self.accounts.entry(name.to_owned()).or_insert_with(|| Account::new(may_owe));

@@ -1,7 +1,7 @@
 //! The settings of futures: behaviour that Binance leaves open, and failures that last.
 //!
-//! A client must work with either value of an open point, so its tests run both ways. `POST /settings` changes them under the
-//! key `futures`. They are not stored in the journal.
+//! A client must work with either value of an open point, so its tests run both ways. `POST /settings`
+//! changes them under the key `futures`. They are not stored in the journal.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,8 @@ use crate::amount::text;
 pub struct FuturesRules {
     /// Whether `/fapi/v1/order` accepts stops, as Binance did before algo orders. Default: no.
     pub stops_at_order_route: bool,
-    /// Whether the engine checks `recvWindow` again for an algo order, as it does for other orders. Default: yes.
+    /// Whether the engine checks `recvWindow` again for an algo order, as it does for other orders. Default:
+    /// yes.
     pub window_checked_for_stops: bool,
     /// Whether 429 and 418 have the header `Retry-After`. Default: yes.
     pub retry_after: bool,

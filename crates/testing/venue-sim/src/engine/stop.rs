@@ -1,7 +1,8 @@
-//! The conditions under which a pending stop triggers: a fixed stop price, or a distance from the best price so far.
+//! The conditions under which a pending stop triggers: a fixed stop price, or a distance from the best price
+//! so far.
 //!
-//! Trailing stops follow Binance's `faqs/trailing-stop-faq.md`. Example: a SELL with a delta of 100 basis points sees trades at
-//! 100, 110 and 108.9. It triggers at the third, 1 % below the highest.
+//! Trailing stops follow Binance's `faqs/trailing-stop-faq.md`. Example: a SELL with a delta of 100 basis
+//! points sees trades at 100, 110 and 108.9. It triggers at the third, 1 % below the highest.
 
 use rust_decimal::Decimal;
 
@@ -15,7 +16,8 @@ pub(super) fn is_reached(
     stop_price: Decimal,
     last_price: Decimal,
 ) -> bool {
-    // A stop loss that buys and a take profit that sells trigger on a rising price, the other two on a falling one.
+    // A stop loss that buys and a take profit that sells trigger on a rising price, the other two on a
+    // falling one.
     let is_stop_loss = matches!(order_type, OrderType::StopLoss | OrderType::StopLossLimit);
     let triggers_on_rise = is_stop_loss == (side == Side::Buy);
     if triggers_on_rise { last_price >= stop_price } else { last_price <= stop_price }

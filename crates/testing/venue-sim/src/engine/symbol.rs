@@ -1,6 +1,7 @@
 //! Symbols and their trading rules.
 //!
-//! The defaults copy BTCUSDT and ETHUSDT at Binance. `filter` applies the rules, and `exchangeInfo` shows them to clients.
+//! The defaults copy BTCUSDT and ETHUSDT at Binance. `filter` applies the rules, and `exchangeInfo` shows
+//! them to clients.
 
 use rust_decimal::Decimal;
 
@@ -87,7 +88,8 @@ impl Symbol {
         Symbol::spot("ETH", "USDT", 3_000, (1, 2), (1, 4), 90_000)
     }
 
-    /// Returns ETHBTC with its filters at Binance. Price times quantity has nine decimal places, so most amounts are rounded.
+    /// Returns ETHBTC with its filters at Binance. Price times quantity has nine decimal places, so most
+    /// amounts are rounded.
     pub fn ethbtc() -> Symbol {
         Symbol {
             opening_price: Decimal::new(5, 2),
@@ -96,7 +98,8 @@ impl Symbol {
         }
     }
 
-    /// Returns the pair of an asset with USDT. It opens at 100, with a tick size of 0.01 and a lot step of 0.001.
+    /// Returns the pair of an asset with USDT. It opens at 100, with a tick size of 0.01 and a lot step of
+    /// 0.001.
     pub fn of_asset(base: &str) -> Symbol {
         Symbol::spot(base, "USDT", 100, (1, 2), (1, 3), 900_000)
     }
@@ -127,7 +130,8 @@ impl Symbol {
         Symbol { name: "BTCUSDT_991225".into(), delivery_ms: Some(4_101_868_800_000), ..perpetual }
     }
 
-    /// Creates a perpetual contract against the margin asset. `tick` and `step` are digits and decimal places: `(1, 2)` is 0.01.
+    /// Creates a perpetual contract against the margin asset. `tick` and `step` are digits and decimal
+    /// places: `(1, 2)` is 0.01.
     fn perpetual(base: &str, opening: i64, tick: (i64, u32), step: (i64, u32), lot_max: i64) -> Symbol {
         let (up, down) = (Decimal::new(105, 2), Decimal::new(95, 2));
         let spot = Symbol::spot(base, MARGIN_ASSET, opening, tick, step, lot_max);

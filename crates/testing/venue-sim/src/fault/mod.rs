@@ -1,7 +1,8 @@
 //! Fault injection: scripted faults that change how the exchange treats requests and events.
 //!
-//! Tests set the script over the control API before they act. Every request and event is checked against the list, and only the
-//! first fault that applies takes effect. The same script, seed and requests give the same faults.
+//! Tests set the script over the control API before they act. Every request and event is checked against the
+//! list, and only the first fault that applies takes effect. The same script, seed and requests give the same
+//! faults.
 
 mod rewrite;
 mod script;
@@ -131,7 +132,8 @@ impl<M, A> Rule<M, A> {
         applies
     }
 
-    /// Returns true with the fault's probability. A fault without one always applies, and draws no random number.
+    /// Returns true with the fault's probability. A fault without one always applies, and draws no random
+    /// number.
     fn is_drawn(&self, rng: &mut Random) -> bool {
         let Some(probability) = self.chance.as_deref().and_then(amount::parse) else { return true };
         let millionths = i64::try_from(rng.below(1_000_000)).expect("below a million");
@@ -140,7 +142,8 @@ impl<M, A> Rule<M, A> {
 }
 
 impl RequestMatch {
-    /// Returns whether a request meets every condition that is set. The client order id can also be that of a leg, or of an order in a batch.
+    /// Returns whether a request meets every condition that is set. The client order id can also be that of a
+    /// leg, or of an order in a batch.
     fn matches(&self, facts: &RequestFacts<'_>) -> bool {
         let names_order = satisfies(&self.client_order_id, facts.client_order_id)
             || facts.leg_client_order_ids.iter().any(|id| satisfies(&self.client_order_id, Some(id)));
@@ -196,7 +199,8 @@ mod tests {
         }
     }
 
-    /// The first fault drops the second and the third request for the order `a`. Every other order request falls through to the second fault, a delay.
+    /// The first fault drops the second and the third request for the order `a`. Every other order request
+    /// falls through to the second fault, a delay.
     #[test]
     fn fault_applies_from_nth_match_on() {
         let mut faults = faults(&[

@@ -1,7 +1,7 @@
 //! The JSON format of fault scripts: the condition and the effect of each fault.
 //!
-//! [`Fault::parse`] reads each fault of `POST /faults`. It rejects unknown fields and values that contradict each other, with a
-//! message for the author of the script. Then none of the faults in the request is added.
+//! [`Fault::parse`] reads each fault of `POST /faults`. It rejects unknown fields and values that contradict
+//! each other, with a message for the author of the script. Then none of the faults in the request is added.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
@@ -51,8 +51,8 @@ pub struct RequestMatch {
     /// A method of the WebSocket API.
     pub ws_method: Option<String>,
     pub symbol: Option<String>,
-    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel or a query; the id of a list or of either leg;
-    /// `clientAlgoId`; any id in a batch.
+    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel or a query; the id of a list or of
+    /// either leg; `clientAlgoId`; any id in a batch.
     pub client_order_id: Option<String>,
     /// The name of a parameter that the request has, or its name and value, as in `type=MARKET`.
     pub parameter: Option<String>,
@@ -66,8 +66,8 @@ pub struct RequestMatch {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct EventMatch {
-    /// `executionReport`, `listStatus`, `outboundAccountPosition` or `balanceUpdate`; for futures `ORDER_TRADE_UPDATE`,
-    /// `ALGO_UPDATE`, `ACCOUNT_UPDATE` or `ACCOUNT_CONFIG_UPDATE`.
+    /// `executionReport`, `listStatus`, `outboundAccountPosition` or `balanceUpdate`; for futures
+    /// `ORDER_TRADE_UPDATE`, `ALGO_UPDATE`, `ACCOUNT_UPDATE` or `ACCOUNT_CONFIG_UPDATE`.
     pub event: Option<String>,
     /// The execution type of an order event: `NEW`, `TRADE`, `CANCELED` …; the status of an algo order.
     pub execution: Option<String>,
@@ -85,8 +85,8 @@ pub enum RequestAct {
     DropResponse,
     /// Sends no answer for some time, then closes the connection.
     Hang(Hang),
-    /// Executes the request, sends only a part of the answer's body, then closes the connection. Over WebSocket the same as
-    /// `drop_response`.
+    /// Executes the request, sends only a part of the answer's body, then closes the connection. Over
+    /// WebSocket the same as `drop_response`.
     CutBody(CutBody),
     /// Executes the request and answers late.
     Delay(Delay),
@@ -133,7 +133,8 @@ pub struct Delay {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Answer {
-    /// Whether the request is executed all the same. An engine delay does not need it, because it always executes the request.
+    /// Whether the request is executed all the same. An engine delay does not need it, because it always
+    /// executes the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub executed: Option<bool>,
     /// A predefined answer, instead of `status`.

@@ -1,7 +1,8 @@
 //! Predefined error answers for faults, with Binance's status, code and message.
 //!
-//! A fault script names them, such as `"signal": "banned"`, and they are sent when the fault applies. A script with an unknown
-//! name is rejected. Adapters are tested against these messages, so they must stay exactly as Binance writes them.
+//! A fault script names them, such as `"signal": "banned"`, and they are sent when the fault applies. A
+//! script with an unknown name is rejected. Adapters are tested against these messages, so they must stay
+//! exactly as Binance writes them.
 
 use serde::{Deserialize, Serialize};
 
@@ -44,8 +45,8 @@ pub enum Signal {
     OutsideEngineWindow,
 }
 
-/// The HTTP status, with code and message if the exchange itself answers and not a proxy in front of it. `%s` in a message stands
-/// for the time after which the caller may retry, in milliseconds since 1970.
+/// The HTTP status, with code and message if the exchange itself answers and not a proxy in front of it. `%s`
+/// in a message stands for the time after which the caller may retry, in milliseconds since 1970.
 pub(crate) struct Meaning {
     pub(crate) status: u16,
     pub(crate) error: Option<(i64, &'static str)>,

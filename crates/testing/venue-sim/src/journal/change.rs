@@ -1,9 +1,10 @@
 //! The changes of one market in a line of the journal, and the recorder that collects them.
 //!
-//! The recorder gets each event, and the journal takes the collected changes after each request. The market maker's orders are
-//! not recorded.
+//! The recorder gets each event, and the journal takes the collected changes after each request. The market
+//! maker's orders are not recorded.
 //!
-//! *Marks* are the values from which an engine continues, apart from orders and accounts: the highest id, the prices and the countdowns.
+//! *Marks* are the values from which an engine continues, apart from orders and accounts: the highest id, the
+//! prices and the countdowns.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,8 +49,8 @@ pub(crate) struct Recorder {
     algo_orders: Vec<AlgoOrder>,
     income: Vec<Income>,
     accounts: BTreeSet<String>,
-    /// The last written marks. `ids` is ahead of the engine: the market maker's orders are not written, and without the reserve
-    /// each of their ids would need a line.
+    /// The last written marks. `ids` is ahead of the engine: the market maker's orders are not written, and
+    /// without the reserve each of their ids would need a line.
     written: EngineMarks,
 }
 
@@ -126,7 +127,8 @@ impl Recorder {
         in_lines(truth.income(), |income| write(Change { income, ..Change::default() }));
     }
 
-    /// Returns the marks to write, and stores them as written. Their `ids` is the end of the reserved ids, which moves only when the engine has passed it.
+    /// Returns the marks to write, and stores them as written. Their `ids` is the end of the reserved ids,
+    /// which moves only when the engine has passed it.
     fn reserve(&mut self, marks: EngineMarks) -> EngineMarks {
         let is_used_up = marks.ids > self.written.ids;
         let ids = if is_used_up { marks.ids + IDS_RESERVED } else { self.written.ids };

@@ -1,7 +1,7 @@
 //! The format of the journal, and the state that a journal restores.
 //!
-//! `Journal::open` reads the whole journal at each start. An incomplete last line is skipped; any other damage is an error with
-//! its line number, and the exchange does not start.
+//! `Journal::open` reads the whole journal at each start. An incomplete last line is skipped; any other
+//! damage is an error with its line number, and the exchange does not start.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -69,7 +69,8 @@ pub(crate) struct RestoredMarket {
 }
 
 impl RestoredState {
-    /// Parses a journal. Skips a last line without a line feed: its write never completed, so it was never acknowledged.
+    /// Parses a journal. Skips a last line without a line feed: its write never completed, so it was never
+    /// acknowledged.
     pub(super) fn read(bytes: &[u8]) -> Result<RestoredState, JournalError> {
         let mut restored = RestoredState::default();
         if bytes.is_empty() {
@@ -113,7 +114,8 @@ impl Default for RestoredMarket {
 }
 
 impl RestoredMarket {
-    /// Applies the changes of one line. A change of an order that is already closed is an error, because an order closes only once.
+    /// Applies the changes of one line. A change of an order that is already closed is an error, because an
+    /// order closes only once.
     fn record(&mut self, change: Change) -> Result<(), String> {
         self.marks = change.marks.unwrap_or_else(|| std::mem::take(&mut self.marks));
         for order in &change.orders {

@@ -1,12 +1,13 @@
-//! The write-ahead log of the simulated exchange. After a restart it restores orders, trades, income, balances, positions with their
-//! settings, and countdowns, and keeps ids unique.
+//! The write-ahead log of the simulated exchange. After a restart it restores orders, trades, income,
+//! balances, positions with their settings, and countdowns, and keeps ids unique.
 //!
-//! A journal is a file of JSON lines. The first line names the format; each further one contains the state that one command has
-//! changed. The line is appended before any client hears of the change, so that everything that a client has seen survives a killed
-//! process. The journal is rewritten at each start, and when it has grown long.
+//! A journal is a file of JSON lines. The first line names the format; each further one contains the state
+//! that one command has changed. The line is appended before any client hears of the change, so that
+//! everything that a client has seen survives a killed process. The journal is rewritten at each start, and
+//! when it has grown long.
 //!
-//! It does not contain the market maker's orders, market trades and candles, requests in the ledger, faults, settings, sessions,
-//! listen keys, and requests that have not reached the engine.
+//! It does not contain the market maker's orders, market trades and candles, requests in the ledger, faults,
+//! settings, sessions, listen keys, and requests that have not reached the engine.
 
 mod change;
 mod format;
@@ -70,7 +71,8 @@ impl Journal {
         Ok((journal, venue))
     }
 
-    /// Writes the changes since the last call. They must not reach a client before it returns, nor after an error.
+    /// Writes the changes since the last call. They must not reach a client before it returns, nor after an
+    /// error.
     pub fn append_changes(&mut self, venue: &mut Venue) -> io::Result<()> {
         if venue.take_needs_rewrite() {
             return self.rewrite(venue);
@@ -122,7 +124,8 @@ mod tests {
         }
     }
 
-    /// Deposits make the journal grow beyond a lowered limit. It must then be short again, and restore the same balances.
+    /// Deposits make the journal grow beyond a lowered limit. It must then be short again, and restore the
+    /// same balances.
     #[test]
     fn long_journal_is_rewritten() {
         let storage = Counting::default();

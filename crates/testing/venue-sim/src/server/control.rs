@@ -1,7 +1,8 @@
-//! The HTTP router of the control API: JSON in, JSON out. An invalid request is answered with 400 and an `error`.
+//! The HTTP router of the control API: JSON in, JSON out. An invalid request is answered with 400 and an
+//! `error`.
 //!
-//! It serves tests and operators. It has a listener of its own, so that clients of the exchange cannot reach it. The operations
-//! are in `venue::control`.
+//! It serves tests and operators. It has a listener of its own, so that clients of the exchange cannot reach
+//! it. The operations are in `venue::control`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,7 +54,8 @@ pub(super) fn router(hub: Arc<Hub>) -> Router {
         .with_state(hub)
 }
 
-/// Returns the `POST` route of an operation. It advances the exchange's clock, runs the operation on the body, and answers an error with 400.
+/// Returns the `POST` route of an operation. It advances the exchange's clock, runs the operation on the
+/// body, and answers an error with 400.
 fn act(act: Act) -> MethodRouter<Arc<Hub>> {
     post(move |State(hub): State<Arc<Hub>>, body: String| async move {
         let result = hub.with(|venue, now_ms| {

@@ -1,7 +1,7 @@
 //! The heartbeat of a WebSocket connection: sends pings and detects a client that no longer answers them.
 //!
-//! Each connection has one, and the connection of a silent client is closed. Example: with a timeout of 60 s, a ping goes out
-//! every 20 s, and the connection closes 60 s after the first ping without a pong.
+//! Each connection has one, and the connection of a silent client is closed. Example: with a timeout of 60 s,
+//! a ping goes out every 20 s, and the connection closes 60 s after the first ping without a pong.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -85,7 +85,8 @@ struct Pace {
 }
 
 impl Pace {
-    /// Returns Binance's values for a product, unless a test has set another timeout. Three pings fit into every timeout.
+    /// Returns Binance's values for a product, unless a test has set another timeout. Three pings fit into
+    /// every timeout.
     fn of(product: Product, timeout: Duration) -> Pace {
         let is_default = timeout == Duration::from_millis(PONG_TIMEOUT_MS.into());
         if product == Product::Futures && is_default {

@@ -1,8 +1,8 @@
 //! The exchange, its journal and its WebSocket connections behind one lock.
 //!
-//! [`Hub::with`] runs for each request, and every 50 ms. The lock keeps messages in the order of the events. Each change is
-//! written to the journal before any client hears of it. If the journal fails, nothing more is sent and the exchange stops. A
-//! connection whose queue is full is closed.
+//! [`Hub::with`] runs for each request, and every 50 ms. The lock keeps messages in the order of the events.
+//! Each change is written to the journal before any client hears of it. If the journal fails, nothing more is
+//! sent and the exchange stops. A connection whose queue is full is closed.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -60,7 +60,8 @@ impl Hub {
         result
     }
 
-    /// Registers a new WebSocket connection, which `open` creates in the exchange. Returns its id and its outgoing frames, each delayed by the network; `None` if there are too many connections.
+    /// Registers a new WebSocket connection, which `open` creates in the exchange. Returns its id and its
+    /// outgoing frames, each delayed by the network; `None` if there are too many connections.
     pub(crate) fn link(
         &self,
         open: impl FnOnce(&mut Venue, i64) -> u64,
@@ -116,7 +117,8 @@ impl Hub {
         self.pong_timeout.subscribe()
     }
 
-    /// Returns whether answers must be held back, because the journal has failed and a restart would lose what they report.
+    /// Returns whether answers must be held back, because the journal has failed and a restart would lose
+    /// what they report.
     pub(crate) fn is_broken(&self) -> bool {
         self.is_broken.load(Ordering::Acquire)
     }
@@ -128,7 +130,8 @@ impl Hub {
         failure.unwrap_or_else(|| io::Error::other("the journal cannot be written"))
     }
 
-    /// Writes the exchange's changes to the journal, and only then sends its messages. After a failed write it never sends again, and wakes [`Hub::failure`].
+    /// Writes the exchange's changes to the journal, and only then sends its messages. After a failed write
+    /// it never sends again, and wakes [`Hub::failure`].
     fn publish(&self, inner: &mut Inner) {
         // The control API can have changed the timeout, and open connections must see that.
         let pong_timeout = inner.venue.pong_timeout();

@@ -1,8 +1,8 @@
-//! Serves the exchange on connections that the caller passes in: HTTP/1.1 and WebSocket on one listener, the control API on
-//! another.
+//! Serves the exchange on connections that the caller passes in: HTTP/1.1 and WebSocket on one listener, the
+//! control API on another.
 //!
-//! The binary passes in sockets, [`memory`](crate::memory) in-process streams. A failed connection ends alone; a failed listener
-//! or journal ends the exchange.
+//! The binary passes in sockets, [`memory`](crate::memory) in-process streams. A failed connection ends
+//! alone; a failed listener or journal ends the exchange.
 
 mod control;
 mod heartbeat;
@@ -69,11 +69,12 @@ pub async fn serve(
     serve_venue(venue, None, clock, exchange, control, stop).await
 }
 
-/// Runs an exchange until `stop` completes or a listener ends. Clients connect on `exchange`, the operator on `control`. At the
-/// end, requests in progress are cut off, as when an exchange crashes, and WebSocket clients receive a shutdown event.
+/// Runs an exchange until `stop` completes or a listener ends. Clients connect on `exchange`, the operator on
+/// `control`. At the end, requests in progress are cut off, as when an exchange crashes, and WebSocket
+/// clients receive a shutdown event.
 ///
-/// With a journal, every change is written before anybody hears of it. A failed write stops the exchange at once, and no answer
-/// reports a change that the journal does not have.
+/// With a journal, every change is written before anybody hears of it. A failed write stops the exchange at
+/// once, and no answer reports a change that the journal does not have.
 pub async fn serve_venue(
     venue: Venue,
     journal: Option<Journal>,
@@ -118,7 +119,8 @@ async fn keep_time(hub: Arc<Hub>) {
     }
 }
 
-/// Serves each incoming connection in a task of its own, and closes those beyond the limit. Ends when the listener ends or fails, which also aborts the tasks.
+/// Serves each incoming connection in a task of its own, and closes those beyond the limit. Ends when the
+/// listener ends or fails, which also aborts the tasks.
 async fn accept<F: Future<Output = ()> + Send + 'static>(
     mut incoming: impl Stream<Item = io::Result<Connection>> + Send + Unpin,
     serve: impl Fn(Connection) -> F,
@@ -179,7 +181,8 @@ async fn serve_connection(connection: Connection, router: Router, hub: Arc<Hub>)
     }
 }
 
-/// Returns the answer, or an error if it must not be sent. An error makes hyper close the connection without an answer.
+/// Returns the answer, or an error if it must not be sent. An error makes hyper close the connection without
+/// an answer.
 fn deliver(answered: Result<Response, Infallible>, hub: &Hub) -> io::Result<Response> {
     let Ok(response) = answered;
     if hub.is_broken() {

@@ -1,6 +1,7 @@
 //! Handles REST requests: reads the request, applies a fault, and sends the answer.
 //!
-//! [`answer`] serves every path that is not a WebSocket. Only a fault or a failed journal leaves a request without an answer.
+//! [`answer`] serves every path that is not a WebSocket. Only a fault or a failed journal leaves a request
+//! without an answer.
 
 use std::io;
 use std::sync::Arc;
@@ -35,7 +36,8 @@ pub(super) async fn answer(
     handle(hub, call).await
 }
 
-/// Executes a request and returns its answer. If a fault applies, it does the fault's part on the connection: it delays, cuts or drops the answer, or skips the execution.
+/// Executes a request and returns its answer. If a fault applies, it does the fault's part on the connection:
+/// it delays, cuts or drops the answer, or skips the execution.
 async fn handle(hub: Arc<Hub>, call: Call) -> Response {
     let arrival = hub.with(|venue, now_ms| venue.arrive(now_ms, &call));
     let execute = || hub.with(|venue, now_ms| venue.execute(now_ms, &arrival, &call));

@@ -1,7 +1,7 @@
 //! WebSocket connections: the WebSocket API with the user data stream, and the market streams.
 //!
-//! Each connection has a bounded queue of outgoing messages, a heartbeat and a maximum age. It closes if the client does not
-//! read, does not answer pings, or is banned.
+//! Each connection has a bounded queue of outgoing messages, a heartbeat and a maximum age. It closes if the
+//! client does not read, does not answer pings, or is banned.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -47,8 +47,8 @@ pub(super) async fn api(
     })
 }
 
-/// The path prefixes of all streams: none for spot, the others for futures. Futures clients use one prefix for each kind of stream;
-/// here every stream is available on each.
+/// The path prefixes of all streams: none for spot, the others for futures. Futures clients use one prefix
+/// for each kind of stream; here every stream is available on each.
 pub(super) const PREFIXES: [&str; 8] = [
     "",
     "/public",
@@ -66,8 +66,8 @@ fn product(uri: &Uri) -> Product {
     if is_spot { Product::Spot } else { Product::Futures }
 }
 
-/// Serves market streams by name, such as `/ws/btcusdt@trade`. Futures account streams are served too, also as `/ws?listenKey=…`.
-/// Clients can subscribe to more by request.
+/// Serves market streams by name, such as `/ws/btcusdt@trade`. Futures account streams are served too, also
+/// as `/ws?listenKey=…`. Clients can subscribe to more by request.
 pub(super) async fn raw(
     State(hub): State<Arc<Hub>>,
     Extension(Address(address)): Extension<Address>,
@@ -80,7 +80,8 @@ pub(super) async fn raw(
     listen(hub, address, product(&uri), false, streams, upgrade)
 }
 
-/// Serves market streams in an envelope with the name of the stream: `/stream?streams=btcusdt@trade/ethusdt@trade`.
+/// Serves market streams in an envelope with the name of the stream:
+/// `/stream?streams=btcusdt@trade/ethusdt@trade`.
 pub(super) async fn combined(
     State(hub): State<Arc<Hub>>,
     Extension(Address(address)): Extension<Address>,
@@ -98,7 +99,8 @@ fn query_value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
     query.split('&').find_map(|pair| pair.strip_prefix(name))
 }
 
-/// Upgrades the connection and serves market streams on it until it closes. `streams` has the names of the first subscriptions, separated by slashes.
+/// Upgrades the connection and serves market streams on it until it closes. `streams` has the names of the
+/// first subscriptions, separated by slashes.
 fn listen(
     hub: Arc<Hub>,
     address: String,
@@ -134,7 +136,8 @@ enum SocketAnswer {
     Never,
 }
 
-/// Runs one connection until either side closes it. `frames` are the exchange's messages for it. `answer` starts a task for each request, and answers are sent as soon as they are ready, in any order.
+/// Runs one connection until either side closes it. `frames` are the exchange's messages for it. `answer`
+/// starts a task for each request, and answers are sent as soon as they are ready, in any order.
 async fn run_connection(
     hub: &Hub,
     address: &str,
@@ -212,7 +215,8 @@ impl Api {
         answer
     }
 
-    /// Parses a request of the WebSocket API and handles it. Refuses invalid JSON, and a request without a method.
+    /// Parses a request of the WebSocket API and handles it. Refuses invalid JSON, and a request without a
+    /// method.
     async fn answer(&self, text: String) -> SocketAnswer {
         let request: Value = match serde_json::from_str(&text) {
             Ok(request) => request,
@@ -227,7 +231,8 @@ impl Api {
         self.handle(&id, &call).await
     }
 
-    /// Executes a request and returns its answer. If a fault applies, it does the fault's part on the connection: it delays or drops the answer, or skips the execution.
+    /// Executes a request and returns its answer. If a fault applies, it does the fault's part on the
+    /// connection: it delays or drops the answer, or skips the execution.
     async fn handle(&self, id: &Value, call: &Call) -> SocketAnswer {
         let arrival = self.hub.with(|venue, now_ms| venue.arrive(now_ms, call));
         let execute = || self.hub.with(|venue, now_ms| venue.execute_ws(now_ms, &arrival, call, id));

@@ -1,4 +1,5 @@
-//! Applies the [`Network`] to HTTP requests and WebSocket upgrades: delays them, and answers those that it blocks.
+//! Applies the [`Network`] to HTTP requests and WebSocket upgrades: delays them, and answers those that it
+//! blocks.
 //!
 //! [`carry`] runs in front of every endpoint of the exchange. The control API is not behind it.
 

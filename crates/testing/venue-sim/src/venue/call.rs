@@ -1,7 +1,7 @@
 //! A request before and after authentication.
 //!
-//! Each request becomes a [`Call`]. Once its endpoint has accepted it, handlers see it as a [`RequestContext`]. Malformed
-//! parameters do not fail here: the request is refused when it is executed.
+//! Each request becomes a [`Call`]. Once its endpoint has accepted it, handlers see it as a
+//! [`RequestContext`]. Malformed parameters do not fail here: the request is refused when it is executed.
 
 use serde_json::Value;
 
@@ -150,7 +150,8 @@ impl Call {
         }
     }
 
-    /// Returns the request's row for the ledger. The ledger assigns the number, and adds the result after the execution.
+    /// Returns the request's row for the ledger. The ledger assigns the number, and adds the result after the
+    /// execution.
     pub(super) fn row(
         &self,
         arrived_ms: i64,

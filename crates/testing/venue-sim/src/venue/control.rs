@@ -1,7 +1,8 @@
 //! The operations of the control API: faults, deposits, halts and settings. Those on orders are in
 //! [`intervention`](super::intervention).
 //!
-//! Each operation takes the JSON body of the request. An invalid body returns an error text and changes nothing.
+//! Each operation takes the JSON body of the request. An invalid body returns an error text and changes
+//! nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -195,7 +196,8 @@ impl Venue {
         Ok(json!({"balances": shown_balances(self.engine(product), account)}))
     }
 
-    /// Sets the trading status of symbols, and returns the status of all. A delisting first expires the symbol's orders.
+    /// Sets the trading status of symbols, and returns the status of all. A delisting first expires the
+    /// symbol's orders.
     pub fn halt(&mut self, body: &str) -> Result<Value, String> {
         let Halt { product: word, symbol, status } = read(body)?;
         let no_such = format!("unknown status {status:?}; use TRADING, HALT, BREAK, CANCEL_ONLY or DELISTED");
@@ -261,7 +263,8 @@ impl Venue {
         Ok(json!({"maintenance": on}))
     }
 
-    /// Changes the settings that the body names: network, query lags, clock, quoting, rules and rate limits. Returns the current settings.
+    /// Changes the settings that the body names: network, query lags, clock, quoting, rules and rate limits.
+    /// Returns the current settings.
     pub fn change_settings(&mut self, body: &str) -> Result<Value, String> {
         let settings: Settings = read(body)?;
 
@@ -320,7 +323,8 @@ impl Venue {
         futures.orders_per_longer = settings.futures_orders_per_minute.unwrap_or(futures.orders_per_longer);
     }
 
-    /// Applies the settings of spot that `settings` names: fees, rounding, planted deviations, test network and delistings.
+    /// Applies the settings of spot that `settings` names: fees, rounding, planted deviations, test network
+    /// and delistings.
     fn change_spot_rules(&mut self, settings: &Settings) {
         let engine = &mut self.spot.engine;
         if let Some(asset) = &settings.fee_asset {

@@ -1,9 +1,9 @@
 //! The path of a request: arrival, faults, rate limits, authentication, execution, answer.
 //!
-//! A request passes [`Venue::arrive`] first, and is then executed. A request that fails a check gets Binance's error as its
-//! answer. The ledger records the real result of each order request, whatever a fault tells the caller. An `engine_delay` fault
-//! splits the path: the checks run at once, the engine executes the request later. While [`LATE_REQUESTS_MAX`] requests are
-//! delayed, further ones are refused.
+//! A request passes [`Venue::arrive`] first, and is then executed. A request that fails a check gets
+//! Binance's error as its answer. The ledger records the real result of each order request, whatever a fault
+//! tells the caller. An `engine_delay` fault splits the path: the checks run at once, the engine executes the
+//! request later. While [`LATE_REQUESTS_MAX`] requests are delayed, further ones are refused.
 
 use std::collections::BTreeMap;
 
@@ -71,8 +71,8 @@ impl Venue {
         Arrival { arrived_ms: self.now_ms, number, act }
     }
 
-    /// Executes a request and returns the HTTP answer. A fault that changes the answer applies here; the caller applies its
-    /// effect on the connection.
+    /// Executes a request and returns the HTTP answer. A fault that changes the answer applies here; the
+    /// caller applies its effect on the connection.
     pub fn execute(&mut self, now_ms: i64, arrival: &Arrival, call: &Call) -> Reply {
         let answered = self.answer(now_ms, arrival, call);
         self.reply(call, answered)
@@ -84,7 +84,8 @@ impl Venue {
         self.envelope(call, answered, id)
     }
 
-    /// Returns the answer that the client gets: the real one, or the one that the request's fault puts in its place. The fault also decides whether and when the request is executed.
+    /// Returns the answer that the client gets: the real one, or the one that the request's fault puts in its
+    /// place. The fault also decides whether and when the request is executed.
     fn answer(&mut self, now_ms: i64, arrival: &Arrival, call: &Call) -> RawAnswer {
         self.advance(now_ms);
         if self.is_test_network && call.path.as_deref().is_some_and(|path| !path.starts_with(SPOT_PATH)) {
@@ -110,7 +111,8 @@ impl Venue {
         }
     }
 
-    /// Charges a request to the rate limits, checks it and executes it. Returns its real result, which the ledger also records.
+    /// Charges a request to the rate limits, checks it and executes it. Returns its real result, which the
+    /// ledger also records.
     fn charge_and_execute(&mut self, arrival: &Arrival, call: &Call) -> Result<Value, Refusal> {
         let result = self.charge(call).and_then(|()| {
             let result = self.check_request(arrival, call).and_then(|handled| handled.finish(self));
@@ -121,8 +123,8 @@ impl Venue {
         result
     }
 
-    /// Checks a request now and lets the engine execute it later. A request that is refused by the checks, or does not need the
-    /// engine, is answered as without the fault.
+    /// Checks a request now and lets the engine execute it later. A request that is refused by the checks, or
+    /// does not need the engine, is answered as without the fault.
     fn delay_execution(&mut self, arrival: &Arrival, call: &Call, delay: &EngineDelay) -> RawAnswer {
         let handled = self.charge(call).and_then(|()| {
             // The answer is not a success, whatever the engine does later, so the request has its weight.
@@ -186,7 +188,8 @@ impl Venue {
         }
     }
 
-    /// Checks endpoint, API key and parameter names, then runs the handler. A request that changes orders comes back as a step that the engine has yet to execute.
+    /// Checks endpoint, API key and parameter names, then runs the handler. A request that changes orders
+    /// comes back as a step that the engine has yet to execute.
     fn check_request(&mut self, arrival: &Arrival, call: &Call) -> Result<Handled, Refusal> {
         let endpoint = call.endpoint.ok_or_else(|| no_such_endpoint(call))?;
         if self.in_maintenance && !endpoint.operation.is_of_status() {
@@ -215,7 +218,8 @@ impl Venue {
     }
 }
 
-/// Returns the refusal of a request without an endpoint: 400 over WebSocket, 405 for a known path with another method, and otherwise 404.
+/// Returns the refusal of a request without an endpoint: 400 over WebSocket, 405 for a known path with
+/// another method, and otherwise 404.
 fn no_such_endpoint(call: &Call) -> Refusal {
     match &call.path {
         None => Refusal::new(400, -1020, "This operation is not supported."),

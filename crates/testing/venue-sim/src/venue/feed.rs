@@ -1,7 +1,7 @@
 //! Public market streams: trades, best quotes and changes of the order book.
 //!
-//! Messages are collected here until the server takes them. Trades are sent at once, changed quotes after each command, changes
-//! of the book once a second. An unknown stream sends nothing.
+//! Messages are collected here until the server takes them. Trades are sent at once, changed quotes after
+//! each command, changes of the book once a second. An unknown stream sends nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -175,8 +175,8 @@ impl Feed {
 }
 
 impl Venue {
-    /// Opens a connection to the market streams and returns its id. `streams` are names such as `btcusdt@trade`, and for futures
-    /// also listen keys. An unknown stream sends nothing, as at Binance.
+    /// Opens a connection to the market streams and returns its id. `streams` are names such as
+    /// `btcusdt@trade`, and for futures also listen keys. An unknown stream sends nothing, as at Binance.
     pub fn listen(&mut self, now_ms: i64, product: Product, is_combined: bool, streams: &[&str]) -> u64 {
         self.advance(now_ms);
         let id = self.new_connection();
@@ -185,7 +185,8 @@ impl Venue {
         id
     }
 
-    /// Handles a request of a subscriber, such as `SUBSCRIBE`, and returns the answer; null if the connection `id` has closed.
+    /// Handles a request of a subscriber, such as `SUBSCRIBE`, and returns the answer; null if the connection
+    /// `id` has closed.
     pub fn instruct(&mut self, id: u64, text: &str) -> Value {
         let Ok(request) = serde_json::from_str::<Value>(text) else {
             return json!({"code": 3, "msg": "Invalid JSON: expected value at line 1 column 1"});

@@ -1,7 +1,7 @@
 //! Timed events of futures, and the settings with which their accounts start.
 //!
-//! Whenever the time advances, the exchange pays funding that is due, liquidates positions whose margin is used up, and repeats
-//! the state in the market streams.
+//! Whenever the time advances, the exchange pays funding that is due, liquidates positions whose margin is
+//! used up, and repeats the state in the market streams.
 
 use std::collections::VecDeque;
 
@@ -141,7 +141,8 @@ impl Venue {
         }
     }
 
-    /// Sends the current state, such as the mark price, to each subscribed stream that repeats it. Does so at most once per interval.
+    /// Sends the current state, such as the mark price, to each subscribed stream that repeats it. Does so at
+    /// most once per interval.
     fn send_snapshots(&mut self) {
         let previous_ms = self.schedule.last_snapshots_ms;
         if self.now_ms < previous_ms + SNAPSHOT_INTERVAL_MS {

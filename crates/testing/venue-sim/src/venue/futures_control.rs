@@ -1,6 +1,8 @@
-//! The operations of the control API below `/futures`: what the exchange or a person does to a futures account.
+//! The operations of the control API below `/futures`: what the exchange or a person does to a futures
+//! account.
 //!
-//! Each operation takes the JSON body of the request. An invalid body returns an error text and changes nothing.
+//! Each operation takes the JSON body of the request. An invalid body returns an error text and changes
+//! nothing.
 
 use rust_decimal::Decimal;
 use serde::Deserialize;
@@ -107,8 +109,8 @@ struct KeyExpiry {
 }
 
 impl Venue {
-    /// Changes the settings of a futures account, as a person does on Binance's website. Only a leverage that the margin does not
-    /// cover can be refused after other settings have changed.
+    /// Changes the settings of a futures account, as a person does on Binance's website. Only a leverage that
+    /// the margin does not cover can be refused after other settings have changed.
     pub fn change_futures_account(&mut self, body: &str) -> Result<Value, String> {
         let AccountChange { account, hedge_mode, multi_assets, symbol, leverage, margin_type } = read(body)?;
         let account = self.key_of_account(account.as_deref())?.account;
@@ -213,7 +215,8 @@ impl Venue {
             FuturesCommand::TriggerAlgo { account: account.into(), which: which.clone(), fails: fail };
         let states = self.intervene(command)?.algo_orders;
 
-        // The outcome has every state that the stop went through, and those of stops that it triggered in turn.
+        // The outcome has every state that the stop went through, and those of stops that it triggered in
+        // turn.
         let last_state = states.iter().rfind(|algo| algo.is_selected(account, &which));
         Ok(last_state.map(futures::algo_order).unwrap_or_default())
     }
@@ -242,7 +245,8 @@ impl Venue {
         Ok(json!({"wallet": show(self.futures.engine.wallet(account))}))
     }
 
-    /// Makes all futures orders, algo orders, trades and income older, so that a test reaches the limits of the exchange's memory.
+    /// Makes all futures orders, algo orders, trades and income older, so that a test reaches the limits of
+    /// the exchange's memory.
     pub fn age_records(&mut self, body: &str) -> Result<Value, String> {
         let Age { ms } = read(body)?;
         if !(0..=AGEING_MS_MAX).contains(&ms) {

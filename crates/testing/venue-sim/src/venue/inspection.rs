@@ -16,7 +16,8 @@ use crate::engine::{
 use crate::identity::{ACCOUNT, ACCOUNTS, Identity};
 
 impl Venue {
-    /// Returns the accounts with their keys, and the symbols. The fields of the first account are also at the top level.
+    /// Returns the accounts with their keys, and the symbols. The fields of the first account are also at the
+    /// top level.
     pub fn identity(&self) -> Value {
         let names = |segment: &Segment| {
             segment.engine.symbols().map(|(symbol, _)| symbol.name.clone()).collect::<Vec<_>>()
@@ -30,12 +31,14 @@ impl Venue {
         identity
     }
 
-    /// Returns the request weight of all addresses and the number of requests by endpoint, both since the start.
+    /// Returns the request weight of all addresses and the number of requests by endpoint, both since the
+    /// start.
     pub fn usage(&self) -> Value {
         json!({"weight": self.spot.usage.weight_total, "futures_weight": self.futures.usage.weight_total, "requests": self.ledger.counts})
     }
 
-    /// Returns every order request, order, trade and balance, as they really are, whatever a fault made the clients see.
+    /// Returns every order request, order, trade and balance, as they really are, whatever a fault made the
+    /// clients see.
     pub fn ledger(&self) -> Value {
         let mut ledger = json!({
             "now_ms": self.now_ms,
@@ -53,7 +56,8 @@ impl Venue {
         ledger
     }
 
-    /// Returns the part `futures` of the ledger: orders, trades, algo orders, income, mark prices and accounts.
+    /// Returns the part `futures` of the ledger: orders, trades, algo orders, income, mark prices and
+    /// accounts.
     fn futures_ledger(&self) -> Value {
         let Segment { truth, engine, .. } = &self.futures;
         let algo_order = |algo: &AlgoOrder| with_account(futures::algo_order(algo), &algo.stop.account);

@@ -1,6 +1,8 @@
-//! The operations of the control API on orders: what the market, a person or the exchange does without a request of the client.
+//! The operations of the control API on orders: what the market, a person or the exchange does without a
+//! request of the client.
 //!
-//! Each operation takes the JSON body of the request. An invalid body returns an error text and changes nothing.
+//! Each operation takes the JSON body of the request. An invalid body returns an error text and changes
+//! nothing.
 
 use rust_decimal::Decimal;
 use serde::Deserialize;
@@ -77,8 +79,8 @@ struct Wipe {
 }
 
 impl Venue {
-    /// Places an order for an account without a client. The parameters are those of `POST /api/v3/order` or of
-    /// `POST /api/v3/orderList/oco`, but without signature and timestamp.
+    /// Places an order for an account without a client. The parameters are those of `POST /api/v3/order` or
+    /// of `POST /api/v3/orderList/oco`, but without signature and timestamp.
     pub fn place_manual_order(&mut self, body: &str) -> Result<Value, String> {
         let mut body: Value = read(body)?;
         let product = product(take_string_field(&mut body, "product")?.as_deref())?;
@@ -141,7 +143,8 @@ impl Venue {
         Ok(json!({"last_price": self.engine(product).last_price(&name).map(show)}))
     }
 
-    /// Reduces a resting spot order and gives it a new client order id, as `order/amend/keepPriority` does at Binance.
+    /// Reduces a resting spot order and gives it a new client order id, as `order/amend/keepPriority` does at
+    /// Binance.
     pub fn amend(&mut self, body: &str) -> Result<Value, String> {
         let Amend { target, quantity, new_client_order_id } = read(body)?;
         let (Product::Spot, order) = self.resting_order(&target)? else {
@@ -169,7 +172,8 @@ impl Venue {
         self.change_order(product, Command::Expire { symbol: target.symbol, order_id: order.id })
     }
 
-    /// Removes all spot orders and trades without an event, as a reset of Binance's test network does. Balances stay.
+    /// Removes all spot orders and trades without an event, as a reset of Binance's test network does.
+    /// Balances stay.
     pub fn wipe(&mut self, body: &str) -> Result<Value, String> {
         let Wipe { symbol, restart_ids } = read(body)?;
         let symbols = self.symbols_named(Product::Spot, symbol.as_deref())?;
@@ -219,7 +223,8 @@ fn parse_quantity(text: &str) -> Result<Decimal, String> {
     amount::parse(text).ok_or(format!("quantity {text:?} is not an amount"))
 }
 
-/// Removes a string field that only the control API reads, so that the rest are order parameters. Returns its value.
+/// Removes a string field that only the control API reads, so that the rest are order parameters. Returns its
+/// value.
 fn take_string_field(order: &mut Value, name: &str) -> Result<Option<String>, String> {
     match order.as_object_mut().and_then(|order| order.remove(name)) {
         None | Some(Value::Null) => Ok(None),

@@ -1,8 +1,9 @@
 //! Authenticates requests: API key, timestamp and signature.
 //!
-//! The check runs before the handler of an endpoint that needs a key. A request that fails gets Binance's error, and no handler
-//! runs. Example: with a `recvWindow` of 5,000 ms, a request with the timestamp 12:00:00.000 is valid until 12:00:05.000. A
-//! timestamp 1,000 ms or more ahead of the exchange's clock is refused.
+//! The check runs before the handler of an endpoint that needs a key. A request that fails gets Binance's
+//! error, and no handler runs. Example: with a `recvWindow` of 5,000 ms, a request with the timestamp
+//! 12:00:00.000 is valid until 12:00:05.000. A timestamp 1,000 ms or more ahead of the exchange's clock is
+//! refused.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -75,7 +76,8 @@ impl Key {
         self.permission == Permission::Trade
     }
 
-    /// Refuses an operation that the key has no permission for. Binance gives the same answer as to an unknown key.
+    /// Refuses an operation that the key has no permission for. Binance gives the same answer as to an
+    /// unknown key.
     pub(super) fn permit(&self, operation: Operation) -> Result<(), Refusal> {
         if operation.reads_history() && !self.reads_histories {
             return Err(Refusal::unknown_api_key());
@@ -89,8 +91,8 @@ impl Key {
 }
 
 impl Venue {
-    /// Returns the key of a signed request, or refuses it. The timestamp must be valid both at arrival and now, right before the
-    /// engine.
+    /// Returns the key of a signed request, or refuses it. The timestamp must be valid both at arrival and
+    /// now, right before the engine.
     pub(super) fn authenticate(
         &self,
         arrived_ms: i64,
@@ -127,7 +129,8 @@ impl Venue {
         Ok(key)
     }
 
-    /// Refuses a request whose window has closed between its arrival and the engine. A futures stop passes if the setting `window_checked_for_stops` is off.
+    /// Refuses a request whose window has closed between its arrival and the engine. A futures stop passes if
+    /// the setting `window_checked_for_stops` is off.
     fn refuse_late(&self, operation: Operation) -> Result<(), Refusal> {
         match operation {
             Operation::Futures(Act::PlaceAlgoOrder) if !self.futures_rules().window_checked_for_stops => {
@@ -153,7 +156,8 @@ impl Venue {
         by_logon.or_else(|| self.key_of(call).ok()).map(|key| key.account)
     }
 
-    /// Returns the API key that the request names, or refuses a missing, malformed or unknown one. The signature is not checked.
+    /// Returns the API key that the request names, or refuses a missing, malformed or unknown one. The
+    /// signature is not checked.
     pub(super) fn key_of(&self, call: &Call) -> Result<Key, Refusal> {
         let api_key = match (&call.api_key, call.session) {
             (Some(api_key), _) => api_key,

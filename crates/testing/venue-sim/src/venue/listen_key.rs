@@ -1,7 +1,7 @@
 //! Listen keys: the names of the futures user data streams. A key expires after an hour without renewal.
 //!
-//! A client creates a key over REST and subscribes to it like to a market stream. Expired keys are removed whenever the time
-//! advances. Their subscribers receive `listenKeyExpired` and no further events.
+//! A client creates a key over REST and subscribes to it like to a market stream. Expired keys are removed
+//! whenever the time advances. Their subscribers receive `listenKeyExpired` and no further events.
 
 use std::collections::BTreeMap;
 
@@ -64,7 +64,8 @@ impl ListenKeys {
         ended
     }
 
-    /// Returns the receiver of account events that sends each one on `feed`, to the subscribers of the account's listen key.
+    /// Returns the receiver of account events that sends each one on `feed`, to the subscribers of the
+    /// account's listen key.
     pub(crate) fn listeners<'a>(&'a self, feed: &'a mut Feed) -> KeyHolders<'a> {
         KeyHolders { keys: &self.keys, feed }
     }

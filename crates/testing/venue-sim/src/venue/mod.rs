@@ -1,10 +1,12 @@
-//! The whole exchange without a socket: the server passes in the time and the requests, and gets back answers and messages.
+//! The whole exchange without a socket: the server passes in the time and the requests, and gets back answers
+//! and messages.
 //!
-//! A request takes two calls, so that a fault can act in between: [`Venue::arrive`] records it and finds its fault,
-//! [`Venue::execute`] checks and executes it. [`Venue::take_frames`] returns the messages for WebSocket connections. It never
-//! fails on input: a bad request is answered with Binance's error.
+//! A request takes two calls, so that a fault can act in between: [`Venue::arrive`] records it and finds its
+//! fault, [`Venue::execute`] checks and executes it. [`Venue::take_frames`] returns the messages for
+//! WebSocket connections. It never fails on input: a bad request is answered with Binance's error.
 //!
-//! Spot and futures are separate *segments*. The *ledger* records what really happened, whatever a fault made a client see. The *house* is the market maker.
+//! Spot and futures are separate *segments*. The *ledger* records what really happened, whatever a fault made
+//! a client see. The *house* is the market maker.
 
 mod call;
 mod control;
@@ -86,7 +88,8 @@ pub struct Options {
     pub database_lag_ms: i64,
     /// Whether spot symbols allow self-trade prevention `NONE` and have it as their default.
     pub allow_self_trades: bool,
-    /// The direction in which the quote amount of a spot trade is rounded to eight places. Binance does not document its own.
+    /// The direction in which the quote amount of a spot trade is rounded to eight places. Binance does not
+    /// document its own.
     pub quote_rounding: Rounding,
     /// Whether REST has only the paths below `/api`, as Binance's test network.
     pub test_network: bool,
@@ -246,8 +249,8 @@ impl Venue {
         Ok(venue)
     }
 
-    /// Advances the time: executes delayed requests, updates the market maker's quotes, fires countdowns and sends delayed
-    /// events. The time never goes back.
+    /// Advances the time: executes delayed requests, updates the market maker's quotes, fires countdowns and
+    /// sends delayed events. The time never goes back.
     pub fn advance(&mut self, now_ms: i64) {
         self.now_ms = self.now_ms.max(now_ms + self.skew_ms);
         self.execute_due_requests();
@@ -337,13 +340,15 @@ impl Venue {
         &self.segment(product).engine
     }
 
-    /// Returns the view that queries of single orders, open orders and balances read. It lags behind the engine by `memory_lag_ms`.
+    /// Returns the view that queries of single orders, open orders and balances read. It lags behind the
+    /// engine by `memory_lag_ms`.
     pub(crate) fn memory(&mut self, product: Product) -> &View {
         let now_ms = self.now_ms;
         self.segment_mut(product).memory.at(now_ms)
     }
 
-    /// Returns the view that listings of past orders and trades read. It lags behind the engine by `database_lag_ms`.
+    /// Returns the view that listings of past orders and trades read. It lags behind the engine by
+    /// `database_lag_ms`.
     pub(crate) fn database(&mut self, product: Product) -> &View {
         let now_ms = self.now_ms;
         self.segment_mut(product).database.at(now_ms)
@@ -362,7 +367,8 @@ impl Venue {
         self.segment(product).usage.allowance
     }
 
-    /// Returns an account's order counts: in the current ten seconds, and in the current day (spot) or minute (futures).
+    /// Returns an account's order counts: in the current ten seconds, and in the current day (spot) or minute
+    /// (futures).
     pub(crate) fn order_counts(&mut self, product: Product, account: &str) -> [u32; 2] {
         let now_ms = self.now_ms;
         self.segment_mut(product).usage.orders(account, now_ms)

@@ -1,6 +1,7 @@
 //! Builds the answers to requests, for HTTP and for the WebSocket API.
 //!
-//! It is the last step of each request. A fault can replace the real answer here. The ledger still records the real one.
+//! It is the last step of each request. A fault can replace the real answer here. The ledger still records
+//! the real one.
 
 use serde_json::{Value, json};
 
@@ -81,7 +82,8 @@ impl Venue {
         }
     }
 
-    /// Returns the header `Retry-After`, in seconds rounded up. Futures omit it if their setting `retry_after` is off.
+    /// Returns the header `Retry-After`, in seconds rounded up. Futures omit it if their setting
+    /// `retry_after` is off.
     fn retry_after(&self, call: &Call, retry_at_ms: Option<i64>) -> Option<(&'static str, String)> {
         if call.product == Product::Futures && !self.futures_rules().retry_after {
             return None;
@@ -90,8 +92,8 @@ impl Venue {
         Some(("retry-after", (wait_ms.saturating_add(999) / 1000).to_string()))
     }
 
-    /// Closes the WebSocket API connections of a banned client. The server closes the connection of the request itself after the
-    /// answer.
+    /// Closes the WebSocket API connections of a banned client. The server closes the connection of the
+    /// request itself after the answer.
     fn close_if_banned(&mut self, status: u16, call: &Call) {
         if status == BANNED && call.product == Product::Spot {
             self.sessions.close_address(&call.address, call.session);
@@ -149,7 +151,8 @@ impl Venue {
         envelope
     }
 
-    /// Returns the rate limit headers of an HTTP answer: the address's used weight and, for a request that places orders, the account's order counts.
+    /// Returns the rate limit headers of an HTTP answer: the address's used weight and, for a request that
+    /// places orders, the account's order counts.
     fn headers(&mut self, call: &Call) -> Vec<(&'static str, String)> {
         let now_ms = self.now_ms;
         let used = self.segment_mut(call.product).usage.weight(&call.address, now_ms).to_string();
@@ -165,7 +168,8 @@ impl Venue {
         headers
     }
 
-    /// Returns whether a WebSocket answer contains `rateLimits`. The request's parameter overrides the choice of its session.
+    /// Returns whether a WebSocket answer contains `rateLimits`. The request's parameter overrides the choice
+    /// of its session.
     fn returns_rate_limits(&self, call: &Call) -> bool {
         match call.raw(&["returnRateLimits"]) {
             Some(text) => text == "true",
@@ -176,7 +180,8 @@ impl Venue {
         }
     }
 
-    /// Returns `rateLimits` of a WebSocket answer: the account's order counts if the request places orders, then the address's used weight.
+    /// Returns `rateLimits` of a WebSocket answer: the account's order counts if the request places orders,
+    /// then the address's used weight.
     fn rate_limits(&mut self, call: &Call) -> Value {
         let counts_orders = matches!(call.endpoint, Some(endpoint) if endpoint.operation.counts_orders());
         let mut rows = match self.account_of(call) {

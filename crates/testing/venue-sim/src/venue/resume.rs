@@ -14,7 +14,8 @@ impl Venue {
         }
     }
 
-    /// Returns whether rows were wiped or aged since the last call. An appended line cannot express that, so the journal must be rewritten.
+    /// Returns whether rows were wiped or aged since the last call. An appended line cannot express that, so
+    /// the journal must be rewritten.
     pub(crate) fn take_needs_rewrite(&mut self) -> bool {
         std::mem::take(&mut self.needs_rewrite)
     }

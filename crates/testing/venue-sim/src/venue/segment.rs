@@ -1,9 +1,12 @@
-//! One of the exchange's two markets, spot or futures: engine, market maker, rate limits, views for queries, and streams.
+//! One of the exchange's two markets, spot or futures: engine, market maker, rate limits, views for queries,
+//! and streams.
 //!
-//! A segment runs for each of its commands, and whenever the time advances. Each has its own accounts, prices and limits. The
-//! clock, the faults and the API keys are shared. If a journal names an unknown symbol, the exchange does not start.
+//! A segment runs for each of its commands, and whenever the time advances. Each has its own accounts, prices
+//! and limits. The clock, the faults and the API keys are shared. If a journal names an unknown symbol, the
+//! exchange does not start.
 //!
-//! The *house* is the market maker. A *view* holds the orders, fills and balances that the engine's events have reported.
+//! The *house* is the market maker. A *view* holds the orders, fills and balances that the engine's events
+//! have reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -133,7 +136,8 @@ impl Segment {
         Ok(())
     }
 
-    /// Gives each new account its initial deposits and settings. Queries show them at once, whatever their lag.
+    /// Gives each new account its initial deposits and settings. Queries show them at once, whatever their
+    /// lag.
     pub(crate) fn fund_new_accounts(
         &mut self,
         now_ms: i64,
@@ -189,7 +193,8 @@ impl Segment {
         }
     }
 
-    /// Publishes the engine's events to queries without their lag, and to no stream. The initial deposits are no income.
+    /// Publishes the engine's events to queries without their lag, and to no stream. The initial deposits are
+    /// no income.
     fn publish_to_views(&mut self) {
         let is_shown = |event: &Event| !is_of_house(event) && !matches!(event, Event::Income(_));
         for event in self.engine.take_events().into_iter().filter(is_shown) {
@@ -237,7 +242,9 @@ impl Segment {
         self.engine.apply(now_ms, command).expect("the caller has checked the symbol");
     }
 
-    /// Fires the countdowns that are due, and renews the market maker's quotes if their interval has passed. The interval runs on the caller's clock `caller_ms`, and commands get the exchange's own time `now_ms`.
+    /// Fires the countdowns that are due, and renews the market maker's quotes if their interval has passed.
+    /// The interval runs on the caller's clock `caller_ms`, and commands get the exchange's own time
+    /// `now_ms`.
     pub(crate) fn advance(&mut self, caller_ms: i64, now_ms: i64) {
         self.engine.apply(now_ms, Command::Elapse).expect("the clock can always advance");
 
@@ -302,7 +309,8 @@ impl Segment {
         }
     }
 
-    /// Takes a spot order out of the count of unfilled orders after its first fill. Futures count every order.
+    /// Takes a spot order out of the count of unfilled orders after its first fill. Futures count every
+    /// order.
     fn count_fill(&mut self, now_ms: i64, event: &Event) {
         if self.product == Product::Spot
             && let Event::Report(report) = event

@@ -1,6 +1,7 @@
 //! Sessions of the WebSocket API: logon, subscriptions and outgoing messages.
 //!
-//! Each connection has a session. A session ends with its connection. A ban closes all sessions of its address.
+//! Each connection has a session. A session ends with its connection. A ban closes all sessions of its
+//! address.
 
 use std::collections::BTreeMap;
 
@@ -108,7 +109,8 @@ impl Venue {
         self.advance(now_ms);
         let is_banned = self.spot.usage.is_banned(address, self.now_ms);
         self.ledger.requests_while_banned += u64::from(is_banned);
-        // The connection opens even beyond the rate limit. The client gets the refusal as the answer to its first request.
+        // The connection opens even beyond the rate limit. The client gets the refusal as the answer to its
+        // first request.
         let _too_much = self.spot.usage.charge(address, self.now_ms, CONNECTION_WEIGHT);
 
         let id = self.new_connection();
@@ -143,7 +145,8 @@ impl Venue {
         self.futures.feed.leave(id);
     }
 
-    /// Returns the session of a request. Refuses a request that came over REST, or whose connection has closed.
+    /// Returns the session of a request. Refuses a request that came over REST, or whose connection has
+    /// closed.
     pub(crate) fn session_mut(&mut self, request: &RequestContext<'_>) -> Result<&mut Session, Refusal> {
         let session = request.session.and_then(|id| self.sessions.open.get_mut(&id));
         session.ok_or_else(|| Refusal::new(400, -1020, "This operation is not supported."))

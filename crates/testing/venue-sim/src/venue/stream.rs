@@ -1,6 +1,8 @@
-//! The user data stream: sends the events of an account in order, unless a fault drops, repeats or delays them.
+//! The user data stream: sends the events of an account in order, unless a fault drops, repeats or delays
+//! them.
 //!
-//! Each account event arrives after the command that caused it. The server closes the connection of a client that does not read.
+//! Each account event arrives after the command that caused it. The server closes the connection of a client
+//! that does not read.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +36,8 @@ impl UserStream {
         UserStream { product, held: Vec::new(), delayed: BTreeMap::new(), numbers: 0 }
     }
 
-    /// Formats an event and sends it to the subscribers of its account, unless a fault drops, repeats, delays or changes it. An event that Binance's stream does not have is skipped.
+    /// Formats an event and sends it to the subscribers of its account, unless a fault drops, repeats, delays
+    /// or changes it. An event that Binance's stream does not have is skipped.
     pub(crate) fn send(
         &mut self,
         now_ms: i64,
@@ -103,7 +106,8 @@ fn facts<'a>(event: &'a Event, value: &'a Value) -> EventFacts<'a> {
     };
     EventFacts {
         event: kind,
-        // Spot has the execution type in `x`, and futures in `o.x`. An algo order has only its status, in `o.X`.
+        // Spot has the execution type in `x`, and futures in `o.x`. An algo order has only its status, in
+        // `o.X`.
         execution: value["x"].as_str().or(value["o"]["x"].as_str()).or(value["o"]["X"].as_str()),
         symbol: Some(symbol),
         client_order_id: Some(client_order_id),

@@ -1,7 +1,7 @@
 //! The operation `POST /wallet` of the control API: changes of spot balances that are not trades.
 //!
-//! Binance promises an event only for deposits, withdrawals and transfers, so the others send none by default. An invalid body
-//! returns an error text and changes nothing.
+//! Binance promises an event only for deposits, withdrawals and transfers, so the others send none by
+//! default. An invalid body returns an error text and changes nothing.
 
 use rust_decimal::Decimal;
 use serde::Deserialize;

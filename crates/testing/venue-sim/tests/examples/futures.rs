@@ -55,7 +55,8 @@ fn public_answers_match_sdk() {
     }
 }
 
-/// The example has the fields of all filters in one object, and fewer fields of a contract than the exchange returns.
+/// The example has the fields of all filters in one object, and fewer fields of a contract than the exchange
+/// returns.
 #[test]
 fn exchange_info_matches_sdk() {
     let (_, mut info) = client_with_quotes().unsigned("GET", "/fapi/v1/exchangeInfo", "");
@@ -63,7 +64,8 @@ fn exchange_info_matches_sdk() {
     examples().compare("exchange_information", &[&info], &["exchange_information.exchangeFilters"]);
 }
 
-/// Removes the executed amounts from an answer to a change of an order. The SDK does not read them, but other clients do.
+/// Removes the executed amounts from an answer to a change of an order. The SDK does not read them, but other
+/// clients do.
 fn without_costs(mut answer: Value) -> Value {
     let keep = |row: &mut Value| {
         if let Some(row) = row.as_object_mut() {
@@ -163,7 +165,8 @@ fn streams_and_events_match_sdk() {
         &[],
     );
 
-    // Causes each kind of event: a fill, a change of leverage, and after an hour the expiry of the listen key.
+    // Causes each kind of event: a fill, a change of leverage, and after an hour the expiry of the listen
+    // key.
     let key = started["listenKey"].as_str().expect("a key").to_owned();
     let streams = ["btcusdt@aggTrade", "btcusdt@bookTicker", "btcusdt@depth", key.as_str()];
     client.venue.listen(client.now_ms, Product::Futures, true, &streams);

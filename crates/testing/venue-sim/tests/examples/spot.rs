@@ -47,7 +47,8 @@ fn placed(client: &mut Client, query: &str) -> Value {
 
 const LABELS: &str = "strategyId=7&strategyType=1000000&newOrderRespType=FULL";
 
-/// Places orders that together have the optional fields: the pending `stop` with labels, the resting `own`, `taker`, which self-trade prevention expires, and `ioc`, which expires unfilled.
+/// Places orders that together have the optional fields: the pending `stop` with labels, the resting `own`,
+/// `taker`, which self-trade prevention expires, and `ioc`, which expires unfilled.
 fn place_varied_orders(client: &mut Client) {
     placed(
         client,
@@ -90,8 +91,8 @@ fn public_answers_match_sdk() {
     }
 }
 
-/// The example has one object for all filters and one for all limits; each of ours is compared separately. Its exponents belong
-/// to SBE.
+/// The example has one object for all filters and one for all limits; each of ours is compared separately.
+/// Its exponents belong to SBE.
 #[test]
 fn exchange_info_matches_sdk() {
     let (_, mut info) = client_with_quotes().unsigned("GET", "/api/v3/exchangeInfo", "symbol=BTCUSDT");
@@ -176,7 +177,8 @@ fn websocket_answers_match_sdk() {
         answer
     };
 
-    // Together these orders have the optional fields: labels, a stop price, a prevented self-trade, an expiry and fills.
+    // Together these orders have the optional fields: labels, a stop price, a prevented self-trade, an expiry
+    // and fills.
     let order = json!({
         "symbol": "BTCUSDT", "side": "SELL", "type": "STOP_LOSS_LIMIT", "timeInForce": "GTC", "quantity": "0.1", "price": "50000",
         "stopPrice": "51000", "newClientOrderId": "a", "strategyId": 7, "strategyType": 1_000_000, "newOrderRespType": "RESULT",
@@ -260,8 +262,9 @@ fn account_events_match_sdk() {
     let received: Vec<Value> =
         std::iter::from_fn(|| client.next_message()).map(|frame| frame["event"].clone()).collect();
     let events_of_kind = |kind: &str| received.iter().filter(|event| event["e"] == kind).collect::<Vec<_>>();
-    // Fields of trailing stops (d, D), allocations of smart order routing (a, b, k, uS) and pegged orders (g…) do not occur, nor
-    // the quantity that a prevented order would have bought on another market (pl, pY).
+    // Fields of trailing stops (d, D), allocations of smart order routing (a, b, k, uS) and pegged orders
+    // (g…) do not occur, nor the quantity that a prevented order would have bought on another market (pl,
+    // pY).
     let absent = ["d", "D", "a", "b", "k", "uS", "gP", "gOT", "gOV", "gp", "pl", "pY"];
     examples.compare_event("executionReport", &events_of_kind("executionReport"), &absent);
 

@@ -1,6 +1,7 @@
 //! Tests algo orders: their routes, triggers, failures and limits.
 //!
-//! An algo order is a futures stop. In each test BTCUSDT starts at 60,000. `place_stop` gives its stop the client id `stop`.
+//! An algo order is a futures stop. In each test BTCUSDT starts at 60,000. `place_stop` gives its stop the
+//! client id `stop`.
 
 use serde_json::json;
 use venue_sim::Venue;
@@ -50,7 +51,8 @@ fn fill_can_precede_its_trigger_event() {
     assert_eq!(trader.events(), expected);
 }
 
-/// The stop triggers a sell whose limit is above the market, so it rests. From then on only that order can be cancelled, not the stop (-2011).
+/// The stop triggers a sell whose limit is above the market, so it rests. From then on only that order can be
+/// cancelled, not the stop (-2011).
 #[test]
 fn cancelled_triggered_order_finishes_its_stop() {
     let mut trader = Trader::new();
@@ -74,7 +76,8 @@ fn working_type_selects_the_price() {
     assert_eq!(trader.queried_stop()["algoStatus"], "FINISHED");
 }
 
-/// Both last prices are beyond the trigger. But 56,000 is more than 5 % from the mark price, and 57,000 is not.
+/// Both last prices are beyond the trigger. But 56,000 is more than 5 % from the mark price, and 57,000 is
+/// not.
 #[test]
 fn price_protect_waits_while_prices_diverge() {
     let mut trader = Trader::new();
@@ -120,7 +123,8 @@ fn trigger_fails_on_demand() {
     assert_eq!(trader.queried_stop()["algoStatus"], "REJECTED");
 }
 
-/// A resting reduce-only order claims the whole position. The stop still closes all of it, and the resting order expires.
+/// A resting reduce-only order claims the whole position. The stop still closes all of it, and the resting
+/// order expires.
 #[test]
 fn closing_stop_has_priority_over_resting_exit() {
     let mut trader = Trader::new();

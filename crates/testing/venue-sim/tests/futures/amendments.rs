@@ -1,6 +1,8 @@
-//! Tests amendments, and the checks that they share with orders and stops: window, throttling and rate limits.
+//! Tests amendments, and the checks that they share with orders and stops: window, throttling and rate
+//! limits.
 //!
-//! In each test BTCUSDT starts at 60,000, with the market maker's best bid at 59,400 and its best ask just above 60,600.
+//! In each test BTCUSDT starts at 60,000, with the market maker's best bid at 59,400 and its best ask just
+//! above 60,600.
 
 use serde_json::json;
 use venue_sim::{Body, Venue};
@@ -41,7 +43,8 @@ fn amendment_keeps_ids_and_echoes_label() {
     assert_eq!(trader.ok("PUT", ORDER, &amendment("quantity=2&price=61000"))["status"], "FILLED");
 }
 
-/// A post-only order for 2 is half filled. An amendment cancels it if the new quantity is already filled, or if the new price would take liquidity.
+/// A post-only order for 2 is half filled. An amendment cancels it if the new quantity is already filled, or
+/// if the new price would take liquidity.
 #[test]
 fn amendment_cancels_filled_or_crossing_order() {
     for terms in ["quantity=1&price=59500", "quantity=2&price=61000"] {
@@ -75,7 +78,8 @@ fn refused_amendment_leaves_the_order() {
     assert_eq!(trader.column("/fapi/v1/openOrders", "", "origQty"), json!(["1"]));
 }
 
-/// Each request arrives in time, and is executed after its default window of 5,000 ms. It is refused with -5028, except for a stop with `window_checked_for_stops` off.
+/// Each request arrives in time, and is executed after its default window of 5,000 ms. It is refused with
+/// -5028, except for a stop with `window_checked_for_stops` off.
 #[test]
 fn engine_checks_the_window_again() {
     let amend = amendment("quantity=2&price=59500");

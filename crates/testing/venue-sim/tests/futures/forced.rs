@@ -1,6 +1,7 @@
 //! Tests what the exchange does to a position: funding, liquidation and auto-deleveraging.
 //!
-//! In each test the wallet starts with 1,000,000 USDT and the leverage is 20. Positions open at 60,000, for a commission of 12 per BTC.
+//! In each test the wallet starts with 1,000,000 USDT and the leverage is 20. Positions open at 60,000, for a
+//! commission of 12 per BTC.
 
 use serde_json::{Value, json};
 use venue_sim::engine::MarginType;
@@ -40,7 +41,8 @@ fn funding_recurs_every_eight_hours() {
     assert_eq!(rates, json!(["0.00000000", "-0.00010000", "-0.00010000"]));
 }
 
-/// After the commission the wallet has 4,224. At 56,000 the loss of 4,000 leaves 224, which is the maintenance margin of 0.4 %. The liquidation first expires the order and the stop.
+/// After the commission the wallet has 4,224. At 56,000 the loss of 4,000 leaves 224, which is the
+/// maintenance margin of 0.4 %. The liquidation first expires the order and the stop.
 #[test]
 fn cross_position_closes_at_liquidation_price() {
     let mut trader = Trader::new();
@@ -62,7 +64,8 @@ fn cross_position_closes_at_liquidation_price() {
     assert_eq!(trader.account()["wallet"], "0.00000000");
 }
 
-/// The short position loses 10,000 while liquidations are off. Its margin is 3,000, so the insurance fund pays the other 7,000.
+/// The short position loses 10,000 while liquidations are off. Its margin is 3,000, so the insurance fund
+/// pays the other 7,000.
 #[test]
 fn isolated_loss_ends_at_its_margin() {
     let mut trader =

@@ -19,7 +19,9 @@ fn is_found(trader: &mut Trader, id: u64) -> bool {
     trader.signed("GET", ORDER, &format!("symbol=BTCUSDT&orderId={id}")).0 == 200
 }
 
-/// The order `early` is cancelled at once, and `late` only after three days. An open order is always found, but the three days count from its creation, so `late` vanishes as soon as it closes. The ledger keeps both.
+/// The order `early` is cancelled at once, and `late` only after three days. An open order is always found,
+/// but the three days count from its creation, so `late` vanishes as soon as it closes. The ledger keeps
+/// both.
 #[test]
 fn unfilled_order_vanishes_three_days_after_creation() {
     let mut trader = Trader::new();
@@ -51,7 +53,8 @@ fn records_vanish_after_ninety_days() {
     }
 }
 
-/// One trade is ten days old, and one is new. A listing shows the last seven days by default, and refuses a longer range (-4165) and a range with an id (-1128).
+/// One trade is ten days old, and one is new. A listing shows the last seven days by default, and refuses a
+/// longer range (-4165) and a range with an id (-1128).
 #[test]
 fn listing_covers_seven_days() {
     let mut trader = Trader::new();
@@ -76,7 +79,8 @@ fn sign_of_fee_depends_on_setting() {
     }
 }
 
-/// After a transfer, fills, funding, a liquidation and a rebate without an event, the wallet must be the initial 1,000,000 plus all listed income.
+/// After a transfer, fills, funding, a liquidation and a rebate without an event, the wallet must be the
+/// initial 1,000,000 plus all listed income.
 #[test]
 fn income_adds_up_to_the_wallet() {
     let mut trader = Trader::new();

@@ -1,6 +1,7 @@
 //! Tests hedge mode, isolated margin and the changes of an account's settings.
 //!
-//! In each test the wallet starts with 1,000,000 USDT, and the default leverage is 20. Positions open at 60,000, for a commission of 12 per BTC.
+//! In each test the wallet starts with 1,000,000 USDT, and the default leverage is 20. Positions open at
+//! 60,000, for a commission of 12 per BTC.
 
 use serde_json::json;
 use venue_sim::engine::MarginType;
@@ -20,7 +21,8 @@ fn hedged() -> Trader {
     Trader::with(FuturesAccount { hedge_mode: true, ..FuturesAccount::default() })
 }
 
-/// The sides do not offset each other in the margin: 4.5 BTC at 60,000 need 13,500. The ledger also shows the net position.
+/// The sides do not offset each other in the margin: 4.5 BTC at 60,000 need 13,500. The ledger also shows the
+/// net position.
 #[test]
 fn hedge_mode_keeps_both_sides_apart() {
     let mut trader = hedged();
@@ -54,7 +56,8 @@ fn hedge_mode_requires_position_side() {
     );
 }
 
-/// Position mode and margin type cannot change with a pending stop, nor with a position. Once both are gone they can, and a repeated change is refused as needless. Each case has its own pair of codes.
+/// Position mode and margin type cannot change with a pending stop, nor with a position. Once both are gone
+/// they can, and a repeated change is refused as needless. Each case has its own pair of codes.
 #[test]
 fn settings_change_only_without_exposure() {
     let mut trader = Trader::new();
@@ -92,7 +95,8 @@ fn control_api_changes_settings_with_events() {
     assert_eq!(trader.error_code("POST", "/fapi/v1/multiAssetsMargin", "multiAssetsMargin=false"), -4171);
 }
 
-/// At a leverage of 10, the 1 BTC that is left has 6,000 set aside. The loss of 1,000 counts against that part, and not against the available balance.
+/// At a leverage of 10, the 1 BTC that is left has 6,000 set aside. The loss of 1,000 counts against that
+/// part, and not against the available balance.
 #[test]
 fn isolated_position_sets_margin_aside() {
     let mut trader =

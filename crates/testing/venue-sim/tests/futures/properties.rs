@@ -1,5 +1,5 @@
-//! Property tests of futures for random requests and interventions: the ledger's wallet, positions and stops agree with its income,
-//! trades and orders.
+//! Property tests of futures for random requests and interventions: the ledger's wallet, positions and stops
+//! agree with its income, trades and orders.
 
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -105,7 +105,8 @@ fn assert_invariants(ledger: &Value) {
     let income: Decimal = rows("income").map(|row| number(&row["income"])).sum();
     assert_eq!(number(&account["wallet"]), income + Decimal::from(1_000_000));
 
-    // A position is the sum of its trades. A side of hedge mode never changes its sign, and a flat position has no margin set aside.
+    // A position is the sum of its trades. A side of hedge mode never changes its sign, and a flat position
+    // has no margin set aside.
     for (side, position) in account["positions"]["BTCUSDT"]["sides"].as_object().expect("an object") {
         let signed = |trade: &Value| {
             if trade["buyer"] == true { number(&trade["qty"]) } else { -number(&trade["qty"]) }
@@ -116,7 +117,8 @@ fn assert_invariants(ledger: &Value) {
         assert!(!traded.is_zero() || number(&position["isolated_wallet"]).is_zero());
     }
 
-    // A stop is `TRIGGERED` while its order is open, and `FINISHED` once that has closed. In any other status it has no order.
+    // A stop is `TRIGGERED` while its order is open, and `FINISHED` once that has closed. In any other status
+    // it has no order.
     for stop in rows("algo_orders") {
         let id = stop["actualOrderId"].as_str().expect("a text").parse::<u64>().ok();
         let order = rows("orders").find(|order| order["orderId"].as_u64() == id);

@@ -34,7 +34,8 @@ impl Trader {
         Trader::with(FuturesAccount::default())
     }
 
-    /// Creates the client of an account with these settings. The market maker quotes once, 1 % from the price.
+    /// Creates the client of an account with these settings. The market maker quotes once, 1 % from the
+    /// price.
     pub(super) fn with(settings: FuturesAccount) -> Trader {
         let quoting = Quoting {
             interval_ms: 1 << 50,
@@ -132,7 +133,8 @@ impl Trader {
         self.account()["positions"]["BTCUSDT"]["sides"][side].clone()
     }
 
-    /// Returns the events not yet read: an order's execution type, `algo` and a status, or the reason of an account event.
+    /// Returns the events not yet read: an order's execution type, `algo` and a status, or the reason of an
+    /// account event.
     pub(super) fn events(&mut self) -> Vec<String> {
         let in_short = |event: Value| match event["e"].as_str().expect("a text") {
             "ORDER_TRADE_UPDATE" => event["o"]["x"].as_str().expect("a text").to_owned(),

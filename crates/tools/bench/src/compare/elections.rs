@@ -1,4 +1,5 @@
-//! `cargo xtask bench elections`: a busy machine must not cause an election. Full load runs beside a compiler.
+//! `cargo xtask bench elections`: a busy machine must not cause an election. Full load runs beside a
+//! compiler.
 
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -79,7 +80,8 @@ async fn keep_loading(cluster: &Cluster, minutes: u32) -> Result<()> {
     Ok(())
 }
 
-/// Builds the repository from nothing, on all cores and at the priority of the nodes. Returns only if a build fails.
+/// Builds the repository from nothing, on all cores and at the priority of the nodes. Returns only if a build
+/// fails.
 async fn keep_compiling(data: &Path) -> Result<()> {
     loop {
         let directory = tempfile::tempdir_in(data)?;

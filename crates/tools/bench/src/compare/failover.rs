@@ -1,7 +1,8 @@
 //! Time from the failure of a leader to the next acknowledged write, and to the next order at the exchange.
 //!
-//! The client must not be what is measured. It is connected to both followers before the failure, and keeps starting new
-//! writes without waiting for earlier ones: a write that was forwarded to the dead leader may hang for seconds.
+//! The client must not be what is measured. It is connected to both followers before the failure, and keeps
+//! starting new writes without waiting for earlier ones: a write that was forwarded to the dead leader may
+//! hang for seconds.
 
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
@@ -24,14 +25,15 @@ use crate::ratio::shuffle;
 
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(2);
 
-/// Divisor of the time since the failure that gives the interval, once that is longer. In a slow failover, hundreds of pending
-/// writes would delay the election.
+/// Divisor of the time since the failure that gives the interval, once that is longer. In a slow failover,
+/// hundreds of pending writes would delay the election.
 const ATTEMPT_INTERVAL_DIVISOR: u32 = 50;
 
 /// Time for which the whole cluster runs before each failure.
 const SETTLE_TIME: Duration = Duration::from_millis(500);
 
-/// The same for a desk. Its last order is closed by then, and all take-overs of a minute fit into the exchange's rate limit.
+/// The same for a desk. Its last order is closed by then, and all take-overs of a minute fit into the
+/// exchange's rate limit.
 const DESK_SETTLE_TIME: Duration = Duration::from_secs(4);
 
 const DESK: Size = Size { accounts: 1, symbols: 10, pairs: 10, round_trip_ms: ROUND_TRIP_MS };
@@ -79,7 +81,8 @@ pub(super) async fn writes(
     Ok(results)
 }
 
-/// Kills the leader of each build's desk in each of `turns`, and measures the times to the next write and order.
+/// Kills the leader of each build's desk in each of `turns`, and measures the times to the next write and
+/// order.
 pub(super) async fn orders(
     scenario: &Scenario,
     programs: &[&Program],
@@ -139,7 +142,8 @@ impl KilledDesk {
     }
 }
 
-/// Makes a leader fail. Returns the time of the failure, and the milliseconds from it to the first acknowledged write.
+/// Makes a leader fail. Returns the time of the failure, and the milliseconds from it to the first
+/// acknowledged write.
 async fn fail_over(
     leader: u32,
     fault: Fault,

@@ -1,7 +1,7 @@
 //! The floor of a gRPC load: one server that only answers, with no log, no peers and no checks.
 //!
-//! It is this program, started again, so that its CPU time counts apart from that of the clients. Its figures are the limit that
-//! the clients and the libraries of gRPC set to any server on this machine.
+//! It is this program, started again, so that its CPU time counts apart from that of the clients. Its figures
+//! are the limit that the clients and the libraries of gRPC set to any server on this machine.
 
 use std::net::Ipv4Addr;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! CPU time and disk writes of clusters that hold one lease and get no request. All are watched in the same seconds.
+//! CPU time and disk writes of clusters that hold one lease and get no request. All are watched in the same
+//! seconds.
 
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -1,6 +1,8 @@
-//! Closed-loop load generator: each client has one request in flight and sends the next one when it is answered.
+//! Closed-loop load generator: each client has one request in flight and sends the next one when it is
+//! answered.
 //!
-//! All clients run on one thread, which leaves the other cores to the nodes. The clients wait for the nodes only.
+//! All clients run on one thread, which leaves the other cores to the nodes. The clients wait for the nodes
+//! only.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -23,8 +25,8 @@ pub(super) const HANG: Duration = Duration::from_secs(20);
 /// Time for which a slow follower stands still, and then runs. It is far below any election timeout.
 const STALL: Duration = Duration::from_millis(20);
 
-/// Answers that a slice needs at least: in all, for its 99th percentile, and for each client, so that their common start and end
-/// weigh little, and the same in a slow system as in a fast one.
+/// Answers that a slice needs at least: in all, for its 99th percentile, and for each client, so that their
+/// common start and end weigh little, and the same in a slow system as in a fast one.
 const ANSWERS_MIN: u64 = 100;
 const ANSWERS_PER_CLIENT_MIN: u64 = 12;
 
@@ -57,7 +59,8 @@ impl<'a> Generator<'a> {
         Ok(Self { cluster, load, clients, leader, slices: 0, planted_delay: 0.0 })
     }
 
-    /// Sends requests for at least this long, and waits for their answers. Fails if a request fails or the leader has changed.
+    /// Sends requests for at least this long, and waits for their answers. Fails if a request fails or the
+    /// leader has changed.
     pub(super) async fn slice(&mut self, time: Duration) -> Result<Samples> {
         let nodes = self.cluster.pids()?;
         let own = [std::process::id()];

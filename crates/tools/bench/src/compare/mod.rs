@@ -1,10 +1,11 @@
 //! `cargo xtask bench compare`: Tenure beside etcd, Redis and another build of Tenure, with the same clients.
 //!
-//! Each round has new clusters. The systems take turns, so that other work on the machine affects all alike. Only ratios are
-//! meaningful, and only as far as their intervals are narrow.
+//! Each round has new clusters. The systems take turns, so that other work on the machine affects all alike.
+//! Only ratios are meaningful, and only as far as their intervals are narrow.
 //!
-//! Modules in reading order: [`scenario`] (workloads), [`system`] with [`tenure`], [`etcd`], [`redis`] and [`floor`] (servers
-//! and their clients), [`turns`] with [`load`], [`failover`] and [`idle`] (measurements), [`results`], [`report`] and [`plot`].
+//! Modules in reading order: [`scenario`] (workloads), [`system`] with [`tenure`], [`etcd`], [`redis`] and
+//! [`floor`] (servers and their clients), [`turns`] with [`load`], [`failover`] and [`idle`] (measurements),
+//! [`results`], [`report`] and [`plot`].
 
 pub(crate) mod elections;
 pub(crate) mod etcd;
@@ -50,7 +51,8 @@ const KILLS_PER_FREEZE: u32 = 5;
 #[derive(Debug, Parser)]
 #[command(bin_name = "cargo xtask bench compare", after_help = format!("Scenarios: {}", scenario::names()))]
 pub(crate) struct Settings {
-    /// Scenarios to run. A part of a name, such as `write`, `read-64` or `slow`, selects a group. Default: all.
+    /// Scenarios to run. A part of a name, such as `write`, `read-64` or `slow`, selects a group. Default:
+    /// all.
     scenarios: Vec<String>,
     /// Systems to measure. Default: all whose program is known.
     #[arg(long, value_delimiter = ',')]
@@ -67,7 +69,8 @@ pub(crate) struct Settings {
     /// Seconds of a load on each system in a round, unless its ratios are narrow before.
     #[arg(long, default_value_t = 15, value_parser = value_parser!(u64).range(1..=3600))]
     seconds: u64,
-    /// Delay Tenure's answers to a single client by this many percent, to see whether the benchmark detects that.
+    /// Delay Tenure's answers to a single client by this many percent, to see whether the benchmark detects
+    /// that.
     #[arg(long, value_name = "PERCENT", default_value_t = 0, conflicts_with = "page")]
     plant_delay: u16,
     /// Number of kills in all rounds together. `freeze` and `order` make a fifth of them.

@@ -26,8 +26,8 @@ pub(super) fn costs(directory: &Path) -> Result<String> {
     Ok(format!("a sync takes {}, a TCP round trip {}", sync(directory.path())?, tcp_round_trip()?))
 }
 
-/// Measures writes as the log makes them: one block after another in a file that was zeroed before, past the page
-/// cache, each durable on return.
+/// Measures writes as the log makes them: one block after another in a file that was zeroed before, past the
+/// page cache, each durable on return.
 fn sync(directory: &Path) -> Result<String> {
     let path = directory.join("raw");
     let zeroed = File::create(&path)?;

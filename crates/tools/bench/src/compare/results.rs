@@ -57,7 +57,8 @@ impl Row<'_> {
         })
     }
 
-    /// Divides Tenure's figure by that of another system. `None` if that was not measured, or if the figure is not a median.
+    /// Divides Tenure's figure by that of another system. `None` if that was not measured, or if the figure
+    /// is not a median.
     pub(super) fn ratio(&self, to: System) -> Option<Ratio> {
         let is_median = !matches!(self.metric, Metric::FailoverWorst | Metric::IdleDisk);
         let turns = self.turns.get(&System::Tenure)?.iter().zip(self.turns.get(&to)?);

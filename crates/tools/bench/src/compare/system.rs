@@ -88,8 +88,8 @@ pub(super) fn programs(settings: &Settings, build: String) -> Result<Vec<Program
     Ok(programs)
 }
 
-/// Starts a server that ends with this process, even if this process is killed. The kernel watches the thread that started it, which
-/// is our first one.
+/// Starts a server that ends with this process, even if this process is killed. The kernel watches the thread
+/// that started it, which is our first one.
 pub(super) fn spawn_server(program: &Path, prepare: impl FnOnce(&mut Command)) -> Result<Child> {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL", "--"]).arg(program);
@@ -113,7 +113,8 @@ impl System {
 }
 
 impl Cluster {
-    /// Starts a cluster of each program, with a key or a lease for each of `clients`. `settings` are for Tenure only.
+    /// Starts a cluster of each program, with a key or a lease for each of `clients`. `settings` are for
+    /// Tenure only.
     pub(super) async fn start_all(
         programs: &[&Program],
         data: &Path,

@@ -54,7 +54,8 @@ impl Tenure {
         Ok(tenure)
     }
 
-    /// Waits until the logs stop growing. A new node fills its next segment and its ballast file once, while it is idle.
+    /// Waits until the logs stop growing. A new node fills its next segment and its ballast file once, while
+    /// it is idle.
     pub(super) async fn wait_for_full_logs(&self) -> Result<()> {
         let mut before = None;
         loop {

@@ -1,4 +1,5 @@
-//! One load on all systems: their clusters stay up, and take turns in short slices until the ratios are narrow.
+//! One load on all systems: their clusters stay up, and take turns in short slices until the ratios are
+//! narrow.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -15,7 +16,8 @@ use crate::ratio::{NARROW, shuffle};
 /// Time of load before the first slice.
 const WARM_UP: Duration = Duration::from_secs(1);
 
-/// Shortest slice. The speed of a shared machine changes so fast that slices of 200 ms need four times as long for the same interval.
+/// Shortest slice. The speed of a shared machine changes so fast that slices of 200 ms need four times as
+/// long for the same interval.
 const SLICE: Duration = Duration::from_millis(40);
 
 /// Number of turns before the intervals are first judged. A few similar ones could be luck.

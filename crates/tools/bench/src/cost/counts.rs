@@ -1,7 +1,8 @@
 //! Counts of all nodes for each operation. They depend far less on the machine than times do.
 //!
-//! `perf stat` takes them from outside, so any build can be counted as it is: by the kernel's tracepoints, and by hardware
-//! breakpoints on the entries of the allocator. A breakpoint is slow, so allocations have rounds of their own.
+//! `perf stat` takes them from outside, so any build can be counted as it is: by the kernel's tracepoints,
+//! and by hardware breakpoints on the entries of the allocator. A breakpoint is slow, so allocations have
+//! rounds of their own.
 
 use std::process::Stdio;
 
@@ -22,7 +23,8 @@ const ALLOCATING: [&str; 3] = ["mi_malloc_aligned", "mi_zalloc_aligned", "mi_rea
 /// Rounds of which each count is the median.
 const ROUNDS: usize = 3;
 
-/// Length of such a round, as a multiple of the shortest. The connection and the idle time at its end count with it.
+/// Length of such a round, as a multiple of the shortest. The connection and the idle time at its end count
+/// with it.
 const LENGTH: usize = 5;
 
 /// An event of `perf`, with a condition on its fields.
@@ -154,7 +156,8 @@ impl Counter {
     }
 }
 
-/// Returns the count that begins each line of a report. An event of a process that never ran in the meantime is `<not counted>`.
+/// Returns the count that begins each line of a report. An event of a process that never ran in the meantime
+/// is `<not counted>`.
 fn parse(report: &str) -> Option<Vec<f64>> {
     let count = |line: &str| match line.split(';').next()? {
         "<not counted>" => Some(0.0),

@@ -1,7 +1,9 @@
-//! `cargo xtask bench cost OTHER`: the cost of a lease write, a read and a filled order, in this build and in another.
+//! `cargo xtask bench cost OTHER`: the cost of a lease write, a read and a filled order, in this build and in
+//! another.
 //!
-//! Each program runs a desk of its own, with logs and metrics as by default. The desks take turns with a short round of [`work`], so
-//! that other work on the machine affects both alike. The [`counts`] need no turns.
+//! Each program runs a desk of its own, with logs and metrics as by default. The desks take turns with a
+//! short round of [`work`], so that other work on the machine affects both alike. The [`counts`] need no
+//! turns.
 
 mod counts;
 mod work;

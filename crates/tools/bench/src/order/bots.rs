@@ -1,4 +1,5 @@
-//! The bots of one route: one whose orders are timed, and those of the load. They stay connected, and send in short slices.
+//! The bots of one route: one whose orders are timed, and those of the load. They stay connected, and send in
+//! short slices.
 
 use std::time::Duration;
 
@@ -13,7 +14,8 @@ use super::report::Times;
 use super::route::{Call, Route, Sender, Trade};
 use super::stage::{LOAD_SYMBOL, Stage, TIMED_SYMBOL};
 
-/// Timed orders of a slice. Those before them meet servers that have rested, and the last work of another route.
+/// Timed orders of a slice. Those before them meet servers that have rested, and the last work of another
+/// route.
 pub(super) const SLICE_ORDERS: usize = 5;
 const WARM_UP_ORDERS: usize = 2;
 
@@ -98,7 +100,8 @@ impl Trader {
         Ok(())
     }
 
-    /// Trades until the sender of `stopped` is dropped. The last order gets its answer, which keeps the connection usable.
+    /// Trades until the sender of `stopped` is dropped. The last order gets its answer, which keeps the
+    /// connection usable.
     async fn trade_evenly(
         &mut self,
         first: Instant,

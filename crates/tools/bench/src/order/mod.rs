@@ -1,7 +1,9 @@
-//! `cargo xtask bench order`: how much later an order reaches the exchange, and its fill the bot, than without Tenure.
+//! `cargo xtask bench order`: how much later an order reaches the exchange, and its fill the bot, than
+//! without Tenure.
 //!
-//! The [`bots`] of each [`route`] to a simulated exchange take turns with timed orders, one at a time. The [`tap`] before the exchange
-//! has their times there, by the same clock as the bots. The [`report`] divides them.
+//! The [`bots`] of each [`route`] to a simulated exchange take turns with timed orders, one at a time. The
+//! [`tap`] before the exchange has their times there, by the same clock as the bots. The [`report`] divides
+//! them.
 
 mod bots;
 mod report;
@@ -27,8 +29,8 @@ use crate::machine::Machine;
 use crate::ratio::shuffle;
 use crate::{page, program, scratch};
 
-/// Timed orders of each route in a turn: enough for a 99th percentile. Their slices are mixed with those of the other routes, because
-/// the speed of a shared machine changes within a turn.
+/// Timed orders of each route in a turn: enough for a 99th percentile. Their slices are mixed with those of
+/// the other routes, because the speed of a shared machine changes within a turn.
 const TURN_ORDERS: usize = 200;
 
 /// Number of turns before the intervals are first judged.
@@ -90,8 +92,8 @@ async fn measure(settings: &Settings) -> Result<()> {
     if settings.page { page::write(page::MAIN, "order", &tables) } else { Ok(()) }
 }
 
-/// Adds one turn alone and one beside the load. It has new servers, because two desks of one build can differ by 5 % for as long as
-/// they run.
+/// Adds one turn alone and one beside the load. It has new servers, because two desks of one build can differ
+/// by 5 % for as long as they run.
 async fn turn(settings: &Settings, data: &Path, alone: &mut Turns, loaded: &mut Turns) -> Result<()> {
     let mut stages = BTreeMap::new();
     let etcd = Etcd::start(&settings.etcd, data, 0).await?;

@@ -1,4 +1,5 @@
-//! The figures of all turns as Markdown tables: each route beside the baseline with etcd, and beside another build.
+//! The figures of all turns as Markdown tables: each route beside the baseline with etcd, and beside another
+//! build.
 
 use std::collections::BTreeMap;
 
@@ -98,7 +99,8 @@ impl Turns {
         self.ratio(route, to, figure).map(|ratio| ratio.to_string()).unwrap_or_default()
     }
 
-    /// Divides a figure of this build's route through Tenure. `None` for a baseline, or if `to` was not measured.
+    /// Divides a figure of this build's route through Tenure. `None` for a baseline, or if `to` was not
+    /// measured.
     fn ratio(&self, route: Route, to: Lane, figure: usize) -> Option<Ratio> {
         let own = self.0.get(&(Build::This, route)).filter(|_| !route.is_baseline())?;
         Ratio::of_turns(own.iter().zip(self.0.get(&to)?).map(|(own, other)| (own[figure], other[figure])))

@@ -21,7 +21,8 @@ use crate::rest::Connection;
 const TIMED_ORDERS: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/clients/scenarios/timed_orders.py");
 
-/// Strategies of the gRPC client and of the Python client. Each has a lease of its name, and hears only of its own orders.
+/// Strategies of the gRPC client and of the Python client. Each has a lease of its name, and hears only of
+/// its own orders.
 pub(super) const GRPC: &str = "grpc";
 pub(super) const PYTHON: &str = "python";
 

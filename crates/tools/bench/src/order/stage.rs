@@ -68,7 +68,8 @@ impl Stage {
         })
     }
 
-    /// Connects a new bot to the leader of a route. Only a timed one waits for its fills. The load of the Python route is sent by gRPC.
+    /// Connects a new bot to the leader of a route. Only a timed one waits for its fills. The load of the
+    /// Python route is sent by gRPC.
     pub(super) async fn sender(&self, route: Route, is_timed: bool) -> Result<Sender> {
         Ok(match route {
             Route::Direct => Sender::Rest(self.direct.connect().await?),

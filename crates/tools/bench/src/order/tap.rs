@@ -1,6 +1,8 @@
-//! A relay before the simulated exchange that notes when an order of one symbol arrives there, and when its fill leaves.
+//! A relay before the simulated exchange that notes when an order of one symbol arrives there, and when its
+//! fill leaves.
 //!
-//! Every route passes it, so each pays the same for it. It has threads of its own, which never wait for the benchmark's other work.
+//! Every route passes it, so each pays the same for it. It has threads of its own, which never wait for the
+//! benchmark's other work.
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};

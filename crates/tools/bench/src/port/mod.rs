@@ -1,6 +1,8 @@
-//! `cargo xtask bench port`: the time of an order through the exchange port beside that over gRPC, its market streams, and its memory.
+//! `cargo xtask bench port`: the time of an order through the exchange port beside that over gRPC, its market
+//! streams, and its memory.
 //!
-//! The two interfaces take turns, and the one that begins alternates, so that other work on the machine affects both alike.
+//! The two interfaces take turns, and the one that begins alternates, so that other work on the machine
+//! affects both alike.
 
 mod stream;
 
@@ -23,7 +25,8 @@ use crate::scratch;
 
 const SIZE: Size = Size { accounts: 1, symbols: 8, pairs: 8, round_trip_ms: 0 };
 
-/// Rounds of each interface, and the orders of one. Rounds are short, because the speed of a shared machine changes within seconds.
+/// Rounds of each interface, and the orders of one. Rounds are short, because the speed of a shared machine
+/// changes within seconds.
 const ROUNDS: usize = 40;
 const ROUND_ORDERS: usize = 50;
 
@@ -34,11 +37,13 @@ const PRICE: &str = "95";
 const TIME_RATIO_MAX: f64 = 1.25;
 const MEMORY_RATIO_MAX: f64 = 1.05;
 
-/// Compare orders through the exchange port with those over gRPC, copy a market stream, and measure the port's memory.
+/// Compare orders through the exchange port with those over gRPC, copy a market stream, and measure the
+/// port's memory.
 #[derive(Debug, Parser)]
 #[command(bin_name = "cargo xtask bench port")]
 pub(crate) struct Settings {
-    /// Orders for the memory. It is measured after each fifth; the first must exceed the 10,000 closed orders that the port keeps.
+    /// Orders for the memory. It is measured after each fifth; the first must exceed the 10,000 closed orders
+    /// that the port keeps.
     #[arg(long, default_value_t = 100_000, value_parser = value_parser!(u64).range(60_000..=100_000_000))]
     orders: u64,
     /// Directory for the data and the logs of the nodes.

@@ -1,4 +1,5 @@
-//! Sends numbered market messages through the port. The benchmark is their source, so it knows each one that is missing.
+//! Sends numbered market messages through the port. The benchmark is their source, so it knows each one that
+//! is missing.
 
 use std::time::{Duration, Instant};
 

@@ -1,7 +1,9 @@
-//! The scenario of a busy desk: orders are in flight at every failure, and the exchange's queries lag behind its engine.
+//! The scenario of a busy desk: orders are in flight at every failure, and the exchange's queries lag behind
+//! its engine.
 //!
-//! The bot buys until its position limit refuses an order, and then sells once, so it presses against that limit all the time. An order
-//! with an unknown outcome that a new leader left out of the limit would show in the ledger.
+//! The bot buys until its position limit refuses an order, and then sells once, so it presses against that
+//! limit all the time. An order with an unknown outcome that a new leader left out of the limit would show in
+//! the ledger.
 
 use std::convert::Infallible;
 use std::time::{Duration, SystemTime};
@@ -54,8 +56,8 @@ pub(super) struct Load {
     order_interval: Duration,
     /// The bot reaches it within two seconds.
     position_max: u32,
-    /// Number of times that the bot repeats an order that is refused as unreconciled, as the manual advises. Without that, a slow
-    /// bot would measure the pause between its own orders.
+    /// Number of times that the bot repeats an order that is refused as unreconciled, as the manual advises.
+    /// Without that, a slow bot would measure the pause between its own orders.
     repeats: u32,
 }
 
@@ -177,7 +179,8 @@ impl Failure {
     }
 }
 
-/// Submits orders through all nodes in turn, without waiting for answers. Collects the refusals that are not those of the limit.
+/// Submits orders through all nodes in turn, without waiting for answers. Collects the refusals that are not
+/// those of the limit.
 async fn trade(orders: Orders, load: &Load, mut ports: Vec<u16>, refusals: &mut Vec<String>) -> Infallible {
     let mut ticks = interval(load.order_interval);
     let mut in_flight = FuturesUnordered::new();

@@ -1,7 +1,9 @@
-//! `cargo xtask bench take-over`: how soon a desk of real size trades again after a failover, and what it costs while idle.
+//! `cargo xtask bench take-over`: how soon a desk of real size trades again after a failover, and what it
+//! costs while idle.
 //!
-//! Each scenario of `busy`, `scenarios` and `volume` has a desk of its own: three nodes and a simulated exchange in real processes.
-//! It ends with an audit of the log against the exchange's ledger. A failed scenario does not stop the others.
+//! Each scenario of `busy`, `scenarios` and `volume` has a desk of its own: three nodes and a simulated
+//! exchange in real processes. It ends with an audit of the log against the exchange's ledger. A failed
+//! scenario does not stop the others.
 
 mod busy;
 mod figure;

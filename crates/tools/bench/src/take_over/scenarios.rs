@@ -1,4 +1,5 @@
-//! The scenarios that measure time and request weight: kills under load, an outage, an empty desk and an idle one.
+//! The scenarios that measure time and request weight: kills under load, an outage, an empty desk and an idle
+//! one.
 
 use std::time::{Duration, Instant, SystemTime};
 
@@ -16,7 +17,8 @@ use tests::wall_time::wall_ms;
 const DESK: Size = Size { accounts: 3, symbols: 200, pairs: 50, round_trip_ms: 80 };
 const RESTING_ORDERS: usize = 2000;
 
-/// Twenty kills at this interval fall on every third second of the minute, in which the exchange counts request weight.
+/// Twenty kills at this interval fall on every third second of the minute, in which the exchange counts
+/// request weight.
 const KILL_INTERVAL: Duration = Duration::from_secs(9);
 
 /// Time for which a killed node stays down: the other two must hold the election.
@@ -86,7 +88,8 @@ async fn failovers(mut desk: Desk, count: u32, offset: Duration) -> Result<Vec<D
     kills.into_iter().map(|killed| audit.next_accepted(killed)).collect()
 }
 
-/// Trades and expires orders while the exchange refuses connections. The leader is killed too, which closes every symbol.
+/// Trades and expires orders while the exchange refuses connections. The leader is killed too, which closes
+/// every symbol.
 pub(super) async fn outage(settings: &Settings) -> Result<Vec<Figure>> {
     let trades = settings.scaled(FOREIGN_TRADES);
     let expiries = settings.scaled(EXPIRIES);

@@ -1,4 +1,5 @@
-//! The scenario with many open orders on one account. Most of its figures are CPU time, which other load changes little.
+//! The scenario with many open orders on one account. Most of its figures are CPU time, which other load
+//! changes little.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -120,8 +121,9 @@ async fn longest_step_ms(desk: &Desk, work: impl Future<Output = Result<()>>) ->
     Ok(longest.as_secs_f64() * 1000.0)
 }
 
-/// Returns the most CPU time that the main thread used while a gRPC health check was pending. That thread runs Raft and
-/// gRPC, so the figure covers all its work and not only the controller's. Unlike a read, the check does not wait for an election.
+/// Returns the most CPU time that the main thread used while a gRPC health check was pending. That thread
+/// runs Raft and gRPC, so the figure covers all its work and not only the controller's. Unlike a read, the
+/// check does not wait for an election.
 ///
 /// It has a thread of its own: an answer that is noticed late would add further steps to the figure.
 #[tokio::main(flavor = "current_thread")]

@@ -13,7 +13,8 @@ use crate::cpu;
 /// Number of snapshots and of restarts. The least cost counts, because other work only adds to it.
 const ROUNDS: usize = 3;
 
-/// Time until the outcomes of the last requests have expired. Their number follows the speed of the load, not the history.
+/// Time until the outcomes of the last requests have expired. Their number follows the speed of the load, not
+/// the history.
 const OUTCOMES_EXPIRE: Duration = Duration::from_secs(45);
 
 const TIMEOUT: Duration = Duration::from_secs(600);

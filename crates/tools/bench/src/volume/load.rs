@@ -1,4 +1,5 @@
-//! The load of a market maker: each bot submits a batch, cancels its orders once they rest, and waits until they are closed.
+//! The load of a market maker: each bot submits a batch, cancels its orders once they rest, and waits until
+//! they are closed.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -160,7 +161,8 @@ impl Load {
         Ok(())
     }
 
-    /// Repeats a request while its outcome is unknown or the node is overloaded. Returns `None` for a refusal.
+    /// Repeats a request while its outcome is unknown or the node is overloaded. Returns `None` for a
+    /// refusal.
     async fn call_with_retries<T>(
         &self,
         call: impl AsyncFn() -> Result<tonic::Response<T>, Status>,

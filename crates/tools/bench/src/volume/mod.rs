@@ -1,8 +1,9 @@
-//! `cargo xtask bench volume`: what millions of orders cost a desk, and whether that cost grows with the history.
+//! `cargo xtask bench volume`: what millions of orders cost a desk, and whether that cost grows with the
+//! history.
 //!
-//! `load` sends batches to three nodes and a simulated exchange, and cancels every order. Two stages are measured: one that begins
-//! when the key store is full, and one at the end. Before the first and after the last, `follower` measures a snapshot and a restart.
-//! `report` compares them.
+//! `load` sends batches to three nodes and a simulated exchange, and cancels every order. Two stages are
+//! measured: one that begins when the key store is full, and one at the end. Before the first and after the
+//! last, `follower` measures a snapshot and a restart. `report` compares them.
 
 mod follower;
 mod load;
@@ -36,7 +37,8 @@ const JUDGED_ORDERS_MIN: u64 = 1_500_000;
 /// Number of parts of a stage. Memory is sampled after each.
 const SAMPLES: u64 = 20;
 
-/// Send orders with their cancels, and compare the cost at the end with that when the key store had just filled.
+/// Send orders with their cancels, and compare the cost at the end with that when the key store had just
+/// filled.
 #[derive(Debug, Parser)]
 #[command(bin_name = "cargo xtask bench volume")]
 pub(crate) struct Settings {
@@ -95,7 +97,8 @@ async fn measure(Settings { orders, data }: Settings) -> Result<()> {
     desk.discard().await
 }
 
-/// Starts a desk whose exchange has no rate limits, and no market maker: in an hour its price would reach the orders.
+/// Starts a desk whose exchange has no rate limits, and no market maker: in an hour its price would reach the
+/// orders.
 async fn start(data: &Path) -> Result<Desk> {
     let size = Size { accounts: 2, symbols: 4, pairs: 4, round_trip_ms: 0 };
     let mut desk = Desk::start(Setup { data: Some(data.into()), ..Setup::generated(size) }).await?;

@@ -28,7 +28,8 @@ pub(super) struct Disk {
     pub(super) other_bytes: u64,
 }
 
-/// Prints the report, and returns whether all goals are met. Ratios count only if the key store `is_full` in the first stage.
+/// Prints the report, and returns whether all goals are met. Ratios count only if the key store `is_full` in
+/// the first stage.
 pub(super) fn print(
     first: &(Stage, Costs),
     last: &(Stage, Costs),

@@ -1,5 +1,5 @@
-//! Generator of `docs/redis-compatibility.md` from Tenure's command table, Redis's own commands and the results of
-//! `cargo xtask clients`.
+//! Generator of `docs/redis-compatibility.md` from Tenure's command table, Redis's own commands and the
+//! results of `cargo xtask clients`.
 //!
 //! `cargo xtask check` fails if the page is out of date; `cargo xtask compatibility` and `fix` write it.
 
@@ -144,8 +144,8 @@ fn code_spans(names: &[&str]) -> String {
     names.iter().map(|name| format!("`{}`", name.to_ascii_uppercase())).collect::<Vec<_>>().join(" ")
 }
 
-/// Returns the command names of the table: the first string of each line. Commands that only report a missing cluster
-/// count as refused.
+/// Returns the command names of the table: the first string of each line. Commands that only report a missing
+/// cluster count as refused.
 fn commands(table: &str) -> Result<BTreeSet<String>> {
     let (_, rest) = table.split_once("static COMMANDS").context("the table of commands has its name")?;
     let (lines, _) = rest.split_once("\n]").context("the table of commands has an end")?;

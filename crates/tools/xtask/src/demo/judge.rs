@@ -1,5 +1,5 @@
-//! Evaluates a trial: who believed to hold the lock and when, and which acknowledged orders were lost. The input is the
-//! output of the bots and the orders that are found at the end.
+//! Evaluates a trial: who believed to hold the lock and when, and which acknowledged orders were lost. The
+//! input is the output of the bots and the orders that are found at the end.
 //!
 //! This module does no I/O. Times are in seconds since the cut.
 //!
@@ -194,8 +194,8 @@ fn side(bots: &[Bot], ended: f64) -> Side {
     Side { reigns, silences: silences.filter(|silence| silence.length() > SILENCE).collect() }
 }
 
-/// Returns the times with two or more holders. It splits time where any reign begins or ends, and counts the holders of
-/// each piece.
+/// Returns the times with two or more holders. It splits time where any reign begins or ends, and counts the
+/// holders of each piece.
 fn times_with_two_holders(bots: &[Bot], ended: f64) -> Vec<Span> {
     let reigns = || bots.iter().flat_map(|bot| &bot.reigns);
     let mut boundaries: Vec<f64> = reigns().flat_map(|reign| [reign.from, reign.until]).collect();

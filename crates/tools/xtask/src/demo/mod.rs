@@ -1,8 +1,8 @@
-//! `cargo xtask demo partition`: Redis with Sentinel and Tenure under the same network partition, with the same
-//! clients. The result is drawn into `docs/partition.svg`.
+//! `cargo xtask demo partition`: Redis with Sentinel and Tenure under the same network partition, with the
+//! same clients. The result is drawn into `docs/partition.svg`.
 //!
-//! The command runs twice. The first process builds and installs everything. It then starts itself again as the first
-//! process of its own namespaces, where [`network`] creates the machines.
+//! The command runs twice. The first process builds and installs everything. It then starts itself again as
+//! the first process of its own namespaces, where [`network`] creates the machines.
 
 mod judge;
 pub(crate) mod network;

@@ -1,8 +1,9 @@
-//! Simulated machines on one switch. Each machine is a network namespace; the switch is another one, with a bridge.
+//! Simulated machines on one switch. Each machine is a network namespace; the switch is another one, with a
+//! bridge.
 //!
-//! Invariant: nothing of this changes the caller's namespaces. Everything that is started, mounted and connected lives
-//! in process, mount and network namespaces that the kernel removes with their first process. That process ends with
-//! its starter, however the starter ends.
+//! Invariant: nothing of this changes the caller's namespaces. Everything that is started, mounted and
+//! connected lives in process, mount and network namespaces that the kernel removes with their first process.
+//! That process ends with its starter, however the starter ends.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! Draws the timelines of all systems as one SVG for the README. It has its own background, so it is readable on any
-//! page, and follows the reader's dark mode.
+//! Draws the timelines of all systems as one SVG for the README. It has its own background, so it is readable
+//! on any page, and follows the reader's dark mode.
 
 use std::fmt::Write;
 

@@ -12,7 +12,8 @@ use super::trial::System;
 
 const SETTINGS: &str = "appendonly yes, down-after-milliseconds 5000, quorum 2; else as shipped";
 
-/// Configuration of a Sentinel. A master counts as down after 5 s; the default is 30 s, which few trading desks keep.
+/// Configuration of a Sentinel. A master counts as down after 5 s; the default is 30 s, which few trading
+/// desks keep.
 const SENTINEL: &str = "port 26379
 sentinel monitor mymaster 10.0.0.1 6379 2
 sentinel down-after-milliseconds mymaster 5000

@@ -51,8 +51,8 @@ pub(super) fn start(testbed: &Testbed) -> Result<System> {
     Ok(System { name: format!("Tenure {version}"), settings: SETTINGS, directory, processes })
 }
 
-/// Returns the configuration file of a machine with another data directory, and without TLS and passwords, which Redis does not use
-/// in the demo either.
+/// Returns the configuration file of a machine with another data directory, and without TLS and passwords,
+/// which Redis does not use in the demo either.
 fn settings(machine: u8, data: &str) -> Result<String> {
     let file = root().join(format!("cluster/node{machine}.toml"));
     let text = std::fs::read_to_string(&file).with_context(|| file.display().to_string())?;

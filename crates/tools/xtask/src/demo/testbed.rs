@@ -66,7 +66,8 @@ fn redis_server(tools: &Path, redis_cli: &Path) -> Result<PathBuf> {
 }
 
 impl Testbed {
-    /// Creates the machines and an empty directory, in a process that is [`super::network::in_new_namespaces`].
+    /// Creates the machines and an empty directory, in a process that is
+    /// [`super::network::in_new_namespaces`].
     pub(super) fn new() -> Result<Self> {
         let network = Network::create()?;
 
@@ -137,7 +138,8 @@ pub(super) fn until(within: Duration, what: &str, mut condition: impl FnMut() ->
     Ok(())
 }
 
-/// Returns the output of a program, or an empty text if it failed: callers wait for servers that may not run yet.
+/// Returns the output of a program, or an empty text if it failed: callers wait for servers that may not run
+/// yet.
 pub(super) fn asked(command: &mut Command) -> String {
     match command.output() {
         Ok(output) if output.status.success() => String::from_utf8_lossy(&output.stdout).into_owned(),

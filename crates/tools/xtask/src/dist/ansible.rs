@@ -123,7 +123,8 @@ fn changes(printed: &str) -> Vec<u32> {
     summary.split_whitespace().filter_map(|word| word.strip_prefix("changed=")?.parse().ok()).collect()
 }
 
-/// Gives a machine the commands of ansible-core. The host downloads it, because the machines have no route out.
+/// Gives a machine the commands of ansible-core. The host downloads it, because the machines have no route
+/// out.
 pub(super) fn provide(machine: &Machine) -> Result<()> {
     let wanted = root().join("deploy/ansible/requirements.txt");
     let directory = target().join("tools/ansible");

@@ -1,4 +1,5 @@
-//! Installs a cluster without set-up, from the example files, and operates it by the manual, with backups on a network share.
+//! Installs a cluster without set-up, from the example files, and operates it by the manual, with backups on
+//! a network share.
 //!
 //! Its shells have the variables that the manual tells its reader to export.
 
@@ -60,7 +61,8 @@ pub(super) fn test(package: &Path) -> Result<()> {
 }
 
 impl Cluster<'_> {
-    /// Runs the commands of "Create the certificates" and "Without set-up". The example files already have the right addresses.
+    /// Runs the commands of "Create the certificates" and "Without set-up". The example files already have
+    /// the right addresses.
     fn install(&self, package: &str) -> Result<()> {
         let certify = manual::blocks(TLS, "## Create the certificates", "sh")?.concat();
         let install = manual::blocks(INSTALL, "## Without set-up", "sh")?.concat();
@@ -149,8 +151,8 @@ impl Cluster<'_> {
         Ok(manual::blocks(BACKUPS, SHARE, "sh")?.concat())
     }
 
-    /// Runs the commands of "Enforce permissions" in one shell, and keeps the admin's token in `admin.token`. Then
-    /// a lease must need a login, and the bot's token must work only for its prefix.
+    /// Runs the commands of "Enforce permissions" in one shell, and keeps the admin's token in `admin.token`.
+    /// Then a lease must need a login, and the bot's token must work only for its prefix.
     fn enforce_permissions(&self) -> Result<()> {
         let steps = manual::steps(ACCESS, "## Enforce permissions")?;
         let commands: Vec<String> = steps.into_iter().map(|step| step.command).collect();

@@ -1,4 +1,5 @@
-//! Lists the libraries in the program: an SBOM (CycloneDX) for machines, and all their licences for people, as most of them demand.
+//! Lists the libraries in the program: an SBOM (CycloneDX) for machines, and all their licences for people,
+//! as most of them demand.
 //!
 //! cargo-cyclonedx knows which crates are linked. C and C++ libraries come with the crates that build them.
 
@@ -49,7 +50,8 @@ pub(super) fn list(release: &Release) -> Result<PathBuf> {
     Ok(file)
 }
 
-/// Removes the file of this name that cargo-cyclonedx has written beside each manifest of the workspace. Returns the text of the program's.
+/// Removes the file of this name that cargo-cyclonedx has written beside each manifest of the workspace.
+/// Returns the text of the program's.
 fn take_sbom_of_program(name: &str) -> Result<String> {
     let mut crates = vec![root().join("tests")];
     crates.extend(crate_directories()?);
@@ -64,7 +66,8 @@ fn take_sbom_of_program(name: &str) -> Result<String> {
     sbom.context("cargo cyclonedx wrote no SBOM for crates/tenure")
 }
 
-/// Removes the crates that only build scripts use, but for the sources that one of them compiles into the program.
+/// Removes the crates that only build scripts use, but for the sources that one of them compiles into the
+/// program.
 fn remove_build_tools(sbom: &mut Value) -> Result<()> {
     let components = sbom["components"].as_array_mut().context("the SBOM has no components")?;
     let mut removed = BTreeSet::new();
@@ -88,7 +91,8 @@ fn remove_build_tools(sbom: &mut Value) -> Result<()> {
     Ok(())
 }
 
-/// Returns the licences of all components of an SBOM. The same text is there once, with the names of its libraries.
+/// Returns the licences of all components of an SBOM. The same text is there once, with the names of its
+/// libraries.
 fn licences(sbom: &Value) -> Result<String> {
     let field = |item: &Value, name: &str| item[name].as_str().unwrap_or_default().to_owned();
     let components = sbom["components"].as_array().context("the SBOM has no components")?;

@@ -90,7 +90,8 @@ mod tests {
         }
     }
 
-    /// Reports the present test as skipped to xtask. Fails under any other runner, which would count it as passed.
+    /// Reports the present test as skipped to xtask. Fails under any other runner, which would count it as
+    /// passed.
     fn skip_or_fail(why: &str) {
         let Some(directory) = std::env::var_os(SKIPPED) else { panic!("{why}") };
         let thread = std::thread::current();

@@ -1,6 +1,7 @@
 //! Checks that the cluster `desk` is what the install page promises, however it was installed.
 //!
-//! The evidence comes from outside where that is possible: the exchange's ledger, the receiver's file, and systemd.
+//! The evidence comes from outside where that is possible: the exchange's ledger, the receiver's file, and
+//! systemd.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -153,7 +154,8 @@ pub(super) fn active_bot(site: &Site) -> Result<(&Machine, Value)> {
     })
 }
 
-/// Waits until the exchange has filled exactly this many orders of the account `main`, each of which the cluster knows.
+/// Waits until the exchange has filled exactly this many orders of the account `main`, each of which the
+/// cluster knows.
 pub(super) fn expect_fills(site: &Site, count: usize) -> Result<()> {
     eventually(|| {
         let ledger = site.exchange("ledger")?;

@@ -1,5 +1,6 @@
-//! Installs the package on a single machine, and checks what it promises: it starts and restarts no node, a removal stops the node
-//! cleanly, and a purge keeps the data. Also takes over a node of 0.1.0, and installs the archive by the manual.
+//! Installs the package on a single machine, and checks what it promises: it starts and restarts no node, a
+//! removal stops the node cleanly, and a purge keeps the data. Also takes over a node of 0.1.0, and installs
+//! the archive by the manual.
 
 use std::path::Path;
 
@@ -9,7 +10,8 @@ use super::debian::SERVICES;
 use super::machine::Machine;
 use super::manual;
 
-/// Relevant lines of the unit of 0.1.0: the node ran as a temporary user, with its data in `/var/lib/private/tenure`.
+/// Relevant lines of the unit of 0.1.0: the node ran as a temporary user, with its data in
+/// `/var/lib/private/tenure`.
 const OLD_UNIT: &str = "\
 [Service]
 ExecStart=/usr/bin/tenure node --config /etc/tenure/node.toml

@@ -1,7 +1,8 @@
-//! A Debian system with systemd as its first process, in namespaces of its own. It needs neither a container engine nor an image.
+//! A Debian system with systemd as its first process, in namespaces of its own. It needs neither a container
+//! engine nor an image.
 //!
-//! Invariant: nothing of it reaches the host. It sees its own files, processes and network, and it ends with this program, however
-//! that ends.
+//! Invariant: nothing of it reaches the host. It sees its own files, processes and network, and it ends with
+//! this program, however that ends.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -20,8 +21,9 @@ const MIRROR: &str = "http://deb.debian.org/debian";
 /// Version of Python in that release.
 pub(super) const PYTHON_VERSION: &str = "3.11";
 
-/// Packages that a machine has, beyond the essential ones: with libnss-systemd temporary users have names, as on real machines; the
-/// package needs root certificates and recommends a time service; files are copied by SSH; and Ansible needs Python.
+/// Packages that a machine has, beyond the essential ones: with libnss-systemd temporary users have names, as
+/// on real machines; the package needs root certificates and recommends a time service; files are copied by
+/// SSH; and Ansible needs Python.
 const PACKAGES: &str = "--include=systemd,systemd-sysv,libnss-systemd,procps,ca-certificates,systemd-timesyncd,openssh-server,\
                         openssh-client,python3";
 
@@ -43,7 +45,8 @@ const ENVIRONMENT: [&str; 5] = [
 /// Network interface of a machine to which others are connected.
 const SWITCH: &str = "switch";
 
-/// Removes a control group with those in it, once standard input is closed and the kernel has ended the last process of the group.
+/// Removes a control group with those in it, once standard input is closed and the kernel has ended the last
+/// process of the group.
 const REMOVE_GROUP: &str = r#"
 trap '' INT TERM
 cat
@@ -220,8 +223,8 @@ impl Machine {
         self.ip("link set eth0 up")
     }
 
-    /// Gives the machine a switch, for a network that no other machine and not the host can reach. The kernel removes it with the
-    /// machine.
+    /// Gives the machine a switch, for a network that no other machine and not the host can reach. The kernel
+    /// removes it with the machine.
     pub(super) fn make_switch(&self, address: &str) -> Result<()> {
         // Without an address of its own a bridge takes that of a cable, and changes it when that cable goes.
         self.ip(&format!("link add {SWITCH} address 02:00:00:00:01:00 type bridge"))?;
@@ -247,7 +250,8 @@ impl Machine {
         std::fs::write(self.path(file), text).with_context(|| file.to_owned())
     }
 
-    /// Returns the path under which the host sees a file of the machine. A relative path starts where commands run: in root's home.
+    /// Returns the path under which the host sees a file of the machine. A relative path starts where
+    /// commands run: in root's home.
     fn path(&self, file: &str) -> String {
         format!("/proc/{}/root{}", self.systemd, Path::new("/root").join(file).display())
     }
@@ -291,7 +295,8 @@ fn debian() -> Result<PathBuf> {
     let root = target().join("tools/debian-root");
     let mark = target().join("tools/debian-root.complete");
 
-    // The mark is written last, and lists the packages. Files without it, or with other packages, are replaced.
+    // The mark is written last, and lists the packages. Files without it, or with other packages, are
+    // replaced.
     if std::fs::read_to_string(&mark).is_ok_and(|packages| packages == PACKAGES) {
         return Ok(root);
     }

@@ -15,7 +15,8 @@ pub(super) struct Step {
     pub(super) output: String,
 }
 
-/// Returns the code blocks of a section that are in this language. The heading is the whole line, such as `## Backups`.
+/// Returns the code blocks of a section that are in this language. The heading is the whole line, such as
+/// `## Backups`.
 pub(super) fn blocks(page: &str, heading: &str, language: &str) -> Result<Vec<String>> {
     let text = std::fs::read_to_string(root().join(page)).with_context(|| page.to_owned())?;
     let blocks = blocks_of(&text, heading, language);

@@ -1,4 +1,5 @@
-//! Makes a reader's mistakes at each step of the installation. Each must stop with its cause, and change nothing on its machine.
+//! Makes a reader's mistakes at each step of the installation. Each must stop with its cause, and change
+//! nothing on its machine.
 //!
 //! Afterwards the right commands must still lead to a healthy cluster.
 
@@ -14,7 +15,8 @@ const ACCOUNT: &str = "tenure setup account desk main --exchange binance-testnet
 
 const BOT: &str = "tenure setup bot desk grid --account main -- /usr/bin/python3 /opt/grid.py";
 
-/// Prints all that set-up could change: files with their content, owner and mode, and the units with their processes.
+/// Prints all that set-up could change: files with their content, owner and mode, and the units with their
+/// processes.
 ///
 /// The files of a running node and of the backups change by themselves, so only their directories are listed.
 const STATE: &str = "\

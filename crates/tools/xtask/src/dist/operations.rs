@@ -1,5 +1,5 @@
-//! Operates the cluster of the ten commands by the manual: a second account, new certificates, a drill, a lost machine, and the loss
-//! of all.
+//! Operates the cluster of the ten commands by the manual: a second account, new certificates, a drill, a
+//! lost machine, and the loss of all.
 
 use anyhow::{Context, Result, ensure};
 

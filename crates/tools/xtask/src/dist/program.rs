@@ -1,7 +1,8 @@
 //! Builds the program for users, and separates its debug information.
 //!
-//! It is linked against the interface of glibc 2.17, so it runs on every Linux with glibc since 2014: Debian 8, Ubuntu 14.04, RHEL 7.
-//! A static build would need musl, whose resolver ignores `nsswitch.conf`, and a C++ library for Luau.
+//! It is linked against the interface of glibc 2.17, so it runs on every Linux with glibc since 2014: Debian
+//! 8, Ubuntu 14.04, RHEL 7. A static build would need musl, whose resolver ignores `nsswitch.conf`, and a C++
+//! library for Luau.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -55,7 +56,8 @@ pub(super) fn build() -> Result<PathBuf> {
     Ok(directory.join(TARGET).join("dist/tenure"))
 }
 
-/// Returns the directories of sources on this machine, with the names that they get in the program: others must get the same bytes.
+/// Returns the directories of sources on this machine, with the names that they get in the program: others
+/// must get the same bytes.
 fn source_paths() -> Result<[(String, String); 3]> {
     let cargo_home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
     let cargo_home = cargo_home.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".cargo")));

@@ -1,8 +1,10 @@
-//! The machines of a desk in a network of their own: the operator's, which the documents call `desk`, and those of the nodes.
+//! The machines of a desk in a network of their own: the operator's, which the documents call `desk`, and
+//! those of the nodes.
 //!
-//! They have the addresses of the manual's examples, and what a reader brings along: the package, SSH, an API key, the URL of a
-//! receiver, and a bot. Invariant: the network has no route out. The names of Binance's test network lead to a simulated exchange on
-//! the operator's machine, so the commands of the manual run as they are printed.
+//! They have the addresses of the manual's examples, and what a reader brings along: the package, SSH, an API
+//! key, the URL of a receiver, and a bot. Invariant: the network has no route out. The names of Binance's
+//! test network lead to a simulated exchange on the operator's machine, so the commands of the manual run as
+//! they are printed.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! `cargo xtask dist --test`: tries the results on machines with systemd, in parts that each boot their own machines.
+//! `cargo xtask dist --test`: tries the results on machines with systemd, in parts that each boot their own
+//! machines.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -49,7 +50,8 @@ pub(crate) fn test(only: &[Part]) -> Result<bool> {
             Part::Mistakes => mistakes::test(&Site::boot(&package)?)?,
             Part::Ansible => ansible::test(&Site::boot(&package)?)?,
             Part::Scripts => {
-                // Another linker and another C++ library than in all other tests: Luau is C++, and jumps across Rust frames.
+                // Another linker and another C++ library than in all other tests: Luau is C++, and jumps
+                // across Rust frames.
                 let scripts = ["parallel::redis::scripts::"];
                 ensure!(
                     crate::test::with_program(&program::stripped(), &scripts, Vec::new())?,
@@ -63,7 +65,8 @@ pub(crate) fn test(only: &[Part]) -> Result<bool> {
     Ok(true)
 }
 
-/// Boots the machines of the test with a spare one, writes a script for each that runs commands in it, and waits to be ended.
+/// Boots the machines of the test with a spare one, writes a script for each that runs commands in it, and
+/// waits to be ended.
 pub(crate) fn machines() -> Result<bool> {
     let mut site = Site::boot(&result(".deb")?)?;
     site.add("node4", "10.0.0.4")?;

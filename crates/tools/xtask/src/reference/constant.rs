@@ -1,4 +1,5 @@
-//! Values of constants: computes the arithmetic of a `limits.rs`, and writes the result in the largest unit that divides it.
+//! Values of constants: computes the arithmetic of a `limits.rs`, and writes the result in the largest unit
+//! that divides it.
 
 use anyhow::{Context, Result, bail};
 use syn::{BinOp, Expr, ExprLit, Lit};

@@ -1,4 +1,5 @@
-//! The tables of `docs/limits.md`: the constants of the `limits.rs` files that a user can meet, with their doc comments.
+//! The tables of `docs/limits.md`: the constants of the `limits.rs` files that a user can meet, with their
+//! doc comments.
 
 use anyhow::{Context, Result};
 use syn::{Item, Type};

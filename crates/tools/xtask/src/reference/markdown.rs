@@ -56,7 +56,8 @@ pub(super) fn code_list(names: impl IntoIterator<Item = impl AsRef<str>>) -> Str
 
 /// Turns each path such as `docs/tls.md#renew-certificates` into a link that shows the heading.
 ///
-/// Comments and help texts name a page by its path, because a relative link would lead nowhere in rustdoc or in a scrape.
+/// Comments and help texts name a page by its path, because a relative link would lead nowhere in rustdoc or
+/// in a scrape.
 pub(super) fn link_pages(text: &str, read: impl Fn(&str) -> Result<String>) -> Result<String> {
     let mut linked = String::new();
     let mut rest = text;

@@ -1,7 +1,9 @@
-//! The tables of `docs/metrics.md`: one for each list in the node's `CATALOGUE`, below the doc comment of that list.
+//! The tables of `docs/metrics.md`: one for each list in the node's `CATALOGUE`, below the doc comment of
+//! that list.
 //!
-//! An entry of a list is `gauge(NAME, HELP, READER)`, or the same with `counter` or `histogram`. The *reader* is the closure that produces its samples. An entry does not declare its labels, so
-//! they are taken from the code of the reader.
+//! An entry of a list is `gauge(NAME, HELP, READER)`, or the same with `counter` or `histogram`. The *reader*
+//! is the closure that produces its samples. An entry does not declare its labels, so they are taken from the
+//! code of the reader.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,9 @@
-//! Generator of the reference tables: metrics, reasons, problems, settings and limits; and of the Python stubs.
+//! Generator of the reference tables: metrics, reasons, problems, settings and limits; and of the Python
+//! stubs.
 //!
-//! A page is written by hand, except between its markers `<!-- begin NAME -->` and `<!-- end NAME -->`. The sources are parsed and not
-//! compiled, so no product crate is built. A source that the generator does not understand must be an error, never a missing row.
+//! A page is written by hand, except between its markers `<!-- begin NAME -->` and `<!-- end NAME -->`. The
+//! sources are parsed and not compiled, so no product crate is built. A source that the generator does not
+//! understand must be an error, never a missing row.
 //!
 //! `cargo xtask check` fails if a page is out of date; `cargo xtask reference` and `fix` write it.
 

@@ -1,4 +1,5 @@
-//! The tables of `docs/problems.md`: one for each group of the diagnosis's codes, and one for each enum whose notes become problems.
+//! The tables of `docs/problems.md`: one for each group of the diagnosis's codes, and one for each enum whose
+//! notes become problems.
 //!
 //! A *note* is a problem that another crate reports and documents: the risk checks of the API, or the
 //! leader's controller.

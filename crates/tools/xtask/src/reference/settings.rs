@@ -1,7 +1,8 @@
 //! The sections of `docs/settings.md`, from the types into which a node deserialises its config file.
 //!
-//! A field whose type is a struct is a section, and any other field is a setting. The default of a setting comes from its type, its
-//! `serde` attributes or the `impl Default` of its section. If other code applies the default, the doc comment ends with `Default: …`.
+//! A field whose type is a struct is a section, and any other field is a setting. The default of a setting
+//! comes from its type, its `serde` attributes or the `impl Default` of its section. If other code applies
+//! the default, the doc comment ends with `Default: …`.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +46,8 @@ struct Page<'a> {
 }
 
 impl<'a> Page<'a> {
-    /// Writes the table of a struct's settings, then its sections. `prefix` is the struct's own key with a dot.
+    /// Writes the table of a struct's settings, then its sections. `prefix` is the struct's own key with a
+    /// dot.
     fn write_fields(&mut self, source: &Source, owner: &ItemStruct, prefix: &str) -> Result<()> {
         serde_options(&owner.attrs).with_context(|| source.at(&owner.ident))?;
 

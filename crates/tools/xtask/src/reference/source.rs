@@ -124,7 +124,8 @@ pub(super) fn doc(attributes: &[Attribute]) -> String {
     lines.join("\n")
 }
 
-/// The doc comment of a reason or a problem: its meaning, then the list items `* Severity: …` (optional) and `* Next: …`.
+/// The doc comment of a reason or a problem: its meaning, then the list items `* Severity: …` (optional) and
+/// `* Next: …`.
 pub(super) struct CodeDoc {
     pub meaning: String,
     pub severity: Option<String>,
@@ -155,7 +156,8 @@ pub(super) fn string(expression: &Expr) -> Option<String> {
     }
 }
 
-/// Returns the segments of an expression that is a path: `["Duration", "ZERO"]`. Empty for any other expression.
+/// Returns the segments of an expression that is a path: `["Duration", "ZERO"]`. Empty for any other
+/// expression.
 pub(super) fn path(expression: &Expr) -> Vec<String> {
     match expression {
         Expr::Path(named) => segments(&named.path),

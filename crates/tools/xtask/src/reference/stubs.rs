@@ -1,4 +1,5 @@
-//! Generator of the Python stubs `tenure.v1`. They are committed, so that installing the package needs no protoc.
+//! Generator of the Python stubs `tenure.v1`. They are committed, so that installing the package needs no
+//! protoc.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,5 +1,6 @@
-//! `cargo xtask sim --protection`: runs seeds that are judged by what becomes of positions and their stops. It lists the kinds of harm,
-//! the excuses, and the pairs of an operator's action and a fault that no seed has reached.
+//! `cargo xtask sim --protection`: runs seeds that are judged by what becomes of positions and their stops.
+//! It lists the kinds of harm, the excuses, and the pairs of an operator's action and a fault that no seed
+//! has reached.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,8 +1,9 @@
 //! Compares the balances of an account with the log, and logs a finding for each difference that lasts.
 //!
-//! A [`Statement`] has the balances in one answer of the exchange. Queries lag by up to the *read lag*, so a statement can mean
-//! several differences from the log. If none of them is expected, the asset has a *mismatch*, which only this leader knows. A
-//! mismatch that neither a trade nor the [`Wallet`] explains becomes a *finding*, which is logged for an operator.
+//! A [`Statement`] has the balances in one answer of the exchange. Queries lag by up to the *read lag*, so a
+//! statement can mean several differences from the log. If none of them is expected, the asset has a
+//! *mismatch*, which only this leader knows. A mismatch that neither a trade nor the [`Wallet`] explains
+//! becomes a *finding*, which is logged for an operator.
 //!
 //! ```text
 //!              no moment of the read lag               its symbols are read after the lag,
@@ -10,8 +11,9 @@
 //!    ▲──────────────a late fill or transfer───┴─────────────────or an operator accepts it──────┘
 //! ```
 //!
-//! A fill that has not reached the log yet must never become a finding. So a mismatch is judged by the statement that raised it,
-//! once the log has every trade up to then. That also works for an account that trades all the time.
+//! A fill that has not reached the log yet must never become a finding. So a mismatch is judged by the
+//! statement that raised it, once the log has every trade up to then. That also works for an account that
+//! trades all the time.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -73,8 +75,8 @@ pub(super) enum Evidence {
 }
 
 impl Reconciler<'_> {
-    /// Compares a statement with the log. Logs the balances and the findings that have changed, also those of positions, and
-    /// updates `mismatches`.
+    /// Compares a statement with the log. Logs the balances and the findings that have changed, also those of
+    /// positions, and updates `mismatches`.
     pub(super) async fn compare_balances(
         &self,
         venue: &Venue,
@@ -107,8 +109,8 @@ impl Reconciler<'_> {
         self.progress.lock().income_needed_from_ms =
             mismatches.assets.values().map(|mismatch| mismatch.statement.from_ms).min();
 
-        // Opening balances that were read while the account traded may be off by a fill. They are confirmed once every symbol
-        // was read after the lag, and nothing differs.
+        // Opening balances that were read while the account traded may be off by a fill. They are confirmed
+        // once every symbol was read after the lag, and nothing differs.
         if logged.is_provisional {
             let visible_at = *mismatches.opening_visible_at.get_or_insert(statement.trades_visible_at);
             let unread = self.symbols_not_read_since(venue.symbols.keys(), visible_at);
@@ -125,7 +127,8 @@ impl Reconciler<'_> {
         Ok(verdicts)
     }
 
-    /// Returns whether the wallet should be read now: a mismatch is about to become a finding, or a finding has lasted.
+    /// Returns whether the wallet should be read now: a mismatch is about to become a finding, or a finding
+    /// has lasted.
     fn needs_wallet(
         &self,
         venue: &Venue,
@@ -149,8 +152,8 @@ impl Reconciler<'_> {
         Ok(judgements.any(|(judgement, _)| matches!(judgement, Judgement::AwaitsWallet)))
     }
 
-    /// Judges each asset of the statement, and raises or ends its mismatch. Returns the verdicts, and the entries that book
-    /// transfers, or open, replace or end findings.
+    /// Judges each asset of the statement, and raises or ends its mismatch. Returns the verdicts, and the
+    /// entries that book transfers, or open, replace or end findings.
     fn judge_assets(
         &self,
         venue: &Venue,
@@ -170,7 +173,8 @@ impl Reconciler<'_> {
             let (mut judgement, unread) = self.judge_asset(comparison, asset, mismatches);
             verdicts.to_read.extend(unread);
 
-            // An operator who accepted a finding of a misnamed asset would book the same coins under both names.
+            // An operator who accepted a finding of a misnamed asset would book the same coins under both
+            // names.
             let differs = matches!(
                 judgement,
                 Judgement::Raise(_) | Judgement::AwaitsWallet | Judgement::SetFinding(Some(_))
@@ -259,7 +263,8 @@ impl Reconciler<'_> {
     }
 
     pub(super) fn evidence(&self, mismatch: &Mismatch) -> Evidence {
-        // The exchange's queries lag. Until the lag has passed, a read could miss a trade that this balance already shows.
+        // The exchange's queries lag. Until the lag has passed, a read could miss a trade that this balance
+        // already shows.
         let visible_at = mismatch.statement.trades_visible_at;
         let Some(waited) = Instant::now().checked_duration_since(visible_at) else {
             return Evidence::TooEarly;
@@ -306,15 +311,16 @@ impl Reconciler<'_> {
             }
         }
 
-        // Many symbols share a quote asset, so only the most recently used are read. A trade in another changes its base asset too.
+        // Many symbols share a quote asset, so only the most recently used are read. A trade in another
+        // changes its base asset too.
         by_quote
             .sort_by_cached_key(|symbol| Reverse(progress.symbols.get(*symbol).map(|state| state.last_used)));
         symbols.extend(by_quote.into_iter().take(QUOTE_READS_MAX).cloned());
         symbols
     }
 
-    /// Returns both names of each asset that the desk and the exchange name differently, in the symbols that the account has
-    /// traded. Any other symbol has booked nothing, and must not hide a finding.
+    /// Returns both names of each asset that the desk and the exchange name differently, in the symbols that
+    /// the account has traded. Any other symbol has booked nothing, and must not hide a finding.
     fn misbooked_assets(&self, venue: &Venue) -> BTreeSet<Asset> {
         let rules = self.handle.exchange().rules.borrow().clone();
         let state = self.state();
@@ -332,7 +338,8 @@ impl Reconciler<'_> {
         assets
     }
 
-    /// Returns the logged balances, and the fills and transfers among them that this statement or that of a mismatch may lack.
+    /// Returns the logged balances, and the fills and transfers among them that this statement or that of a
+    /// mismatch may lack.
     fn logged_balances(
         &self,
         venue: &Venue,
@@ -366,8 +373,9 @@ impl Reconciler<'_> {
         Ok((logged, flows))
     }
 
-    /// Logs the opening balances and positions of an account that has none. They are provisional if it has traded before,
-    /// or if a `listed` open order has fills: the opening contains those, and the log will book them again.
+    /// Logs the opening balances and positions of an account that has none. They are provisional if it has
+    /// traded before, or if a `listed` open order has fills: the opening contains those, and the log will
+    /// book them again.
     async fn record_opening(&self, statement: &Statement, listed: &[Report]) -> Result<(), ReadError> {
         let account = &self.handle.account;
         let is_provisional = {
@@ -397,7 +405,8 @@ impl Reconciler<'_> {
         self.record_balances(vec![opening]).await
     }
 
-    /// Proposes these entries once, and warns of each finding among them. Does nothing at a feature level without balances.
+    /// Proposes these entries once, and warns of each finding among them. Does nothing at a feature level
+    /// without balances.
     pub(super) async fn record_balances(&self, entries: Vec<BalanceEntry>) -> Result<(), ReadError> {
         if !self.has_level(level::BALANCES) {
             return Ok(());
@@ -439,7 +448,8 @@ impl Verdicts {
         verdicts
     }
 
-    /// Returns the verdict on what every trade in a symbol changes: the balance of its base asset, or its position.
+    /// Returns the verdict on what every trade in a symbol changes: the balance of its base asset, or its
+    /// position.
     pub(super) fn of_symbol(&self, symbol: &Symbol, instrument: &Instrument) -> Verdict {
         match instrument.market {
             _ if self.is_provisional => Verdict::Missing,
@@ -451,7 +461,8 @@ impl Verdicts {
     }
 }
 
-/// Returns whether a symbol's name confirms its base asset. With a mistyped one, an unchanged balance proves nothing.
+/// Returns whether a symbol's name confirms its base asset. With a mistyped one, an unchanged balance proves
+/// nothing.
 fn is_named_after(symbol: &Symbol, instrument: &Instrument) -> bool {
     symbol.as_str().strip_prefix(instrument.base.as_str()) == Some(instrument.quote.as_str())
 }

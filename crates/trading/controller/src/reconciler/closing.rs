@@ -1,10 +1,12 @@
-//! The plan of one pass of a flatten: which market orders close the positions of an account, which positions must wait, and which
-//! remain as *rests*. Nothing here does I/O or reads a clock.
+//! The plan of one pass of a flatten: which market orders close the positions of an account, which positions
+//! must wait, and which remain as *rests*. Nothing here does I/O or reads a clock.
 //!
-//! A closing order must never reverse a position, or sell *holdings*: coins that are in no position. A futures exchange enforces that,
-//! so there its own positions decide. On Spot nothing does, so the log decides, once it agrees with the exchange's balance.
+//! A closing order must never reverse a position, or sell *holdings*: coins that are in no position. A
+//! futures exchange enforces that, so there its own positions decide. On Spot nothing does, so the log
+//! decides, once it agrees with the exchange's balance.
 //!
-//! A *flatten* is a kill switch that also closes positions. It repeats its *passes* until nothing is left to do, and gives each position a limited number of *rounds* of closing orders.
+//! A *flatten* is a kill switch that also closes positions. It repeats its *passes* until nothing is left to
+//! do, and gives each position a limited number of *rounds* of closing orders.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +42,8 @@ pub(super) struct Pass<'a> {
     pub(super) has_ended: bool,
     /// See [`awaited_orders`].
     pub(super) awaited: BTreeMap<Symbol, OrderId>,
-    /// Positions on which the exchange has disagreed for longer than its read lag, each with its quantity in the log.
+    /// Positions on which the exchange has disagreed for longer than its read lag, each with its quantity in
+    /// the log.
     pub(super) settled: BTreeMap<PositionKey, Total>,
     /// Positions whose last round is too recent for another.
     pub(super) pausing: BTreeSet<PositionKey>,
@@ -68,7 +71,8 @@ pub(super) enum SkipReason {
 }
 
 impl Pass<'_> {
-    /// Returns the orders to send in this pass, the positions that remain, and the reason why the flatten cannot end yet.
+    /// Returns the orders to send in this pass, the positions that remain, and the reason why the flatten
+    /// cannot end yet.
     pub(super) fn plan(&self, market: Market) -> Plan {
         let mut plan = Plan::default();
         match market {
@@ -76,7 +80,8 @@ impl Pass<'_> {
             Market::Linear => self.plan_reductions(&mut plan),
         }
 
-        // An open order can still make a position. One in a halted symbol cannot, and could not be canceled either.
+        // An open order can still make a position. One in a halted symbol cannot, and could not be canceled
+        // either.
         let mut awaited = self.awaited.iter().filter(|(symbol, _)| self.halt(symbol).is_none());
         plan.waits_for = awaited.next().map(|(symbol, order)| awaiting(symbol, *order)).or(plan.waits_for);
 
@@ -119,7 +124,8 @@ impl Pass<'_> {
         let logged = self.state.trading().account_position(self.account, &key.symbol, key.position_side);
         self.check_symbol(&key.symbol, RestKind::Retried)?;
 
-        // While the query may lag, only the part on which both agree is closed. An order for more would be refused.
+        // While the query may lag, only the part on which both agree is closed. An order for more would be
+        // refused.
         let mut quantity = shown;
         if shown != logged && !self.has_lasted(key, logged, plan) {
             quantity = shown.clamp(logged.min(Total::ZERO), logged.max(Total::ZERO));
@@ -175,7 +181,8 @@ impl Pass<'_> {
         matches!(block.cause, BlockCause::Halted | BlockCause::UnknownSymbol).then_some(block)
     }
 
-    /// Notes that the exchange disagrees about a position. Returns whether it has done so for longer than its read lag.
+    /// Notes that the exchange disagrees about a position. Returns whether it has done so for longer than its
+    /// read lag.
     pub(super) fn has_lasted(&self, key: &PositionKey, logged: Total, plan: &mut Plan) -> bool {
         plan.doubted.insert(key.clone(), logged);
         self.settled.get(key) == Some(&logged)
@@ -199,12 +206,14 @@ impl Pass<'_> {
         Ok(parts)
     }
 
-    /// Returns the exchange's rules of a symbol, or else those of the `desk`. A coarser step in the desk must not leave a rest.
+    /// Returns the exchange's rules of a symbol, or else those of the `desk`. A coarser step in the desk must
+    /// not leave a rest.
     pub(super) fn listed<'a>(&'a self, symbol: &Symbol, desk: &'a Instrument) -> &'a Instrument {
         self.rules.get(symbol).and_then(|rules| rules.as_ref()?.instrument.as_ref()).unwrap_or(desk)
     }
 
-    /// Returns the orders of a position's next round. Without a round left, the position is a rest of this kind.
+    /// Returns the orders of a position's next round. Without a round left, the position is a rest of this
+    /// kind.
     pub(super) fn next_round(
         &self,
         key: &PositionKey,
@@ -251,7 +260,8 @@ impl Pass<'_> {
         Ok(parts.into_iter().map(close).collect())
     }
 
-    /// Describes the exchange's refusal of a position's last closing order, after a colon. Empty if there was none.
+    /// Describes the exchange's refusal of a position's last closing order, after a colon. Empty if there was
+    /// none.
     pub(super) fn last_failure(&self, key: &PositionKey) -> String {
         match self.last_closing_order(key).and_then(|order| order.venue.refused.as_ref()) {
             Some(rejection) => format!(": {} ({})", rejection.message, rejection.code),
@@ -297,8 +307,8 @@ impl Plan {
     }
 }
 
-/// Returns an order for each symbol whose position can still change, or is not complete in the log: one that the kill switch must
-/// cancel, a closing order that is open, or one that lacks fills.
+/// Returns an order for each symbol whose position can still change, or is not complete in the log: one that
+/// the kill switch must cancel, a closing order that is open, or one that lacks fills.
 pub(super) fn awaited_orders(
     state: &State,
     subject: &Subject,
@@ -344,8 +354,8 @@ pub(super) fn is_in_scope(subject: &Subject, symbol: &Symbol, holder: Option<&St
     }
 }
 
-/// Splits a quantity into as few multiples of `step` as possible, none above `largest`, the smallest first. They are nearly equal, so
-/// that no remainder falls below the minimum order.
+/// Splits a quantity into as few multiples of `step` as possible, none above `largest`, the smallest first.
+/// They are nearly equal, so that no remainder falls below the minimum order.
 fn split(quantity: Decimal, step: Decimal, largest: Decimal) -> Vec<Decimal> {
     let largest = largest.rounded_down_to(step);
     let mut left = quantity.rounded_down_to(step);

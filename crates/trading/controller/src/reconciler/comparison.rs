@@ -1,11 +1,12 @@
-//! Compares an account's open orders, balances and positions with the log, and marks the symbols that differ, so that their trades
-//! are read.
+//! Compares an account's open orders, balances and positions with the log, and marks the symbols that differ,
+//! so that their trades are read.
 //!
-//! Two queries answer for all symbols, so a take-over costs only what has changed. The *read lag* is the longest time by which
-//! queries lag behind the matching engine. A *gap* is a time in which events of the exchange may have been missed.
+//! Two queries answer for all symbols, so a take-over costs only what has changed. The *read lag* is the
+//! longest time by which queries lag behind the matching engine. A *gap* is a time in which events of the
+//! exchange may have been missed.
 //!
-//! A comparison never moves a cursor of trades. With the key of another account it must record nothing, and the account stays
-//! closed.
+//! A comparison never moves a cursor of trades. With the key of another account it must record nothing, and
+//! the account stays closed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
@@ -101,7 +102,8 @@ impl Reconciler<'_> {
             sleep(SUBSCRIBE_WAIT).await;
         };
 
-        // The handshakes of new connections take as long as the probe and the subscription together, so they run concurrently.
+        // The handshakes of new connections take as long as the probe and the subscription together, so they
+        // run concurrently.
         tokio::select! {
             biased;
             _ = join(self.handle.adapter.open_connections(), subscribed) => {}
@@ -111,8 +113,8 @@ impl Reconciler<'_> {
 
     /// Returns the time from one comparison to the next routine one.
     fn interval(&self, mismatches: &Mismatches) -> Duration {
-        // Many orders with an unknown outcome get the shortest interval: one comparison weighs less than a query for each.
-        // Without events, only a comparison finds a fill.
+        // Many orders with an unknown outcome get the shortest interval: one comparison weighs less than a
+        // query for each. Without events, only a comparison finds a fill.
         let has_events = self.progress.lock().stream == Stream::Up;
         let mut interval = if self.has_many_unknown_orders() {
             COMPARE_INTERVAL_IN_DOUBT
@@ -179,11 +181,13 @@ impl Reconciler<'_> {
         self.progress.lock().obstacle = Some(TradingBlock::new(cause, &error.message));
     }
 
-    /// Makes one comparison: queries balances and open orders, records what is new, and marks the symbols to read.
+    /// Makes one comparison: queries balances and open orders, records what is new, and marks the symbols to
+    /// read.
     async fn compare(&self, trigger: Trigger, mismatches: &mut Mismatches) -> Result<(), ReadError> {
         let adapter = &self.handle.adapter;
 
-        // The balances describe some moment around the query. Trades have the exchange's time, and changes of the log have its own.
+        // The balances describe some moment around the query. Trades have the exchange's time, and changes of
+        // the log have its own.
         let asked_ms =
             adapter.now_ms().ok_or_else(|| local_error("the exchange's clock was not measured"))?;
         let asked_at = self.controller.term_and_time(self.term).now;
@@ -223,7 +227,8 @@ impl Reconciler<'_> {
         symbols.flat_map(|(_, orders)| &orders.resting).copied().collect()
     }
 
-    /// Fails unless the key belongs to the account that was traded on before. The first call for an account logs its number.
+    /// Fails unless the key belongs to the account that was traded on before. The first call for an account
+    /// logs its number.
     async fn check_account_number(&self, number: AccountNumber) -> Result<(), ReadError> {
         if !self.has_level(level::LEDGERS) {
             return Ok(());
@@ -240,8 +245,8 @@ impl Reconciler<'_> {
         fault.map_or(Ok(()), |message| Err(ReadError { message, signal: Signal::Unauthorized }))
     }
 
-    /// Records the `listed` orders, and notes the `resting` ones that are missing. The list was requested at `asked_at`. Returns the
-    /// symbols whose orders differ.
+    /// Records the `listed` orders, and notes the `resting` ones that are missing. The list was requested at
+    /// `asked_at`. Returns the symbols whose orders differ.
     async fn compare_orders(
         &self,
         resting: Vec<OrderId>,
@@ -257,8 +262,8 @@ impl Reconciler<'_> {
             }
         }
 
-        // A new report marks its symbol only in the take-over. While the account trades, a list often overtakes the answer to a
-        // new order.
+        // A new report marks its symbol only in the take-over. While the account trades, a list often
+        // overtakes the answer to a new order.
         let new_reports = self.controller.new_reports(listed);
         let is_first = self.progress.lock().compared_at.is_none();
         let mut differing = BTreeSet::new();
@@ -282,7 +287,8 @@ impl Reconciler<'_> {
         Ok(differing)
     }
 
-    /// Decides for each symbol whether its trades must be read, and how urgently. `differing` has those whose orders differ.
+    /// Decides for each symbol whether its trades must be read, and how urgently. `differing` has those whose
+    /// orders differ.
     fn mark_symbols(
         &self,
         trigger: Trigger,
@@ -300,7 +306,8 @@ impl Reconciler<'_> {
             .retain(|symbol, _| venue.symbols.contains_key(symbol) || in_use.contains_key(symbol));
 
         for symbol in BTreeSet::from_iter(venue.symbols.keys().chain(in_use.keys())) {
-            // If the orders are as logged, and so is what a trade would have changed, the symbol opens without a read.
+            // If the orders are as logged, and so is what a trade would have changed, the symbol opens
+            // without a read.
             let holding = match venue.symbols.get(symbol) {
                 Some(instrument) => verdicts.of_symbol(symbol, instrument),
                 None => Verdict::Missing,
@@ -319,8 +326,8 @@ impl Reconciler<'_> {
             state.last_used = last_used;
             state.last_traded = last_traded;
 
-            // A symbol whose log may well lack trades is read soon. One that is probably complete is read in the background, and
-            // no order waits for that.
+            // A symbol whose log may well lack trades is read soon. One that is probably complete is read in
+            // the background, and no order waits for that.
             let is_in_use = in_use.contains_key(symbol);
             if orders_differ || state.is_unread() || (holding == Verdict::Changed && trigger == Trigger::Gap)
             {
@@ -337,7 +344,8 @@ impl Reconciler<'_> {
         progress.compared_at.get_or_insert_with(Instant::now);
     }
 
-    /// Returns the symbols that have orders in memory, with the serials of the last change of any order, and of one with fills.
+    /// Returns the symbols that have orders in memory, with the serials of the last change of any order, and
+    /// of one with fills.
     fn symbols_in_use(&self) -> BTreeMap<Symbol, (Serial, Serial)> {
         let state = self.state();
         let in_use = state.orders().symbols_in_use(&self.handle.account);

@@ -1,8 +1,9 @@
 //! Closes the positions of an account for a kill switch with `--flatten`.
 //!
-//! Each *pass* reads the account at the exchange, and proposes the market orders of its [plan](super::closing). The flatten ends when
-//! a pass finds nothing to close and nothing to wait for, and then logs the *rests*: the positions that it had to leave. Until then
-//! `tenure status` shows why it waits. On futures the passes go on afterwards, for as long as a rest can still be closed.
+//! Each *pass* reads the account at the exchange, and proposes the market orders of its
+//! [plan](super::closing). The flatten ends when a pass finds nothing to close and nothing to wait for, and
+//! then logs the *rests*: the positions that it had to leave. Until then `tenure status` shows why it waits.
+//! On futures the passes go on afterwards, for as long as a rest can still be closed.
 //!
 //! The log has the orders and the rounds, so the next leader continues. Only timers begin anew.
 
@@ -107,7 +108,8 @@ impl Reconciler<'_> {
         Ok(())
     }
 
-    /// Returns whether to make a pass now: soon after a symbol has become ready, and otherwise with a growing pause.
+    /// Returns whether to make a pass now: soon after a symbol has become ready, and otherwise with a growing
+    /// pause.
     fn is_pass_due(&self, subject: &Subject, timers: &mut Timers) -> bool {
         let state = self.state();
         let orders = state.orders();
@@ -136,7 +138,8 @@ impl Reconciler<'_> {
         true
     }
 
-    /// Has those closing orders queried that rest in the log. A market order does not rest, so their events are lost.
+    /// Has those closing orders queried that rest in the log. A market order does not rest, so their events
+    /// are lost.
     fn query_closing_orders(&self, orders: impl Iterator<Item = OrderId>) {
         for order in orders.filter_map(|id| self.controller.order(id)) {
             if order.is_closing && self.state().orders().is_resting(&order) {
@@ -158,7 +161,8 @@ impl Reconciler<'_> {
         self.note_doubts(timers, doubted);
         self.propose_stop_steps(stop_steps, timers).await;
 
-        // Retries must not keep the flatten from ending, so they are sent only after its end, or while it waits anyway.
+        // Retries must not keep the flatten from ending, so they are sent only after its end, or while it
+        // waits anyway.
         if timers.has_ended || waits_for.is_some() {
             orders.extend(retries);
         }
@@ -178,7 +182,8 @@ impl Reconciler<'_> {
         self.query_counted(self.handle.adapter.holdings()).await
     }
 
-    /// Plans one pass from the log and the exchange's answer. `settled` has the positions whose difference no lag can explain any more.
+    /// Plans one pass from the log and the exchange's answer. `settled` has the positions whose difference no
+    /// lag can explain any more.
     fn plan(
         &self,
         subject: &Subject,
@@ -211,7 +216,8 @@ impl Reconciler<'_> {
         pass.plan(self.handle.adapter.market())
     }
 
-    /// Returns the doubts that no lag can explain any more, each with its logged quantity, and has the symbols of the others read.
+    /// Returns the doubts that no lag can explain any more, each with its logged quantity, and has the
+    /// symbols of the others read.
     fn settled_doubts(&self, timers: &Timers) -> BTreeMap<PositionKey, Total> {
         let mut settled = BTreeMap::new();
         for (key, doubt) in timers.doubts.iter().filter(|(_, doubt)| doubt.visible_at <= Instant::now()) {
@@ -220,7 +226,8 @@ impl Reconciler<'_> {
                 symbol.request_read(Priority::Urgent);
             }
 
-            // A futures exchange lets a closing order only reduce. On Spot an unseen sale would make it sell the holdings.
+            // A futures exchange lets a closing order only reduce. On Spot an unseen sale would make it sell
+            // the holdings.
             if is_read || self.is_futures {
                 settled.insert(key.clone(), doubt.logged);
             }
@@ -246,7 +253,8 @@ impl Reconciler<'_> {
             return;
         }
 
-        // The sale must follow the cancel at once. Only a cancel that has failed is repeated with the backoff.
+        // The sale must follow the cancel at once. Only a cancel that has failed is repeated with the
+        // backoff.
         if steps.values().any(|step| step.lift_for.is_some()) {
             timers.resting_stops.extend(steps.keys());
         }

@@ -1,7 +1,8 @@
-//! Reads the income of a futures account: funding, liquidation fees, transfers, and whatever else changes its wallet without a trade.
+//! Reads the income of a futures account: funding, liquidation fees, transfers, and whatever else changes its
+//! wallet without a trade.
 //!
-//! Each row has an id, so the log counts it once, however often it is read. The log also has the time before which it has all rows.
-//! That time must never move before they are logged.
+//! Each row has an id, so the log counts it once, however often it is read. The log also has the time before
+//! which it has all rows. That time must never move before they are logged.
 
 use domain::trading::futures::books::FuturesEntry;
 use domain::trading::futures::income::Income;
@@ -62,7 +63,8 @@ impl Reconciler<'_> {
         rows.into_iter().map(FuturesEntry::Income).collect()
     }
 
-    /// Logs that all income before a time is recorded. It stays behind that time, because the log then drops the single rows.
+    /// Logs that all income before a time is recorded. It stays behind that time, because the log then drops
+    /// the single rows.
     async fn record_income_read_to(&self, complete_to_ms: i64) -> Result<(), ReadError> {
         let needed_from_ms = self.progress.lock().income_needed_from_ms.unwrap_or(i64::MAX);
         let read_to_ms = needed_from_ms.min(complete_to_ms - INCOME_OVERLAP.as_millis() as i64);

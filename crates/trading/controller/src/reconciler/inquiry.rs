@@ -1,8 +1,8 @@
 //! Queries single orders that no list has resolved, until the exchange shows them or their absence is proven.
 //!
-//! An order is *unresolved* if the outcome of its submission or cancel is unknown, or if fills are missing. One with an
-//! amendment in doubt is queried too. It is *unlisted* if it rests in the log, but was missing from the exchange's last list of open
-//! orders. It is *alive* once the exchange has shown it.
+//! An order is *unresolved* if the outcome of its submission or cancel is unknown, or if fills are missing.
+//! One with an amendment in doubt is queried too. It is *unlisted* if it rests in the log, but was missing
+//! from the exchange's last list of open orders. It is *alive* once the exchange has shown it.
 //!
 //! Only evidence from the exchange counts here: a bot's report or a timeout must never resolve an order.
 
@@ -101,8 +101,9 @@ impl Reconciler<'_> {
             let is_left_to_read = order.venue.is_alive()
                 && progress.symbols.get(order.symbol()).is_some_and(SymbolState::is_being_read);
 
-            // With many unknown orders, one comparison weighs less than their queries. So after its first query an order is
-            // left to the comparisons, until the read lag has passed and a query must show it.
+            // With many unknown orders, one comparison weighs less than their queries. So after its first
+            // query an order is left to the comparisons, until the read lag has passed and a query must show
+            // it.
             let sent_ms = order.authorization.map(|authorization| authorization.wall_ms);
             let is_left_to_comparison =
                 has_many_unknown && next_at.is_some() && !self.is_past_read_lag(sent_ms);
@@ -127,8 +128,8 @@ impl Reconciler<'_> {
 
     /// Returns the query for an order, with what the adapter needs to prove that the exchange never had it.
     fn order_query(&self, order: &Order, inquiry: &Inquiry) -> OrderQuery {
-        // The deadline serves a proof of absence, so an order that certainly reached the exchange has none. The legs of a list
-        // arrive together.
+        // The deadline serves a proof of absence, so an order that certainly reached the exchange has none.
+        // The legs of a list arrive together.
         let state = self.state();
         let has_arrived =
             order.venue.is_alive() || state.other_leg(order).is_some_and(|leg| leg.venue.is_alive());
@@ -148,7 +149,8 @@ impl Reconciler<'_> {
 
     /// Queries an order, records the answer, and returns the schedule of the next query.
     async fn query_order(&self, order: &Order, query: &OrderQuery, last_pause: Duration) -> Inquiry {
-        // Taken before the query: only one that begins after this time shows for certain whether the amendment was applied.
+        // Taken before the query: only one that begins after this time shows for certain whether the
+        // amendment was applied.
         let amendment = order.pending_amendment();
         let last_applied_ms =
             amendment.map(|amendment| amendment.authorization.not_after_ms() + CLOCK_ERROR_MS);
@@ -196,7 +198,8 @@ impl Reconciler<'_> {
         Inquiry { is_in_flight: false, next_at: Some(Instant::now() + pause), pause, not_found_ms }
     }
 
-    /// Returns whether so many orders may or may not have reached the exchange that a comparison weighs less than their queries.
+    /// Returns whether so many orders may or may not have reached the exchange that a comparison weighs less
+    /// than their queries.
     pub(super) fn has_many_unknown_orders(&self) -> bool {
         let unknown = self.unresolved_orders().iter().filter(|order| !order.venue.is_alive()).count();
         unknown >= ORDERS_IN_DOUBT_MIN
@@ -220,12 +223,14 @@ impl Reconciler<'_> {
         orders
     }
 
-    /// Returns the orders that are unresolved, that wait for the exchange's answer, or that are being canceled.
+    /// Returns the orders that are unresolved, that wait for the exchange's answer, or that are being
+    /// canceled.
     pub(super) fn pending_orders(&self) -> Vec<Row> {
         self.state().orders().pending(&self.handle.account).cloned().collect()
     }
 
-    /// Returns the unlisted orders. Drops those that the log has closed, or marked as forgotten, in the meantime.
+    /// Returns the unlisted orders. Drops those that the log has closed, or marked as forgotten, in the
+    /// meantime.
     pub(super) fn unlisted_orders(&self) -> Vec<Row> {
         let mut progress = self.progress.lock();
 
@@ -249,8 +254,8 @@ impl Reconciler<'_> {
     }
 }
 
-/// Returns whether further queries will hardly resolve an order: its reports contradict each other, or the exchange has
-/// forgotten it.
+/// Returns whether further queries will hardly resolve an order: its reports contradict each other, or the
+/// exchange has forgotten it.
 pub(super) fn needs_operator(order: &Order) -> bool {
     let flags = flags(order, &order.venue);
     flags.quarantined || flags.forgotten

@@ -1,8 +1,10 @@
-//! Judges the balance of one asset: whether the log explains it, transfers in the wallet do, or it becomes a finding.
+//! Judges the balance of one asset: whether the log explains it, transfers in the wallet do, or it becomes a
+//! finding.
 //!
 //! Nothing here does I/O, or decides when the evidence is complete.
 //!
-//! A *statement* is one answer of the exchange with its balances. It can lag, so it can mean several *differences* from the log. A difference that lasts becomes a *finding*, which is logged for an operator.
+//! A *statement* is one answer of the exchange with its balances. It can lag, so it can mean several
+//! *differences* from the log. A difference that lasts becomes a *finding*, which is logged for an operator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -66,16 +68,18 @@ pub(super) enum Judgement {
 }
 
 impl Mismatch {
-    /// Returns the difference that becomes a finding, if there is one. `then` has those that its own statement can mean, and
-    /// `possible_now` those of the present one. `known` is the amount of the logged finding.
+    /// Returns the difference that becomes a finding, if there is one. `then` has those that its own
+    /// statement can mean, and `possible_now` those of the present one. `known` is the amount of the logged
+    /// finding.
     pub(super) fn lasting_amount(
         &self,
         then: &Differences,
         possible_now: &[Total],
         known: Total,
     ) -> Option<Total> {
-        // Fills that the exchange has booked in another order leave a difference too, but not the same one twice. So a finding
-        // needs a difference that two statements share, or one that no order of the fills explains.
+        // Fills that the exchange has booked in another order leave a difference too, but not the same one
+        // twice. So a finding needs a difference that two statements share, or one that no order of the fills
+        // explains.
         let possible_before = &self.history.differences;
         let repeated = then
             .possible
@@ -89,7 +93,8 @@ impl Mismatch {
 }
 
 impl Comparison<'_> {
-    /// Returns the entry for the balances that have changed since the last logged answer of the exchange, if any has.
+    /// Returns the entry for the balances that have changed since the last logged answer of the exchange, if
+    /// any has.
     pub(super) fn changed_balances(&self) -> Option<BalanceEntry> {
         let mut changed = BTreeMap::new();
         for (asset, actual) in &self.statement.balances {
@@ -101,13 +106,14 @@ impl Comparison<'_> {
         if changed.is_empty() { None } else { Some(BalanceEntry::Actual(changed)) }
     }
 
-    /// Returns the differences from the log that the statement can mean, one for each moment that it can show.
+    /// Returns the differences from the log that the statement can mean, one for each moment that it can
+    /// show.
     pub(super) fn possible_differences(&self, asset: &Asset) -> Vec<Total> {
         self.differences(self.statement, asset).possible
     }
 
-    /// Compares an asset of a statement with the log. A difference that the exchange's rounding explains counts as none, or as that
-    /// of the finding.
+    /// Compares an asset of a statement with the log. A difference that the exchange's rounding explains
+    /// counts as none, or as that of the finding.
     fn differences(&self, statement: &Statement, asset: &Asset) -> Differences {
         let balance = self.logged.of(asset);
         let mut differences = statement.differences(asset, balance.expected(), self.flows);
@@ -122,7 +128,8 @@ impl Comparison<'_> {
         differences
     }
 
-    /// Decides about an asset that differs by exactly its finding, if it has one. An entry can reach the wallet's histories late.
+    /// Decides about an asset that differs by exactly its finding, if it has one. An entry can reach the
+    /// wallet's histories late.
     pub(super) fn judge_finding(&self, asset: &Asset, wallet: &Wallet) -> Judgement {
         let Some(Finding { difference, .. }) = self.logged.findings.get(asset) else {
             return Judgement::Agrees;
@@ -132,7 +139,8 @@ impl Comparison<'_> {
         transfers.map_or(Judgement::Agrees, Judgement::Book)
     }
 
-    /// Decides about a mismatch whose symbols were read. `possible_now` has the differences that the present statement can mean.
+    /// Decides about a mismatch whose symbols were read. `possible_now` has the differences that the present
+    /// statement can mean.
     pub(super) fn judge_mismatch(
         &self,
         asset: &Asset,
@@ -143,7 +151,8 @@ impl Comparison<'_> {
         let known = self.finding_amount(asset);
         let then = self.differences(&mismatch.statement, asset);
 
-        // The log now explains the old statement. The present one differs too, so it begins a mismatch of its own.
+        // The log now explains the old statement. The present one differs too, so it begins a mismatch of its
+        // own.
         if then.are_explained(known) {
             return Judgement::Raise(None);
         }
@@ -169,7 +178,8 @@ impl Comparison<'_> {
         Judgement::SetFinding(Some(Difference { expected: actual.minus(amount), actual, since_ms }))
     }
 
-    /// Returns whether a balance is exactly as the log has it, with the finding that it has after `judgement`.
+    /// Returns whether a balance is exactly as the log has it, with the finding that it has after
+    /// `judgement`.
     pub(super) fn verdict(&self, asset: &Asset, judgement: &Judgement) -> Verdict {
         let finding_amount = match judgement {
             Judgement::SetFinding(difference) => difference.map_or(Total::ZERO, Difference::amount),

@@ -1,4 +1,5 @@
-//! Checks that the leader's API key may trade: at the take-over, every 5 minutes, and every 5 s while it is refused.
+//! Checks that the leader's API key may trade: at the take-over, every 5 minutes, and every 5 s while it is
+//! refused.
 //!
 //! A key that only reads passes every query, so the check is a test order, which the exchange does not place.
 
@@ -10,7 +11,8 @@ use super::Reconciler;
 use crate::limits::{KEY_INTERVAL, REFUSED_KEY_INTERVAL};
 
 impl Reconciler<'_> {
-    /// Checks the key until a refused one works again. The account is then taken over anew: its trades were not read in between.
+    /// Checks the key until a refused one works again. The account is then taken over anew: its trades were
+    /// not read in between.
     pub(super) async fn watch_key(&self) {
         let mut rounds = self.handle.rounds();
         loop {

@@ -1,11 +1,11 @@
 //! Subscribes to an account's events at its exchange, and records them.
 //!
-//! Events bring fills, cancels and transfers into the log within milliseconds. They are recorded like any other report. Those
-//! about income and settings only prompt a read. Nothing may depend on an event: the regular comparison with the exchange finds
-//! what was missed, and runs at once after a *gap* in the stream.
+//! Events bring fills, cancels and transfers into the log within milliseconds. They are recorded like any
+//! other report. Those about income and settings only prompt a read. Nothing may depend on an event: the
+//! regular comparison with the exchange finds what was missed, and runs at once after a *gap* in the stream.
 //!
-//! If the exchange refuses the subscription or ends it, the listener subscribes again after 0.5 s to 60 s. A refusal stops no
-//! trading; `tenure status` warns of it.
+//! If the exchange refuses the subscription or ends it, the listener subscribes again after 0.5 s to 60 s. A
+//! refusal stops no trading; `tenure status` warns of it.
 
 use std::sync::atomic::Ordering;
 
@@ -31,7 +31,8 @@ impl Reconciler<'_> {
             match subscribed {
                 Ok(events) => {
                     self.record_events(events).await;
-                    // A ban ends the stream too. No comparison must leave before the answer that announces it has arrived.
+                    // A ban ends the stream too. No comparison must leave before the answer that announces it
+                    // has arrived.
                     sleep(ROUND_PAUSE).await;
                 }
                 Err(error) => {
@@ -53,7 +54,8 @@ impl Reconciler<'_> {
     async fn record_events(&self, events: Events) {
         self.set_stream(Stream::Up);
 
-        // Events stay in the connection until the first comparison has confirmed that the key belongs to this account.
+        // Events stay in the connection until the first comparison has confirmed that the key belongs to this
+        // account.
         self.until_compared().await;
 
         let mut batches = events.ready_chunks(EVENTS_PER_BATCH_MAX);
@@ -100,7 +102,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Has those legs of closed lists queried that still rest in the log at the next round: their own events may be lost.
+    /// Has those legs of closed lists queried that still rest in the log at the next round: their own events
+    /// may be lost.
     fn query_resting(&self, legs: &[VenueName]) {
         for name in legs {
             let id = self.state().orders().by_venue_order_id(name).map(|order| order.id);

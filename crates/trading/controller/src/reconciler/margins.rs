@@ -1,7 +1,8 @@
-//! Logs the margin figures of a futures account: margin balances, and each position's mark price, margin and liquidation price.
+//! Logs the margin figures of a futures account: margin balances, and each position's mark price, margin and
+//! liquidation price.
 //!
-//! They are shown, and never compared. Every comparison has them, and a fill or a margin call prompts a read of its own. An account
-//! without positions must not write to the log while nothing changes.
+//! They are shown, and never compared. Every comparison has them, and a fill or a margin call prompts a read
+//! of its own. An account without positions must not write to the log while nothing changes.
 
 use std::time::Duration;
 
@@ -33,7 +34,8 @@ impl Reconciler<'_> {
         self.record_margins(holdings.margins).await
     }
 
-    /// Logs these figures, if the exchange has any. Those of an open position are logged even if they are the same: their age is shown.
+    /// Logs these figures, if the exchange has any. Those of an open position are logged even if they are the
+    /// same: their age is shown.
     pub(super) async fn record_margins(&self, margins: Option<Margins>) -> Result<(), ReadError> {
         let Some(margins) = margins else { return Ok(()) };
         let is_logged = self.state().trading().futures.get(&self.handle.account).is_some_and(|books| {

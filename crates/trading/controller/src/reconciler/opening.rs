@@ -1,10 +1,10 @@
 //! Logs which symbols of an account are blocked and why, and opens the account for orders after a take-over.
 //!
-//! A [`TradingBlock`] refuses the new orders of one symbol or of the whole account, and names its cause. Each round derives the
-//! blocks from the reconciler's progress, and proposes those that differ from the log.
+//! A [`TradingBlock`] refuses the new orders of one symbol or of the whole account, and names its cause. Each
+//! round derives the blocks from the reconciler's progress, and proposes those that differ from the log.
 //!
-//! The account must never open before the log has the blocks of its symbols. Below feature level 5 there are no blocks, and it
-//! opens with its last symbol.
+//! The account must never open before the log has the blocks of its symbols. Below feature level 5 there are
+//! no blocks, and it opens with its last symbol.
 
 use std::collections::BTreeMap;
 
@@ -20,8 +20,8 @@ use crate::limits::OPENING_GRACE;
 use crate::rules::Rules;
 
 impl Reconciler<'_> {
-    /// Keeps the logged blocks up to date, and opens the account once. Returns when the take-over is void, because the desk has
-    /// changed the account's mode or venue.
+    /// Keeps the logged blocks up to date, and opens the account once. Returns when the take-over is void,
+    /// because the desk has changed the account's mode or venue.
     pub(super) async fn keep_opening(&self) {
         let mut rounds = self.handle.rounds();
         let mut rules = self.handle.exchange().rules.subscribe();
@@ -31,7 +31,8 @@ impl Reconciler<'_> {
         while self.controller.sends_for(self.handle) && (!has_opened || self.is_reconciled()) {
             self.apply_changed_rules(&mut rules);
 
-            // The blocks of the symbols come first: an open account takes orders in every symbol that has none.
+            // The blocks of the symbols come first: an open account takes orders in every symbol that has
+            // none.
             let may_open = match self.symbol_blocks() {
                 Some(blocks) => self.log_symbol_blocks(blocks).await,
                 None => false,
@@ -49,7 +50,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Passes the exchange's rules to the symbols, if they were read again. The rules show which symbols are halted.
+    /// Passes the exchange's rules to the symbols, if they were read again. The rules show which symbols are
+    /// halted.
     fn apply_changed_rules(&self, rules: &mut watch::Receiver<Rules>) {
         // The first comparison creates the states of the symbols. Until then a change stays unseen.
         let has_symbols = self.progress.lock().compared_at.is_some();
@@ -65,8 +67,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Opens the symbols that are ready, and returns the blocks of the desk's others; `None` while the whole account must stay
-    /// closed.
+    /// Opens the symbols that are ready, and returns the blocks of the desk's others; `None` while the whole
+    /// account must stay closed.
     fn symbol_blocks(&self) -> Option<BTreeMap<Symbol, TradingBlock>> {
         let compared_at = self.progress.lock().compared_at?;
         if self.is_futures && !self.progress.lock().has_settings {
@@ -94,14 +96,16 @@ impl Reconciler<'_> {
             return are_all_open.then(BTreeMap::new);
         }
 
-        // Most reads end within the grace period. A bot that waits for the account then meets no blocked symbol.
+        // Most reads end within the grace period. A bot that waits for the account then meets no blocked
+        // symbol.
         if has_unread && compared_at.elapsed() < OPENING_GRACE {
             return None;
         }
         Some(blocks)
     }
 
-    /// Returns, for each symbol that waits for one, an order from before the take-over whose outcome or fills the log may lack.
+    /// Returns, for each symbol that waits for one, an order from before the take-over whose outcome or fills
+    /// the log may lack.
     fn blocking_orders(&self) -> BTreeMap<Symbol, OrderId> {
         let present = self.controller.term_and_time(self.term);
 
@@ -113,8 +117,9 @@ impl Reconciler<'_> {
             is_unknown && !flags(order, &order.venue).quarantined
         });
 
-        // An order that one query has not resolved counts at its worst in every limit, as a lost answer does within a term. So
-        // it blocks its symbol only until that query, unless the account waits for the outcome.
+        // An order that one query has not resolved counts at its worst in every limit, as a lost answer does
+        // within a term. So it blocks its symbol only until that query, unless the account waits for the
+        // outcome.
         let waits_for_outcome = self.closes_on_unknown();
         let progress = self.progress.lock();
         let mut blocking = BTreeMap::new();
@@ -136,7 +141,8 @@ impl Reconciler<'_> {
         is_configured || !self.has_level(level::UNKNOWN_ORDERS_CLOSE_NOTHING)
     }
 
-    /// Proposes the difference between the logged blocks of the symbols and these. Returns whether the log has exactly these now.
+    /// Proposes the difference between the logged blocks of the symbols and these. Returns whether the log
+    /// has exactly these now.
     async fn log_symbol_blocks(&self, blocks: BTreeMap<Symbol, TradingBlock>) -> bool {
         let logged = self.logged_blocks().symbols;
 
@@ -195,7 +201,8 @@ impl Reconciler<'_> {
             return obstacle;
         }
 
-        // A new term closes the account by itself. Only a second take-over in the same term needs a block for that.
+        // A new term closes the account by itself. Only a second take-over in the same term needs a block for
+        // that.
         self.is_reconciled().then(|| TradingBlock::new(BlockCause::TakeOver, ""))
     }
 
@@ -220,7 +227,8 @@ impl Reconciler<'_> {
         true
     }
 
-    /// Returns the action that sets or ends the block of a symbol; without a symbol, that of the whole account.
+    /// Returns the action that sets or ends the block of a symbol; without a symbol, that of the whole
+    /// account.
     fn set_block(&self, symbol: Option<Symbol>, block: Option<TradingBlock>) -> TradingAction {
         TradingAction::SetBlock { account: self.handle.account.clone(), symbol, block, term: self.term }
     }

@@ -1,4 +1,5 @@
-//! Queries the limits of an account's order count once it has reached one, so that it pauses at the limit from then on.
+//! Queries the limits of an account's order count once it has reached one, so that it pauses at the limit
+//! from then on.
 //!
 //! The query is heavy and most accounts never reach a limit, so a take-over must not send it.
 

@@ -1,10 +1,13 @@
-//! Compares the positions of a futures account with the log, and logs a finding for each difference that lasts.
+//! Compares the positions of a futures account with the log, and logs a finding for each difference that
+//! lasts.
 //!
-//! The exchange's positions decide whether the log is right, but must never book a fill. A position agrees if it equals the log at
-//! some moment of the *read lag*. Otherwise it has a *mismatch*, which is judged like that of a [balance](super::balances), once the
-//! trades of its symbol are read. The sides of a symbol are never netted.
+//! The exchange's positions decide whether the log is right, but must never book a fill. A position agrees if
+//! it equals the log at some moment of the *read lag*. Otherwise it has a *mismatch*, which is judged like
+//! that of a [balance](super::balances), once the trades of its symbol are read. The sides of a symbol are
+//! never netted.
 //!
-//! A *statement* is one answer of the exchange with its positions, and the *flows* are the recent fills that it may not show yet.
+//! A *statement* is one answer of the exchange with its positions, and the *flows* are the recent fills that
+//! it may not show yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -44,7 +47,8 @@ enum Judgement {
 }
 
 impl Reconciler<'_> {
-    /// Judges the positions of a statement, logs the findings that have changed, and updates `mismatches` and `verdicts`.
+    /// Judges the positions of a statement, logs the findings that have changed, and updates `mismatches` and
+    /// `verdicts`.
     pub(super) async fn compare_positions(
         &self,
         venue: &Venue,
@@ -94,7 +98,8 @@ impl Reconciler<'_> {
         self.record_futures(entries).await
     }
 
-    /// Decides the next step for one position. `mismatch` is the one that an earlier statement has raised for it, if any.
+    /// Decides the next step for one position. `mismatch` is the one that an earlier statement has raised for
+    /// it, if any.
     fn judge_position(
         &self,
         name: &PositionName,
@@ -121,7 +126,8 @@ impl Reconciler<'_> {
             Evidence::Complete | Evidence::TimedOut(_) => {}
         }
 
-        // The log now explains the old statement. The present one differs too, so it begins a mismatch of its own.
+        // The log now explains the old statement. The present one differs too, so it begins a mismatch of its
+        // own.
         let then = mismatch.statement.position_differences(name, logged.quantity, flows);
         if then.are_explained(finding_amount) {
             return Judgement::Raise(None);
@@ -141,8 +147,8 @@ impl Reconciler<'_> {
         }))
     }
 
-    /// Returns the positions in the desk's futures symbols that the log or the statement has, and the fills among them that this
-    /// statement or that of a mismatch may lack.
+    /// Returns the positions in the desk's futures symbols that the log or the statement has, and the fills
+    /// among them that this statement or that of a mismatch may lack.
     fn logged_positions(
         &self,
         venue: &Venue,

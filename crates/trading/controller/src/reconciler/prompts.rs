@@ -1,7 +1,7 @@
 //! Schedule of the reads that an event prompts: income, settings and margin figures.
 //!
-//! An event is never booked by itself. It prompts a read at once, and another after the *read lag*, the longest time by which queries
-//! lag behind the matching engine: the first read may not show the change yet.
+//! An event is never booked by itself. It prompts a read at once, and another after the *read lag*, the
+//! longest time by which queries lag behind the matching engine: the first read may not show the change yet.
 
 use std::time::Duration;
 
@@ -66,7 +66,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Repeats a read until it succeeds, and then pauses. `note` gets each error of the exchange, and `None` at the end.
+    /// Repeats a read until it succeeds, and then pauses. `note` gets each error of the exchange, and `None`
+    /// at the end.
     pub(super) async fn read_until_done<F>(&self, read: impl Fn() -> F, note: impl Fn(Option<String>))
     where
         F: Future<Output = Result<(), ReadError>>,

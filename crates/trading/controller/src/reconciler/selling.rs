@@ -1,9 +1,11 @@
 //! The Spot part of the [plan](super::closing) of a flatten.
 //!
-//! A stop locks its coins, so it is *lifted* one pass before their sale. That must never happen unless the sale has passed every other
-//! check. A position that remains gets its stop back before the flatten ends.
+//! A stop locks its coins, so it is *lifted* one pass before their sale. That must never happen unless the
+//! sale has passed every other check. A position that remains gets its stop back before the flatten ends.
 //!
-//! A *flatten* is a kill switch that also closes positions, in repeated *passes*. A check that returns `wait` leaves the position to a later pass, and one that returns `rest` gives it up. The *holdings* are the account's coins that belong to no position.
+//! A *flatten* is a kill switch that also closes positions, in repeated *passes*. A check that returns `wait`
+//! leaves the position to a later pass, and one that returns `rest` gives it up. The *holdings* are the
+//! account's coins that belong to no position.
 
 use std::collections::BTreeMap;
 
@@ -112,7 +114,8 @@ impl Pass<'_> {
         wait(format!("the stop in {} is being canceled for the sale", key.symbol))
     }
 
-    /// Waits for the stops that the exchange has not confirmed, and gives up a position whose sale has failed without its stop.
+    /// Waits for the stops that the exchange has not confirmed, and gives up a position whose sale has failed
+    /// without its stop.
     fn check_stops(&self, key: &PositionKey, sale: &FlattenSale) -> Result<(), SkipReason> {
         let orders = self.state.orders();
         let mut stops = sale.stops.keys().filter_map(|id| orders.get(*id));

@@ -1,8 +1,9 @@
-//! Compares the settings of a futures account with the desk: its position mode, and each symbol's leverage and margin type.
+//! Compares the settings of a futures account with the desk: its position mode, and each symbol's leverage
+//! and margin type.
 //!
-//! A difference is logged with both values, and limits its symbol or the whole account to reducing orders. Nothing here changes a
-//! setting at the exchange: only an operator does. Settings that a take-over cannot read count as a difference: they must not keep
-//! the account closed, or nothing could close its positions.
+//! A difference is logged with both values, and limits its symbol or the whole account to reducing orders.
+//! Nothing here changes a setting at the exchange: only an operator does. Settings that a take-over cannot
+//! read count as a difference: they must not keep the account closed, or nothing could close its positions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,8 @@ use crate::limits::{COMPARE_INTERVAL_POLLING, SETTINGS_INTERVAL};
 type Differences = BTreeMap<Option<Symbol>, Text>;
 
 impl Reconciler<'_> {
-    /// Compares the settings at the take-over, after each event that announces a change, and at an interval. Never returns.
+    /// Compares the settings at the take-over, after each event that announces a change, and at an interval.
+    /// Never returns.
     pub(super) async fn follow_settings(&self) {
         // The first read goes beside the subscription, and can miss a change just before it.
         self.prompts.settings.raise_after_lag();
@@ -40,7 +42,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Reads the settings once, and logs the differences that have changed. If the first read fails, it logs that as a difference, so that the account can open, and still returns the error.
+    /// Reads the settings once, and logs the differences that have changed. If the first read fails, it logs
+    /// that as a difference, so that the account can open, and still returns the error.
     async fn compare_settings(&self) -> Result<(), ReadError> {
         let is_first = !self.progress.lock().has_settings;
         let reservation = self

@@ -1,11 +1,13 @@
-//! A statement: the balances and positions in one answer of the exchange, and the differences from the log that it can mean.
+//! A statement: the balances and positions in one answer of the exchange, and the differences from the log
+//! that it can mean.
 //!
-//! The answer can be as old as the exchange's *read lag*, so it shows the account at an unknown moment of that time, while fills keep
-//! coming. It agrees with the log if it equals the expected balance at any such moment. Example: the log expects 7 after recent fills
-//! of +2 and +4. Then 1, 3 and 7 agree, and 6 means a difference of −1, 3 or 5.
+//! The answer can be as old as the exchange's *read lag*, so it shows the account at an unknown moment of
+//! that time, while fills keep coming. It agrees with the log if it equals the expected balance at any such
+//! moment. Example: the log expects 7 after recent fills of +2 and +4. Then 1, 3 and 7 agree, and 6 means a
+//! difference of −1, 3 or 5.
 //!
-//! A *flow* is the change of one asset or position by a fill, a fee, a transfer or income. A *difference* is the actual amount
-//! minus the expected one. Nothing here does I/O.
+//! A *flow* is the change of one asset or position by a fill, a fee, a transfer or income. A *difference* is
+//! the actual amount minus the expected one. Nothing here does I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -59,14 +61,16 @@ pub(super) struct Differences {
 }
 
 impl Statement {
-    /// Creates the statement of an answer that has just arrived. The pair is the time of the query, at the exchange and in the log.
+    /// Creates the statement of an answer that has just arrived. The pair is the time of the query, at the
+    /// exchange and in the log.
     pub(super) fn new(
         (asked_ms, asked_at): (i64, LogTime),
         answered_ms: i64,
         read_lag: Duration,
         Holdings { balances, positions, updated_ms, .. }: Holdings,
     ) -> Self {
-        // This node's reading of the exchange's clock can be wrong, so the range is wider by that error at both ends.
+        // This node's reading of the exchange's clock can be wrong, so the range is wider by that error at
+        // both ends.
         let age_ms_max = read_lag.as_millis() as i64 + CLOCK_ERROR_MS;
         let log_age_ns_max = (age_ms_max + CLOCK_ERROR_MS) as u64 * 1_000_000;
 
@@ -103,11 +107,13 @@ impl Statement {
         self.positions.get(name).map_or(Total::ZERO, |shown| shown.quantity.into())
     }
 
-    /// Returns the differences that an `actual` amount can mean. `expected` is the log's amount after all `flows`, which come oldest first.
+    /// Returns the differences that an `actual` amount can mean. `expected` is the log's amount after all
+    /// `flows`, which come oldest first.
     fn compare(&self, actual: Total, expected: Total, flows: &[(i64, Total)]) -> Differences {
         let newest_first = flows.iter().rev();
 
-        // The statement cannot contain a flow after its answer. Without those, this is the difference at its latest moment.
+        // The statement cannot contain a flow after its answer. Without those, this is the difference at its
+        // latest moment.
         let too_new = newest_first.clone().take_while(|(venue_ms, _)| *venue_ms > self.to_ms);
         let too_new_sum = too_new.map(|(_, amount)| *amount).sum();
         let mut difference = actual.minus(expected).plus(too_new_sum);
@@ -143,7 +149,8 @@ impl Statement {
 }
 
 impl Differences {
-    /// Returns whether the log explains the statement at some moment: without a difference, or with that of its `finding`.
+    /// Returns whether the log explains the statement at some moment: without a difference, or with that of
+    /// its `finding`.
     pub(super) fn are_explained(&self, finding: Total) -> bool {
         self.possible.contains(&finding) || self.possible.contains(&Total::ZERO)
     }
@@ -155,7 +162,8 @@ impl Differences {
 }
 
 impl Flows {
-    /// Collects the fills of these orders, the logged transfers and the recent income. `orders` has the last change first.
+    /// Collects the fills of these orders, the logged transfers and the recent income. `orders` has the last
+    /// change first.
     pub(super) fn new(orders: &[Row], venue: &Venue, balances: &Balances, income: &[Income]) -> Self {
         let mut flows = Self::default();
         for order in orders.iter().rev() {

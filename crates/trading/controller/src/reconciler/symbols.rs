@@ -1,4 +1,5 @@
-//! The symbols of an account in one take-over: whose trades must be read, in which order, and why a symbol is blocked.
+//! The symbols of an account in one take-over: whose trades must be read, in which order, and why a symbol is
+//! blocked.
 //!
 //! ```text
 //!              differs            trades read               earlier orders queried
@@ -6,8 +7,8 @@
 //!     └─────────────────── as logged ────────────▲
 //! ```
 //!
-//! A symbol never goes back a stage. An open one is read again whenever it differs, but only the exchange blocks it: by a halt, or
-//! by removing it. Nothing here does I/O.
+//! A symbol never goes back a stage. An open one is read again whenever it differs, but only the exchange
+//! blocks it: by a halt, or by removing it. Nothing here does I/O.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -64,7 +65,8 @@ pub(super) enum Listing {
     Unknown,
 }
 
-/// Returns the symbols to read now: by priority, then those not read for longest, then those most recently used.
+/// Returns the symbols to read now: by priority, then those not read for longest, then those most recently
+/// used.
 pub(super) fn due(symbols: &mut Symbols) -> Vec<(Priority, &Symbol, &mut SymbolState)> {
     let now = Instant::now();
     let mut due = Vec::new();
@@ -79,8 +81,8 @@ pub(super) fn due(symbols: &mut Symbols) -> Vec<(Priority, &Symbol, &mut SymbolS
     due
 }
 
-/// Requests a read of the idle symbol that was not read for longest. Among equals it takes the first from index `turn` on, so that
-/// a new leader does not begin with the same symbols as the last one.
+/// Requests a read of the idle symbol that was not read for longest. Among equals it takes the first from
+/// index `turn` on, so that a new leader does not begin with the same symbols as the last one.
 pub(super) fn sweep(symbols: &mut Symbols, turn: usize) {
     let count = symbols.len();
     let idle = symbols.values_mut().enumerate().filter(|(_, state)| state.is_idle());
@@ -91,7 +93,8 @@ pub(super) fn sweep(symbols: &mut Symbols, turn: usize) {
 }
 
 impl SymbolState {
-    /// Creates the state of a symbol at its first comparison. `logged` is the block that the last leader left.
+    /// Creates the state of a symbol at its first comparison. `logged` is the block that the last leader
+    /// left.
     pub(super) fn new(is_as_logged: bool, logged: Option<&TradingBlock>) -> Self {
         let stage = if is_as_logged { Stage::Read } else { Stage::Unread };
 
@@ -136,7 +139,8 @@ impl SymbolState {
         self.reading = self.requested.take().map(|priority| (Instant::now(), priority));
     }
 
-    /// Takes the result of the read in progress. A failed read is retried with backoff, at routine priority at most.
+    /// Takes the result of the read in progress. A failed read is retried with backoff, at routine priority
+    /// at most.
     pub(super) fn end_read(&mut self, result: Result<Listing, ReadError>) {
         let Some((began, priority)) = self.reading.take() else { return };
         match result {
@@ -163,9 +167,11 @@ impl SymbolState {
         }
     }
 
-    /// Takes the beginning or the end of a halt from the exchange's list of symbols. `rules` is `None` if the list lacks the symbol.
+    /// Takes the beginning or the end of a halt from the exchange's list of symbols. `rules` is `None` if the
+    /// list lacks the symbol.
     ///
-    /// That list omits symbols with special permissions, so only a read decides whether the exchange knows a symbol.
+    /// That list omits symbols with special permissions, so only a read decides whether the exchange knows a
+    /// symbol.
     pub(super) fn apply_rules(&mut self, rules: Option<&SymbolRules>) {
         match rules {
             // The symbol may be back.
@@ -185,8 +191,8 @@ impl SymbolState {
         self.exchange_block.as_ref().is_some_and(|block| block.cause == BlockCause::UnknownSymbol)
     }
 
-    /// Opens the symbol if it was read and waits for no `unresolved` order from before the take-over. Returns its block, if it has
-    /// one. A block by the exchange comes first.
+    /// Opens the symbol if it was read and waits for no `unresolved` order from before the take-over. Returns
+    /// its block, if it has one. A block by the exchange comes first.
     pub(super) fn try_open(&mut self, unresolved: Option<OrderId>) -> Option<TradingBlock> {
         let block = match (self.stage, unresolved) {
             (Stage::Unread, _) => Some(TradingBlock::new(BlockCause::Unread, &self.obstacle)),

@@ -1,11 +1,12 @@
-//! Reads symbols, several at once: all trades after the logged cursor, and the orders that have left the book.
+//! Reads symbols, several at once: all trades after the logged cursor, and the orders that have left the
+//! book.
 //!
-//! Events and the list of open orders miss an order that is placed by hand and filled at once. The ids of trades only grow, so
-//! the log has a *cursor* for each symbol: the trade up to which it has all of them. The cursor must never move before every trade
-//! of its page is in the log.
+//! Events and the list of open orders miss an order that is placed by hand and filled at once. The ids of
+//! trades only grow, so the log has a *cursor* for each symbol: the trade up to which it has all of them. The
+//! cursor must never move before every trade of its page is in the log.
 //!
-//! An *unlisted* order rests in the log, but was missing from the exchange's last list of open orders. The *sweep* reads symbols
-//! in turn although nothing suggests a change in them.
+//! An *unlisted* order rests in the log, but was missing from the exchange's last list of open orders. The
+//! *sweep* reads symbols in turn although nothing suggests a change in them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,12 +35,14 @@ impl Reconciler<'_> {
         let mut swept_at = Instant::now();
 
         loop {
-            // The accounts of an exchange share its rate limit, so together they sweep one symbol in each `SWEEP_PAUSE`.
+            // The accounts of an exchange share its rate limit, so together they sweep one symbol in each
+            // `SWEEP_PAUSE`.
             let sweep_interval =
                 SWEEP_PAUSE * self.controller.accounts_at(self.handle.exchange()).len() as u32;
             if swept_at.elapsed() >= sweep_interval {
                 swept_at = Instant::now();
-                // The turn comes from the exchange's clock, so that a new leader goes on where the last one was.
+                // The turn comes from the exchange's clock, so that a new leader goes on where the last one
+                // was.
                 let turn =
                     self.handle.adapter.now_ms().unwrap_or_default() / sweep_interval.as_millis() as i64;
                 symbols::sweep(&mut self.progress.lock().symbols, turn as usize);
@@ -57,7 +60,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Marks at most `count` symbols as being read: those that are due, and for which the rate limit has room. Returns them.
+    /// Marks at most `count` symbols as being read: those that are due, and for which the rate limit has
+    /// room. Returns them.
     fn begin_reads(&self, count: usize) -> Vec<(Symbol, Reservation<'_>)> {
         let mut progress = self.progress.lock();
         let mut due = symbols::due(&mut progress.symbols).into_iter();
@@ -110,7 +114,8 @@ impl Reconciler<'_> {
             drop(reservation);
             let Some(Trades { trades, read_to, has_more, lost }) = page else { return Ok(Listing::Unknown) };
 
-            // The trades come before the cursor. After a failure between the two, the page is only read again.
+            // The trades come before the cursor. After a failure between the two, the page is only read
+            // again.
             self.record_trades(symbol, trades).await?;
 
             // A symbol without a cursor was not followed, so none of its old trades is lost.
@@ -159,8 +164,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Records trades, and the status of the symbol's unlisted orders. If the trades of one order cannot be recorded yet, it
-    /// records the rest and fails.
+    /// Records trades, and the status of the symbol's unlisted orders. If the trades of one order cannot be
+    /// recorded yet, it records the rest and fails.
     async fn record_trades(&self, symbol: &Symbol, trades: Vec<Trade>) -> Result<(), ReadError> {
         let mut by_order: BTreeMap<VenueOrderId, Vec<Trade>> = BTreeMap::new();
         for trade in trades {
@@ -169,8 +174,8 @@ impl Reconciler<'_> {
 
         self.record_unlisted_stops(symbol).await?;
 
-        // An order that is known only by its trades is looked up next. Without the name under which it was placed, its trades
-        // might count twice: for an external order, and for an order of the cluster.
+        // An order that is known only by its trades is looked up next. Without the name under which it was
+        // placed, its trades might count twice: for an external order, and for an order of the cluster.
         let unlisted = self.unlisted_by_id(symbol, Order::venue_order_id);
         let unknown: BTreeSet<VenueOrderId> =
             by_order.keys().filter(|id| !self.identifies_one_order(symbol, id)).cloned().collect();
@@ -204,8 +209,9 @@ impl Reconciler<'_> {
         result
     }
 
-    /// Queries and records the stops of a symbol that have left the list of open ones. One that has triggered has placed an order
-    /// under another id, and the trades of that order must not be taken for those of an external one.
+    /// Queries and records the stops of a symbol that have left the list of open ones. One that has triggered
+    /// has placed an order under another id, and the trades of that order must not be taken for those of an
+    /// external one.
     async fn record_unlisted_stops(&self, symbol: &Symbol) -> Result<(), ReadError> {
         let stops = self.unlisted_by_id(symbol, untriggered_stop_id);
         let found = self.look_up(symbol, stops.into_keys().collect()).await?;
@@ -229,7 +235,8 @@ impl Reconciler<'_> {
         unlisted
     }
 
-    /// Returns whether exactly one order in the log has this id. An exchange that was reset uses its ids again.
+    /// Returns whether exactly one order in the log has this id. An exchange that was reset uses its ids
+    /// again.
     fn identifies_one_order(&self, symbol: &Symbol, id: &VenueOrderId) -> bool {
         let name = (self.handle.account.clone(), symbol.clone(), id.clone());
         self.state().orders().claiming(&name).count() == 1
@@ -250,16 +257,16 @@ impl Reconciler<'_> {
         Ok(found)
     }
 
-    /// Reports the trades of an order that the exchange does not find as those of an external order. Fails while the order can
-    /// still appear, or can be one of the cluster.
+    /// Reports the trades of an order that the exchange does not find as those of an external order. Fails
+    /// while the order can still appear, or can be one of the cluster.
     fn orphan_reports(
         &self,
         symbol: &Symbol,
         id: &VenueOrderId,
         trades: &[Trade],
     ) -> Result<Vec<Report>, ReadError> {
-        // Any order of this symbol that the exchange has not shown yet could be the one, also the order of a stop.
-        // A stop that has vanished waits for this read, and so must not hold it back.
+        // Any order of this symbol that the exchange has not shown yet could be the one, also the order of a
+        // stop. A stop that has vanished waits for this read, and so must not hold it back.
         let stops = self.unlisted_by_id(symbol, untriggered_stop_id);
         let has_unlisted_stop = stops.values().any(|stop| self.second_list_at(stop).is_none());
         let may_be_ours = has_unlisted_stop

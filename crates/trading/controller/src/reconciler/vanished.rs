@@ -1,8 +1,9 @@
 //! Decides about a resting order that the exchange does not find.
 //!
-//! Normally that is a fault, and the order is *forgotten* until an operator resolves it. But some exchanges drop an old order at the
-//! moment in which it closes. Such an order has *ended* once two lists of open orders have lacked it, a read lag apart, and the trades
-//! of its symbol were read after both. It must never end before that: it could have fills that the log lacks.
+//! Normally that is a fault, and the order is *forgotten* until an operator resolves it. But some exchanges
+//! drop an old order at the moment in which it closes. Such an order has *ended* once two lists of open
+//! orders have lacked it, a read lag apart, and the trades of its symbol were read after both. It must never
+//! end before that: it could have fills that the log lacks.
 
 use std::collections::BTreeSet;
 
@@ -49,7 +50,8 @@ impl Reconciler<'_> {
         self.progress.lock().missing.values().any(|missing| missing.second_list_at.is_none())
     }
 
-    /// Returns the report for an order that the exchange does not find; `None` unless it rests, and while the query may have lagged.
+    /// Returns the report for an order that the exchange does not find; `None` unless it rests, and while the
+    /// query may have lagged.
     pub(super) fn not_found_report(&self, order: &Order) -> Option<Report> {
         let is_resting = self.state().orders().is_resting(order);
         if !is_resting || !self.is_past_read_lag(order.venue.venue_ms) {
@@ -70,7 +72,8 @@ impl Reconciler<'_> {
         now_ms.saturating_sub(created_ms) >= memory.as_millis() as i64
     }
 
-    /// Returns whether two lists have lacked an old order, and the trades of its symbol were read after the second.
+    /// Returns whether two lists have lacked an old order, and the trades of its symbol were read after the
+    /// second.
     fn has_ended(&self, order: &Order) -> bool {
         let symbol = [order.symbol()];
         self.second_list_at(order)

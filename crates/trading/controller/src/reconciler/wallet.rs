@@ -1,7 +1,9 @@
-//! Explains a difference of a balance by the wallet's histories: deposits, withdrawals and dust whose events were missed.
+//! Explains a difference of a balance by the wallet's histories: deposits, withdrawals and dust whose events
+//! were missed.
 //!
-//! Events and histories share no id, and differ in their times. So an entry is booked only if the log has no transfer of its
-//! amount, and if it explains the difference exactly, alone or with its neighbours in time. An entry must never create a difference.
+//! Events and histories share no id, and differ in their times. So an entry is booked only if the log has no
+//! transfer of its amount, and if it explains the difference exactly, alone or with its neighbours in time.
+//! An entry must never create a difference.
 
 use std::collections::BTreeSet;
 
@@ -30,12 +32,14 @@ pub(super) struct Wallet {
     read_at: Option<Instant>,
 }
 
-/// Transfers that were booked from the histories, each with the exchange's time at the booking. Their events can still arrive.
+/// Transfers that were booked from the histories, each with the exchange's time at the booking. Their events
+/// can still arrive.
 #[derive(Default)]
 pub(super) struct BookedTransfers(Vec<Transfer>);
 
 impl Reconciler<'_> {
-    /// Reads the histories up to the exchange's time `now_ms`. A failure concerns neither the account nor the circuit breaker.
+    /// Reads the histories up to the exchange's time `now_ms`. A failure concerns neither the account nor the
+    /// circuit breaker.
     ///
     /// The history of a futures wallet is its income. Its rows have ids, so they are booked at once.
     pub(super) async fn read_wallet(&self, wallet: &mut Wallet, now_ms: i64) {
@@ -78,7 +82,8 @@ impl Wallet {
         !is_read && !has_failed_for_long
     }
 
-    /// Returns transfers that the log lacks, and whose sum is one of `amounts`. The asset began to differ at `differs_since_ms`.
+    /// Returns transfers that the log lacks, and whose sum is one of `amounts`. The asset began to differ at
+    /// `differs_since_ms`.
     pub(super) fn explain(
         &self,
         asset: &Asset,
@@ -101,7 +106,8 @@ impl Wallet {
         None
     }
 
-    /// Returns the entries of an asset that remain when each logged transfer has taken the nearest one of its amount.
+    /// Returns the entries of an asset that remain when each logged transfer has taken the nearest one of its
+    /// amount.
     fn unlogged(&self, asset: &Asset, logged: &Balances) -> Vec<&WalletEntry> {
         let mut entries: Vec<&WalletEntry> =
             self.entries.iter().filter(|entry| entry.transfer.asset == *asset).collect();
@@ -123,7 +129,8 @@ impl Wallet {
     }
 }
 
-/// Returns the time before which an entry may be in the log's sums, although the log lists no transfer for it.
+/// Returns the time before which an entry may be in the log's sums, although the log lists no transfer for
+/// it.
 fn earliest_bookable_ms(asset: &Asset, differs_since_ms: i64, logged: &Balances) -> i64 {
     let mut from_ms = logged.opened_ms;
 
@@ -146,7 +153,8 @@ fn transfer_of(entry: &WalletEntry, is_fee_separate: bool) -> Transfer {
     Transfer { amount: entry.transfer.amount.minus(fee), ..entry.transfer.clone() }
 }
 
-/// Returns the latest consecutive transfers whose sum is one of `amounts`. The events of one outage are missed together.
+/// Returns the latest consecutive transfers whose sum is one of `amounts`. The events of one outage are
+/// missed together.
 fn neighbours_with_sum<'a>(transfers: &'a [Transfer], amounts: &BTreeSet<Total>) -> Option<&'a [Transfer]> {
     for last in (0..transfers.len()).rev() {
         let mut sum = Total::ZERO;
@@ -160,7 +168,8 @@ fn neighbours_with_sum<'a>(transfers: &'a [Transfer], amounts: &BTreeSet<Total>)
     None
 }
 
-/// Moves equal transfers apart by a millisecond: the log would count them once, and a history can have whole seconds.
+/// Moves equal transfers apart by a millisecond: the log would count them once, and a history can have whole
+/// seconds.
 fn with_distinct_times(transfers: &[Transfer], logged: &Balances) -> Vec<Transfer> {
     let mut distinct = Vec::new();
     for mut transfer in transfers.iter().cloned() {

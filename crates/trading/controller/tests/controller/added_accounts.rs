@@ -13,7 +13,8 @@ use venue_sim::identity::ACCOUNTS;
 
 use crate::harness::{Harness, parse};
 
-/// The leader gets the key of a second account while an order of `main` waits for its answer. That order and the next must be sent once and rest, and the new account must be reconciled.
+/// The leader gets the key of a second account while an order of `main` waits for its answer. That order and
+/// the next must be sent once and rest, and the new account must be reconciled.
 #[tokio::test(start_paused = true)]
 async fn added_account_spares_order_in_flight() {
     let mut harness = Harness::open_at(json!({"round_trip_ms": 200})).await;

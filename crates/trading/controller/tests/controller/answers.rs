@@ -31,7 +31,9 @@ enum Sender {
     CutOff,
 }
 
-/// Loses the answer to one order for each fault, then puts the node that sent them into the state `sender`. Within 30 s each order must be open or never placed, as the exchange has it, and none may have been sent twice.
+/// Loses the answer to one order for each fault, then puts the node that sent them into the state `sender`.
+/// Within 30 s each order must be open or never placed, as the exchange has it, and none may have been sent
+/// twice.
 async fn lose_answers(sender: Sender) {
     let mut harness = Harness::open().await;
     harness
@@ -91,7 +93,8 @@ async fn lost_answers_are_resolved_after_a_partition() {
     lose_answers(Sender::CutOff).await;
 }
 
-/// A server on the route has sent the order twice, and returns the refusal of the copy. The order rests all the same, so the log must find it and be able to cancel it.
+/// A server on the route has sent the order twice, and returns the refusal of the copy. The order rests all
+/// the same, so the log must find it and be able to cancel it.
 #[tokio::test(start_paused = true)]
 async fn refused_copy_hides_no_order() {
     for has_events in [true, false] {

@@ -1,6 +1,7 @@
 //! Tests of a desk whose assets, tick or step differ from the exchange's.
 //!
-//! The *desk* is the trading configuration. A *note* is an observation of the leader for `tenure status`, and a *finding* a logged difference between a balance and the log.
+//! The *desk* is the trading configuration. A *note* is an observation of the leader for `tenure status`, and
+//! a *finding* a logged difference between a balance and the log.
 
 use std::time::Duration;
 
@@ -45,7 +46,8 @@ async fn coarser_tick_and_step_are_noted() {
     assert!(harness.note(NoteKind::RulesDiffer, both).await.is_some());
 }
 
-/// The desk has the wrong base asset for BTCUSDT, and an order is filled. The balances then differ, but an accepted finding would book the coins twice. So the leader must name the mistake in the desk instead.
+/// The desk has the wrong base asset for BTCUSDT, and an order is filled. The balances then differ, but an
+/// accepted finding would book the coins twice. So the leader must name the mistake in the desk instead.
 #[tokio::test(start_paused = true)]
 async fn misnamed_asset_is_problem_without_finding() {
     // The exchange has no XBT, but it has ETH.
@@ -68,7 +70,8 @@ async fn misnamed_asset_is_problem_without_finding() {
     }
 }
 
-/// One symbol calls USDT "USD". It was never traded, so an unexplained withdrawal of USDT must still become a finding.
+/// One symbol calls USDT "USD". It was never traded, so an unexplained withdrawal of USDT must still become a
+/// finding.
 #[tokio::test(start_paused = true)]
 async fn untraded_misnamed_symbol_hides_no_finding() {
     let harness = Harness::with_slow_heartbeat(json!({}), 5).await;

@@ -1,6 +1,8 @@
 //! Tests of balances: findings, transfers, and watched direct accounts.
 //!
-//! A *finding* is a logged difference between a balance at the exchange and the one that the log expects. The simulator reports a deposit only by an event, so one that is made while events are lost has no explanation. The *read lag* is the time by which the exchange's queries can lag.
+//! A *finding* is a logged difference between a balance at the exchange and the one that the log expects. The
+//! simulator reports a deposit only by an event, so one that is made while events are lost has no
+//! explanation. The *read lag* is the time by which the exchange's queries can lag.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -40,7 +42,8 @@ impl Harness {
         }
     }
 
-    /// Changes a balance at the exchange; a negative amount is a withdrawal. It sends an event, and leaves no entry in the wallet's histories.
+    /// Changes a balance at the exchange; a negative amount is a withdrawal. It sends an event, and leaves no
+    /// entry in the wallet's histories.
     pub(crate) async fn deposit(&self, asset: &str, amount: &str) {
         self.call_simulator("POST", "/deposit", json!({"asset": asset, "amount": amount})).await;
     }
@@ -58,7 +61,8 @@ async fn reported_transfer_is_no_finding() {
     assert_eq!((balances.transfers.len(), balances.findings.len()), (1, 0));
 }
 
-/// A new leader sees an unexplained balance at its first comparison. It must log the finding once the read lag of 10 s has passed, and not wait for its next regular comparison.
+/// A new leader sees an unexplained balance at its first comparison. It must log the finding once the read
+/// lag of 10 s has passed, and not wait for its next regular comparison.
 #[tokio::test(start_paused = true)]
 async fn finding_follows_soon_after_read_lag() {
     let mut harness = Harness::with_slow_heartbeat(json!({}), 5).await;
@@ -69,7 +73,8 @@ async fn finding_follows_soon_after_read_lag() {
     within(15, "it is found", async || !harness.findings().await.is_empty()).await;
 }
 
-/// With `on_difference = cancel-only` a finding refuses new orders, also after a failover. Once it is accepted, orders pass and it does not return.
+/// With `on_difference = cancel-only` a finding refuses new orders, also after a failover. Once it is
+/// accepted, orders pass and it does not return.
 #[tokio::test(start_paused = true)]
 async fn finding_stops_account_until_accepted() {
     let mut harness = Harness::with_slow_heartbeat(json!({}), 5).await;
@@ -98,7 +103,8 @@ async fn finding_ends_when_balance_returns() {
     within(90, "its end", async || harness.findings().await.is_empty()).await;
 }
 
-/// The account trades every second while queries lag by 10 s, so no balance ever equals the log's latest. One withdrawal loses its event. The finding must have exactly its amount, and not that plus some fills.
+/// The account trades every second while queries lag by 10 s, so no balance ever equals the log's latest. One
+/// withdrawal loses its event. The finding must have exactly its amount, and not that plus some fills.
 #[tokio::test(start_paused = true)]
 async fn finding_is_exact_amid_equal_fills() {
     let harness =
@@ -115,7 +121,8 @@ async fn finding_is_exact_amid_equal_fills() {
     assert_eq!(harness.findings().await, [(parse("USDT"), parse("-123.45"))].into());
 }
 
-/// The bots of a direct account send their own orders. A purchase by hand of 1 must reach the log only with `watch`.
+/// The bots of a direct account send their own orders. A purchase by hand of 1 must reach the log only with
+/// `watch`.
 #[tokio::test(start_paused = true)]
 async fn only_watched_direct_account_is_followed() {
     let harness = Harness::with_slow_heartbeat(json!({}), 5).await;

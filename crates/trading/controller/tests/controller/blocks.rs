@@ -1,6 +1,8 @@
 //! A fault closes the smallest thing that it concerns, names its cause, and ends.
 //!
-//! A *block* refuses the new orders of one symbol or of the whole account. Many tests kill the leader, because its successor compares the account with the exchange at once, and must keep each block that still has a cause. `symbol(n)` is a generated symbol of the exchange.
+//! A *block* refuses the new orders of one symbol or of the whole account. Many tests kill the leader,
+//! because its successor compares the account with the exchange at once, and must keep each block that still
+//! has a cause. `symbol(n)` is a generated symbol of the exchange.
 
 use std::time::Duration;
 
@@ -15,7 +17,8 @@ use tokio::time::sleep;
 use crate::harness::{Harness, parse};
 use crate::symbols::{symbol, within};
 
-/// The exchange halts or delists one symbol. Only that symbol is blocked, also under the next leader, until it trades again.
+/// The exchange halts or delists one symbol. Only that symbol is blocked, also under the next leader, until
+/// it trades again.
 #[tokio::test(start_paused = true)]
 async fn refused_symbol_closes_alone_and_reopens() {
     for (status, cause) in [("HALT", BlockCause::Halted), ("DELISTED", BlockCause::UnknownSymbol)] {
@@ -33,7 +36,8 @@ async fn refused_symbol_closes_alone_and_reopens() {
     }
 }
 
-/// One symbol has an unseen trade, and every read of its trades times out. A new leader must open the other symbols, and block that one with the exchange's error until the read works.
+/// One symbol has an unseen trade, and every read of its trades times out. A new leader must open the other
+/// symbols, and block that one with the exchange's error until the read works.
 #[tokio::test(start_paused = true)]
 async fn failing_symbol_leaves_breaker_closed() {
     let mut harness = Harness::with_symbols(5).await;
@@ -56,7 +60,8 @@ async fn failing_symbol_leaves_breaker_closed() {
     assert_eq!(harness.position(&failing).await, parse("1"));
 }
 
-/// The exchange loses all its orders, as a test network does at a reset. They must count as unresolved, and with `close_on_unknown` block only their own symbol.
+/// The exchange loses all its orders, as a test network does at a reset. They must count as unresolved, and
+/// with `close_on_unknown` block only their own symbol.
 #[tokio::test(start_paused = true)]
 async fn forgotten_orders_are_listed_as_unresolved() {
     let mut harness = Harness::with_symbols(5).await;
@@ -71,7 +76,8 @@ async fn forgotten_orders_are_listed_as_unresolved() {
     harness.place_resting_in(&symbol(4)).await;
 }
 
-/// An amendment by hand changes the client order id, and a delisting then hides the order. When the symbol is back, only the exchange's own id can find it, so the leader must still query by that id.
+/// An amendment by hand changes the client order id, and a delisting then hides the order. When the symbol is
+/// back, only the exchange's own id can find it, so the leader must still query by that id.
 #[tokio::test(start_paused = true)]
 async fn amended_order_is_found_after_relisting() {
     let mut harness = Harness::with_symbols(5).await;
@@ -91,7 +97,8 @@ async fn amended_order_is_found_after_relisting() {
     harness.until_status(order, &[Status::Expired]).await;
 }
 
-/// After a reset the exchange gives the id of a forgotten order to a new one, which closes at once. Its status must not be taken for that of the old order, so the symbol stays blocked.
+/// After a reset the exchange gives the id of a forgotten order to a new one, which closes at once. Its
+/// status must not be taken for that of the old order, so the symbol stays blocked.
 #[tokio::test(start_paused = true)]
 async fn reused_id_resolves_no_forgotten_order() {
     let mut harness = Harness::with_symbols(5).await;
@@ -125,7 +132,8 @@ async fn routed_fill_is_read_from_allocations() {
     assert_eq!(harness.account().await.unresolved, 0);
 }
 
-/// A key that may not trade blocks its account, and leaves the circuit breaker alone. When the key works again, the account must open with the trade that was made in between.
+/// A key that may not trade blocks its account, and leaves the circuit breaker alone. When the key works
+/// again, the account must open with the trade that was made in between.
 #[tokio::test(start_paused = true)]
 async fn refused_key_closes_account_until_accepted() {
     for permission in ["read_only", "revoked"] {
@@ -145,7 +153,8 @@ async fn refused_key_closes_account_until_accepted() {
     }
 }
 
-/// The account has reached the exchange's daily limit of orders. The block must survive a failover, let cancels pass, and end when an operator resets the breaker.
+/// The account has reached the exchange's daily limit of orders. The block must survive a failover, let
+/// cancels pass, and end when an operator resets the breaker.
 #[tokio::test(start_paused = true)]
 async fn order_count_outlasts_failover_until_reset() {
     let mut harness = Harness::with_symbols(5).await;
@@ -178,7 +187,8 @@ async fn short_order_count_ends_by_itself() {
     harness.place_resting_in(&symbol(3)).await;
 }
 
-/// The desk file changes the venue to futures, while the nodes have a Spot adapter for it. New orders must be refused, and the resting one can still be canceled.
+/// The desk file changes the venue to futures, while the nodes have a Spot adapter for it. New orders must be
+/// refused, and the resting one can still be canceled.
 #[tokio::test(start_paused = true)]
 async fn futures_venue_takes_only_cancels() {
     let mut harness = Harness::with_symbols(5).await;
@@ -199,12 +209,14 @@ async fn account_without_key_names_the_cause() {
         })
         .await;
 
-    // No node has a key for the new account. Its name sorts before `main`, so it is the one that `account` returns.
+    // No node has a key for the new account. Its name sorts before `main`, so it is the one that `account`
+    // returns.
     let cause = async || harness.account().await.blocks.account.map(|block| block.cause);
     within(1, "it is closed", async || cause().await == Some(BlockCause::Key)).await;
 }
 
-/// A blocked event stream, a mistyped kind of venue and a wrong tick each give a note in `tenure status`. Orders must still pass, and a fill is found by the comparison every 10 s.
+/// A blocked event stream, a mistyped kind of venue and a wrong tick each give a note in `tenure status`.
+/// Orders must still pass, and a fill is found by the comparison every 10 s.
 #[tokio::test(start_paused = true)]
 async fn harmless_faults_only_leave_notes() {
     let mut harness = Harness::with_symbols(5).await;
@@ -232,7 +244,8 @@ async fn harmless_faults_only_leave_notes() {
     assert!(harness.until_status(order, &[Status::Filled]).await < Duration::from_secs(11), "by polling");
 }
 
-/// After a reset the exchange gives the id of the old order to the new one. The cancel of the old order must not hit the new.
+/// After a reset the exchange gives the id of the old order to the new one. The cancel of the old order must
+/// not hit the new.
 #[tokio::test(start_paused = true)]
 async fn cancel_spares_order_with_reused_id() {
     let mut harness = Harness::open().await;
@@ -246,7 +259,8 @@ async fn cancel_spares_order_with_reused_id() {
     harness.until_status(new, &[Status::Canceled]).await;
 }
 
-/// The exchange refuses cancels in a halted symbol. The leader must soon stop repeating the cancel, and send it again once the halt has ended.
+/// The exchange refuses cancels in a halted symbol. The leader must soon stop repeating the cancel, and send
+/// it again once the halt has ended.
 #[tokio::test(start_paused = true)]
 async fn cancel_leaves_when_halt_ends() {
     let mut harness = Harness::open().await;

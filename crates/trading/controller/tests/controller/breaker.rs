@@ -1,6 +1,7 @@
 //! The circuit breaker of an exchange, through failures, bans and changes of leadership.
 //!
-//! An *open* breaker refuses new orders and lets cancels pass. After its pause it is *half-open*, and closes when three trial orders have been answered.
+//! An *open* breaker refuses new orders and lets cancels pass. After its pause it is *half-open*, and closes
+//! when three trial orders have been answered.
 
 use std::time::Duration;
 
@@ -61,7 +62,8 @@ async fn breaker_stops_orders_until_recovery() {
     harness.until_phase(Phase::Closed).await;
 }
 
-/// The old leader has seen the answer to one trial order, and the new one sees the others. Neither has counted enough to close the breaker, and no trial is left. After a timeout it must allow new trials.
+/// The old leader has seen the answer to one trial order, and the new one sees the others. Neither has
+/// counted enough to close the breaker, and no trial is left. After a timeout it must allow new trials.
 #[tokio::test(start_paused = true)]
 async fn failover_between_trial_orders_stops_trading_briefly() {
     let mut harness = Harness::with_slow_heartbeat(json!({}), 1).await;
@@ -88,7 +90,8 @@ async fn failover_between_trial_orders_stops_trading_briefly() {
     harness.until_phase(Phase::Closed).await;
 }
 
-/// The exchange bans the address for 120 s, and the leader dies after 40 s. Any request would lengthen the ban, so neither a follower nor the next leader may send one.
+/// The exchange bans the address for 120 s, and the leader dies after 40 s. Any request would lengthen the
+/// ban, so neither a follower nor the next leader may send one.
 #[tokio::test(start_paused = true)]
 async fn no_node_sends_anything_during_a_ban() {
     let mut harness = Harness::open().await;
@@ -110,7 +113,8 @@ async fn no_node_sends_anything_during_a_ban() {
     harness.place_resting().await;
 }
 
-/// The exchange allows a tenth of its usual request weight. Through 200 orders and a failover, the leader's own queries must leave room: every cancel is prompt, and no request is refused.
+/// The exchange allows a tenth of its usual request weight. Through 200 orders and a failover, the leader's
+/// own queries must leave room: every cancel is prompt, and no request is refused.
 #[tokio::test(start_paused = true)]
 async fn cancels_pass_under_tight_rate_limit() {
     let settings = json!({"weight_per_minute": 600, "orders_per_10_seconds": 1_000});

@@ -23,7 +23,8 @@ const PROGRAM: &str =
 /// Symbol, trade id, quantity and price.
 type Trade = (String, String, Decimal, Decimal);
 
-/// Returns a Python that has ccxt. Without one, returns `None` if xtask counts the test as skipped, and otherwise fails.
+/// Returns a Python that has ccxt. Without one, returns `None` if xtask counts the test as skipped, and
+/// otherwise fails.
 pub(crate) fn python() -> Option<OsString> {
     let python = env::var_os(PYTHON);
     if python.is_none() {

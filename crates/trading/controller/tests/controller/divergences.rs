@@ -1,9 +1,12 @@
-//! Seeded divergences between the log and the exchange. After each run, positions and balances equal the exchange's ledger, and the
-//! findings are exactly the changes that nothing explains.
+//! Seeded divergences between the log and the exchange. After each run, positions and balances equal the
+//! exchange's ledger, and the findings are exactly the changes that nothing explains.
 //!
 //! `DIVERGENCE_SEEDS=1000` runs more seeds, and `DIVERGENCE_SEED=N` begins with seed N.
 //!
-//! A run takes random steps: orders, trades by hand, lost answers and events, outages and failovers. A *finding* is a logged difference of a balance. A transfer is *missed* if it has no event but an entry in the wallet's histories, which explains it. It is *hidden* if it has neither, and must then become a finding.
+//! A run takes random steps: orders, trades by hand, lost answers and events, outages and failovers. A
+//! *finding* is a logged difference of a balance. A transfer is *missed* if it has no event but an entry in
+//! the wallet's histories, which explains it. It is *hidden* if it has neither, and must then become a
+//! finding.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -103,12 +106,14 @@ impl Run {
             )
             .await;
 
-        // The history of withdrawals has whole seconds, and one in the second of the opening balances counts as part of them.
+        // The history of withdrawals has whole seconds, and one in the second of the opening balances counts
+        // as part of them.
         sleep(Duration::from_secs(1)).await;
         Self { harness, random, resting: Vec::new(), unexplained: BTreeMap::new(), missed: BTreeMap::new() }
     }
 
-    /// Takes the random steps, waits for the last findings, accepts them, and then compares the log with the exchange's ledger.
+    /// Takes the random steps, waits for the last findings, accepts them, and then compares the log with the
+    /// exchange's ledger.
     async fn diverge_and_agree(&mut self) {
         for _ in 0..STEPS {
             self.step().await;
@@ -192,7 +197,8 @@ impl Run {
         }
     }
 
-    /// Places a list, sometimes by hand or with a fault. Its stop may trigger at once, and a later step may fill its target.
+    /// Places a list, sometimes by hand or with a fault. Its stop may trigger at once, and a later step may
+    /// fill its target.
     async fn place_oco(&mut self) {
         let (symbol, side) = self.symbol_and_side();
         self.move_price(&symbol, "100").await;
@@ -297,7 +303,8 @@ impl Run {
         within(5, "the transfer is logged", is_logged).await;
     }
 
-    /// Deposits, withdraws or converts dust without an event. The histories explain only a whole difference, so an asset whose finding is still to come is spared.
+    /// Deposits, withdraws or converts dust without an event. The histories explain only a whole difference,
+    /// so an asset whose finding is still to come is spared.
     async fn missed_transfer(&mut self) {
         let (asset, amount) = self.asset_and_amount();
         if self.unexplained.contains_key(&parse(asset))
@@ -330,7 +337,8 @@ impl Run {
         }
     }
 
-    /// Fails unless the log has the balances, the number of open orders and the positions that the exchange's ledger gives.
+    /// Fails unless the log has the balances, the number of open orders and the positions that the exchange's
+    /// ledger gives.
     async fn compare_with_ledger(&self) {
         let ledger = self.harness.call_simulator("GET", "/ledger", Value::Null).await;
         let total = |value: &Value| parse::<Total>(value.as_str().expect("a decimal"));
@@ -353,7 +361,8 @@ impl Run {
             .filter(|order| order["status"] == "NEW" || order["status"] == "PARTIALLY_FILLED");
         assert_eq!(self.harness.resting_count().await, open.count());
 
-        // A position is the sum of its trades, less the fees in its base asset. Only ETHBTC has no name that ends in USDT.
+        // A position is the sum of its trades, less the fees in its base asset. Only ETHBTC has no name that
+        // ends in USDT.
         let mut traded = BTreeMap::<String, Total>::new();
         for trade in of_account("trades") {
             let symbol = trade["symbol"].as_str().expect("a name");

@@ -42,7 +42,8 @@ async fn fills_are_logged_within_milliseconds() {
     until_events_arrive(&mut harness).await;
 }
 
-/// The stream stays connected, so nothing shows that an event is lost. The regular comparison, every 30 s, must find the fill.
+/// The stream stays connected, so nothing shows that an event is lost. The regular comparison, every 30 s,
+/// must find the fill.
 #[tokio::test(start_paused = true)]
 async fn comparison_finds_lost_event() {
     let mut harness = Harness::open().await;
@@ -54,7 +55,8 @@ async fn comparison_finds_lost_event() {
     assert!(took < Duration::from_secs(32), "{took:?}");
 }
 
-/// The stream closes instead of delivering a fill. Its end must start a comparison at once, and the leader must subscribe again.
+/// The stream closes instead of delivering a fill. Its end must start a comparison at once, and the leader
+/// must subscribe again.
 #[tokio::test(start_paused = true)]
 async fn dropped_stream_is_replaced() {
     let mut harness = Harness::open().await;
@@ -69,7 +71,8 @@ async fn dropped_stream_is_replaced() {
     }
 }
 
-/// The exchange places the order but answers with a timeout. Its event must open the order without a second request.
+/// The exchange places the order but answers with a timeout. Its event must open the order without a second
+/// request.
 #[tokio::test(start_paused = true)]
 async fn event_resolves_lost_answer() {
     let mut harness = Harness::open().await;

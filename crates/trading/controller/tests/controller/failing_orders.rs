@@ -1,6 +1,7 @@
 //! Valid orders that keep failing are a stop with their reason, unless their bot is at fault.
 //!
-//! A *stop* here is a recorded time in which an account could not trade, and no stop order. A *streak* is a series of failed orders. It becomes a stop once it has three orders and has lasted `ORDERS_FAILING_MS`.
+//! A *stop* here is a recorded time in which an account could not trade, and no stop order. A *streak* is a
+//! series of failed orders. It becomes a stop once it has three orders and has lasted `ORDERS_FAILING_MS`.
 
 use std::time::Duration;
 
@@ -46,7 +47,8 @@ async fn failing(harness: &Harness) -> Vec<String> {
         .collect()
 }
 
-/// Fails unless the account has had exactly one stop, for failing orders in all symbols, of about this duration.
+/// Fails unless the account has had exactly one stop, for failing orders in all symbols, of about this
+/// duration.
 async fn assert_one_stop(harness: &Harness, lasted: Duration) {
     let stops = ended_stops(harness).await;
     let [(StopCause::OrdersFailing, None, recorded)] = &stops[..] else { panic!("{stops:?}") };
@@ -71,7 +73,8 @@ async fn stop_lasts_until_order_is_placed() {
     }
 }
 
-/// The bot gives up after three failures. The stop is kept for `FAILURES_KEPT_MS`, but its record must end at the last failure.
+/// The bot gives up after three failures. The stop is kept for `FAILURES_KEPT_MS`, but its record must end at
+/// the last failure.
 #[tokio::test(start_paused = true)]
 async fn silence_ends_stop_at_last_failure() {
     let mut harness = Harness::with_slow_heartbeat(json!({}), 1).await;
@@ -83,7 +86,8 @@ async fn silence_ends_stop_at_last_failure() {
     assert_one_stop(&harness, 2 * PACE).await;
 }
 
-/// Rejections that the order itself has caused start no streak, and neither does an order above the desk's greatest quantity.
+/// Rejections that the order itself has caused start no streak, and neither does an order above the desk's
+/// greatest quantity.
 #[tokio::test(start_paused = true)]
 async fn faults_of_bots_do_not_count() {
     let mut harness = Harness::open().await;
@@ -112,7 +116,8 @@ async fn futures_have_their_own_codes() {
     }
 }
 
-/// Market orders keep expiring while limit orders between them rest. Those successes must not end the streak of the market orders.
+/// Market orders keep expiring while limit orders between them rest. Those successes must not end the streak
+/// of the market orders.
 #[tokio::test(start_paused = true)]
 async fn limit_orders_hide_no_expired_market_orders() {
     let mut harness = Harness::one_way_futures().await;
@@ -142,7 +147,8 @@ async fn other_symbol_hides_no_failures() {
     assert_eq!(failing(&harness).await, ["BTCUSDT: the exchange answered -9876 Closed for the eclipse."]);
 }
 
-/// Two failures under each of two leaders make one streak. It ends when an open circuit breaker gives the cause instead.
+/// Two failures under each of two leaders make one streak. It ends when an open circuit breaker gives the
+/// cause instead.
 #[tokio::test(start_paused = true)]
 async fn streak_survives_failover_until_explained() {
     let mut harness = harness_with_records().await;
@@ -157,7 +163,8 @@ async fn streak_survives_failover_until_explained() {
     within(3, "the breaker takes over", async || failing(&harness).await.is_empty()).await;
 }
 
-/// The exchange gives no prices, so the cluster's own collar refuses every order. That is no fault of the bot, and must be a stop.
+/// The exchange gives no prices, so the cluster's own collar refuses every order. That is no fault of the
+/// bot, and must be a stop.
 #[tokio::test(start_paused = true)]
 async fn refusals_without_a_price_count() {
     let mut harness = harness_with_records().await;

@@ -19,7 +19,8 @@ async fn account_opens_soon_after_failover() {
     harness.buy().await;
 }
 
-/// All nodes are killed with 20 resting orders, and five are filled while there is no leader. Afterwards the log must have each true status, and no order may have been sent again.
+/// All nodes are killed with 20 resting orders, and five are filled while there is no leader. Afterwards the
+/// log must have each true status, and no order may have been sent again.
 #[tokio::test(start_paused = true)]
 async fn open_orders_survive_kill_of_all() {
     let mut harness = Harness::open().await;
@@ -67,7 +68,8 @@ async fn next_leader_repeats_lost_cancel() {
     assert_eq!(harness.status_at_exchange(order).await.as_deref(), Some("CANCELED"));
 }
 
-/// The exchange places 200 orders but answers each with a timeout. Its queries lag by 10 s, and a tenth of their answers is lost. The next leader must resolve all of them within 30 s.
+/// The exchange places 200 orders but answers each with a timeout. Its queries lag by 10 s, and a tenth of
+/// their answers is lost. The next leader must resolve all of them within 30 s.
 #[tokio::test(start_paused = true)]
 async fn leader_resolves_200_unknown_orders() {
     let mut harness = Harness::open().await;

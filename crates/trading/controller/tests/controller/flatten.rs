@@ -1,6 +1,9 @@
 //! A kill switch with `--flatten`, on futures and on Spot.
 //!
-//! A *flatten* cancels all orders, and then closes the positions with market orders, in up to five *rounds*. A *rest* is a position that it has to leave. It must never reverse a position, or sell the *holdings*: coins of the account that belong to no position. Market orders need a counterpart, so the tests let another account quote first. On Spot a purchase pays a fee of 0.1 % in the coins.
+//! A *flatten* cancels all orders, and then closes the positions with market orders, in up to five *rounds*.
+//! A *rest* is a position that it has to leave. It must never reverse a position, or sell the *holdings*:
+//! coins of the account that belong to no position. Market orders need a counterpart, so the tests let
+//! another account quote first. On Spot a purchase pays a fee of 0.1 % in the coins.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -86,7 +89,8 @@ fn has_ended(mass_cancel: &MassCancel) -> bool {
     mass_cancel.flatten.as_ref().is_some_and(|flatten| flatten.pending.is_empty())
 }
 
-/// Fails if a trade of a futures account has taken a position beyond zero, or if a position is left at the end.
+/// Fails if a trade of a futures account has taken a position beyond zero, or if a position is left at the
+/// end.
 fn assert_never_reversed(trades: &[Value]) {
     let mut positions: BTreeMap<String, Total> = BTreeMap::new();
     for trade in trades {
@@ -105,7 +109,8 @@ fn assert_never_reversed(trades: &[Value]) {
     assert!(positions.values().all(|position| position.is_zero()), "{positions:?}");
 }
 
-/// A flatten of 50 positions loses its leader in each of its stages. It must still close each position exactly, and cancel all orders and stops.
+/// A flatten of 50 positions loses its leader in each of its stages. It must still close each position
+/// exactly, and cancel all orders and stops.
 #[tokio::test(start_paused = true)]
 async fn futures_are_flattened_across_failovers() {
     let mut harness = Harness::futures(Hedge, json!({"round_trip_ms": 20}), 27).await;
@@ -167,7 +172,8 @@ async fn futures_are_flattened_across_failovers() {
     harness.assert_log_equals_ledger().await;
 }
 
-/// A position of 200 exceeds the largest market order, and the exchange's queries lag by 5 s. The flatten must wait until the exchange shows it, and close it with two orders.
+/// A position of 200 exceeds the largest market order, and the exchange's queries lag by 5 s. The flatten
+/// must wait until the exchange shows it, and close it with two orders.
 #[tokio::test(start_paused = true)]
 async fn large_position_is_split_despite_lag() {
     let mut harness =
@@ -188,7 +194,8 @@ async fn large_position_is_split_despite_lag() {
     harness.assert_log_equals_ledger().await;
 }
 
-/// The exchange deleverages a position from 3 to 2, with neither an event nor a listed trade. The flatten must close the 2 that the exchange has, and not the 3 of the log.
+/// The exchange deleverages a position from 3 to 2, with neither an event nor a listed trade. The flatten
+/// must close the 2 that the exchange has, and not the 3 of the log.
 #[tokio::test(start_paused = true)]
 async fn position_that_the_log_lacks_closes() {
     let mut harness = Harness::futures(OneWay, json!({"futures": {"forced_trades_listed": false}}), 5).await;
@@ -208,7 +215,8 @@ async fn position_that_the_log_lacks_closes() {
     assert_never_reversed(&harness.ledger_rows("trades").await);
 }
 
-/// The exchange refuses every closing order. After five rounds the position is a rest, and must keep its stop. It is closed as soon as the exchange takes orders again.
+/// The exchange refuses every closing order. After five rounds the position is a rest, and must keep its
+/// stop. It is closed as soon as the exchange takes orders again.
 #[tokio::test(start_paused = true)]
 async fn rest_keeps_stop_and_is_retried() {
     let mut harness = Harness::one_way_futures().await;
@@ -242,7 +250,8 @@ async fn rest_keeps_stop_and_is_retried() {
     assert_eq!(harness.status(stop).await, Status::Open);
 }
 
-/// Entries with an unknown outcome must not delay the closing order, even if five of them have opened the circuit breaker. They delay only the end of the flatten.
+/// Entries with an unknown outcome must not delay the closing order, even if five of them have opened the
+/// circuit breaker. They delay only the end of the flatten.
 #[tokio::test(start_paused = true)]
 async fn failed_entries_delay_no_futures_flatten() {
     for failures in [1, 5] {
@@ -278,7 +287,8 @@ async fn flatten_stays_within_its_scope() {
     assert_eq!(harness.futures_position(&symbol(4), PositionSide::Both).await, parse("1"));
 }
 
-/// Each of 50 symbols has holdings of 7, a position, and ten resting orders. Despite four failovers and two lost requests or answers, exactly the positions must be sold.
+/// Each of 50 symbols has holdings of 7, a position, and ten resting orders. Despite four failovers and two
+/// lost requests or answers, exactly the positions must be sold.
 #[tokio::test(start_paused = true)]
 async fn spot_flatten_keeps_holdings_across_failovers() {
     let mut harness =
@@ -323,7 +333,8 @@ async fn spot_flatten_keeps_holdings_across_failovers() {
     }
 }
 
-/// A trader sells 1.5 of the position by hand just before the flatten, and the log learns of it only 8 s later. The flatten must sell only the remainder, so that the holdings of 7 stay whole.
+/// A trader sells 1.5 of the position by hand just before the flatten, and the log learns of it only 8 s
+/// later. The flatten must sell only the remainder, so that the holdings of 7 stay whole.
 #[tokio::test(start_paused = true)]
 async fn unseen_sale_never_costs_holdings() {
     let mut harness =
@@ -358,7 +369,8 @@ async fn spot_rests_are_reported_with_causes() {
         harness.quote("spot", &symbol, "BUY", "20", "98").await;
     }
 
-    // One cause for each symbol: a remainder below the minimum order, a halt, withdrawn coins, and a purchase by hand.
+    // One cause for each symbol: a remainder below the minimum order, a halt, withdrawn coins, and a purchase
+    // by hand.
     harness.buy_spot(&symbol(3), "0.101").await;
     harness.call_simulator("POST", "/halt", json!({"symbol": symbol(4)})).await;
     harness.deposit("A0005", "-0.599").await;
@@ -375,7 +387,8 @@ async fn spot_rests_are_reported_with_causes() {
     assert_eq!(harness.until_flattened().await, rests);
 }
 
-/// A sale with an unknown outcome may have sold a part of the position. The flatten must send nothing until it is resolved, and then sell everything.
+/// A sale with an unknown outcome may have sold a part of the position. The flatten must send nothing until
+/// it is resolved, and then sell everything.
 #[tokio::test(start_paused = true)]
 async fn spot_flatten_waits_for_unknown_order() {
     let mut harness = Harness::with_slow_heartbeat(json!({}), 5).await;

@@ -1,6 +1,8 @@
 //! A flatten on Spot either sells a position, or leaves it with a stop. The exchange's ledger decides.
 //!
-//! A *flatten* closes the positions for a kill switch. A Spot stop locks its coins, so the flatten *lifts* it: cancels it just before the sale. If the sale does not happen, the cluster *reinstates* the stop. A *rest* is a position that the flatten has left. Stops are written as "quantity at stop price".
+//! A *flatten* closes the positions for a kill switch. A Spot stop locks its coins, so the flatten *lifts*
+//! it: cancels it just before the sale. If the sale does not happen, the cluster *reinstates* the stop. A
+//! *rest* is a position that the flatten has left. Stops are written as "quantity at stop price".
 
 use std::time::Duration;
 
@@ -48,7 +50,8 @@ async fn protected(quantities: &[&str]) -> Harness {
     harness
 }
 
-/// Returns a desk whose flatten has placed the stop again after a refused sale, and whose kill switch is released.
+/// Returns a desk whose flatten has placed the stop again after a refused sale, and whose kill switch is
+/// released.
 async fn reinstated() -> Harness {
     let harness = protected(&[HELD]).await;
     refuse(&harness, "POST", Some(1)).await;
@@ -76,7 +79,8 @@ async fn until_stop(harness: &Harness, stop: &str) {
     within(30, stop, async || stops(harness).await == [stop]).await;
 }
 
-/// Makes the exchange refuse the next `count` new orders (`POST`) or cancels (`DELETE`); with `None`, all of them.
+/// Makes the exchange refuse the next `count` new orders (`POST`) or cancels (`DELETE`); with `None`, all of
+/// them.
 async fn refuse(harness: &Harness, method: &str, count: Option<u32>) {
     let refusal = json!({"answer": {"status": 400, "code": -2010, "msg": "no", "executed": false}});
     let fault =
@@ -96,7 +100,8 @@ async fn set_breaker(harness: &Harness, forced_open: bool) {
     harness.propose(Action::Trading(Box::new(set))).await;
 }
 
-/// The cancels of both stops fail, and an operator then opens the breaker. No sale could follow now, so the stops must stay until it closes.
+/// The cancels of both stops fail, and an operator then opens the breaker. No sale could follow now, so the
+/// stops must stay until it closes.
 #[tokio::test(start_paused = true)]
 async fn stops_stay_while_breaker_is_open() {
     let harness = protected(&["1", "0.5"]).await;
@@ -121,7 +126,8 @@ async fn stops_stay_while_breaker_is_open() {
     assert!(harness.leading().await.local().trading().switches.lifted_stops.is_empty());
 }
 
-/// The kill switch is released between the cancel of the stop and the sale, and the leader dies. The stop must come back.
+/// The kill switch is released between the cancel of the stop and the sale, and the leader dies. The stop
+/// must come back.
 #[tokio::test(start_paused = true)]
 async fn release_before_sale_returns_the_stop() {
     let mut harness = protected(&[HELD]).await;
@@ -133,7 +139,8 @@ async fn release_before_sale_returns_the_stop() {
     until_stop(&harness, "1.998 at 90").await;
 }
 
-/// The exchange refuses the sale and the new stop too. The leader must keep trying the stop after the flatten has ended.
+/// The exchange refuses the sale and the new stop too. The leader must keep trying the stop after the flatten
+/// has ended.
 #[tokio::test(start_paused = true)]
 async fn refused_stop_is_placed_later() {
     let harness = protected(&[HELD]).await;
@@ -145,7 +152,8 @@ async fn refused_stop_is_placed_later() {
     until_stop(&harness, "1.998 at 90").await;
 }
 
-/// The bot does not know the reinstated stop, which locks its coins. So the cluster must cancel it for the bot's own orders.
+/// The bot does not know the reinstated stop, which locks its coins. So the cluster must cancel it for the
+/// bot's own orders.
 #[tokio::test(start_paused = true)]
 async fn reinstated_stop_gives_way() {
     let mut harness = reinstated().await;
@@ -181,7 +189,8 @@ async fn next_flatten_lifts_reinstated_stop() {
     assert_eq!(harness.spot_balance(SYMBOL, "0").await, parse("0"));
 }
 
-/// Another strategy is short 1, so a sale of the whole long position would take 1 from the account's other coins. That part must stay, with a stop.
+/// Another strategy is short 1, so a sale of the whole long position would take 1 from the account's other
+/// coins. That part must stay, with a stop.
 #[tokio::test(start_paused = true)]
 async fn offset_part_keeps_a_stop() {
     let mut harness = protected(&[HELD]).await;
@@ -198,7 +207,8 @@ async fn offset_part_keeps_a_stop() {
     assert_eq!(stops(&harness).await, ["1 at 90"]);
 }
 
-/// A position whose symbol has left the desk cannot be sold, and must keep its stop. One whose strategy has left is sold.
+/// A position whose symbol has left the desk cannot be sold, and must keep its stop. One whose strategy has
+/// left is sold.
 #[tokio::test(start_paused = true)]
 async fn position_outlasts_the_desk_file() {
     let harness = protected(&[HELD]).await;
@@ -216,7 +226,8 @@ async fn position_outlasts_the_desk_file() {
     assert_eq!(harness.spot_balance(SYMBOL, "0").await, parse("0"));
 }
 
-/// Failures open the breaker for five minutes between the cancel of the stop and the sale. The stop must be placed again without waiting for that.
+/// Failures open the breaker for five minutes between the cancel of the stop and the sale. The stop must be
+/// placed again without waiting for that.
 #[tokio::test(start_paused = true)]
 async fn stop_returns_past_failed_breaker() {
     let harness = protected(&[HELD]).await;

@@ -1,6 +1,9 @@
 //! Test harness: three nodes and one gateway account, at a simulated exchange on which nobody else trades.
 //!
-//! The cluster sends the orders of a *gateway* account itself. The *desk* is the trading configuration: the account `main`, and the strategy `maker` under the lease `desk`, which the harness holds as its bot. The *ledger* is the simulator's own record of requests, orders and balances. A *line* is the network between one node and the exchange. Time is paused, so a wait costs no real time.
+//! The cluster sends the orders of a *gateway* account itself. The *desk* is the trading configuration: the
+//! account `main`, and the strategy `maker` under the lease `desk`, which the harness holds as its bot. The
+//! *ledger* is the simulator's own record of requests, orders and balances. A *line* is the network between
+//! one node and the exchange. Time is paused, so a wait costs no real time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -51,8 +54,8 @@ pub(crate) struct Harness {
     /// The initial configuration.
     desk: Draft,
     pub(crate) adapter: Adapter,
-    /// Milliseconds for which the machines of the nodes were suspended. Their steady clocks count them, their timers do
-    /// not.
+    /// Milliseconds for which the machines of the nodes were suspended. Their steady clocks count them, their
+    /// timers do not.
     suspended_ms: Arc<AtomicU64>,
     /// Milliseconds by which the exchange's clock was put forward.
     skipped_ms: Arc<AtomicU64>,
@@ -96,7 +99,8 @@ impl Harness {
         Self::open_in(Cluster::founded(3).await, json!({}), count).await
     }
 
-    /// Returns a harness for tests that last minutes. Heartbeats are most of their cost, so it has a tenth of them.
+    /// Returns a harness for tests that last minutes. Heartbeats are most of their cost, so it has a tenth of
+    /// them.
     pub(crate) async fn with_slow_heartbeat(settings: Value, symbols: usize) -> Self {
         Self::open_in(cluster_with_slow_heartbeat().await, settings, symbols).await
     }
@@ -224,7 +228,8 @@ impl Harness {
         leader
     }
 
-    /// Returns the node that leads in the newest term. It makes no quorum round, which would be most of the cost of polling.
+    /// Returns the node that leads in the newest term. It makes no quorum round, which would be most of the
+    /// cost of polling.
     pub(crate) async fn leading(&self) -> &Replica {
         let terms =
             self.cluster.nodes.keys().filter_map(|id| Some((self.cluster.replica(*id).stamp()?.term, *id)));
@@ -260,7 +265,8 @@ impl Harness {
         begun.elapsed()
     }
 
-    /// Returns the command for a new order: a buy of 0.01 BTCUSDT at 59,000, which is below the market and so rests.
+    /// Returns the command for a new order: a buy of 0.01 BTCUSDT at 59,000, which is below the market and so
+    /// rests.
     pub(crate) fn submission(&mut self) -> Action {
         self.keys += 1;
         let intent = Intent {
@@ -286,7 +292,8 @@ impl Harness {
         Action::Order(Box::new(OrderAction::Submit(submit)))
     }
 
-    /// Submits the usual order. Returns its id once the log has authorised it, without waiting for the exchange.
+    /// Submits the usual order. Returns its id once the log has authorised it, without waiting for the
+    /// exchange.
     pub(crate) async fn buy(&mut self) -> OrderId {
         let action = self.submission();
         authorized_order(&self.propose(action).await)
@@ -361,7 +368,8 @@ impl Harness {
         panic!("order {order} is {} and not {wanted:?}", self.status(order).await);
     }
 
-    /// Returns the phase of the exchange's circuit breaker at the leader; `None` if the log has no change of it yet.
+    /// Returns the phase of the exchange's circuit breaker at the leader; `None` if the log has no change of
+    /// it yet.
     pub(crate) async fn breaker_phase(&self) -> Option<Phase> {
         let replica = self.leading().await;
         replica.local().trading().breakers.get(&parse("sim")).map(|breaker| breaker.phase)
@@ -391,7 +399,8 @@ impl Harness {
         self.skipped_ms.fetch_add(time.as_millis() as u64, Ordering::Relaxed);
     }
 
-    /// Sends a request without a signature from the address of the nodes, as another program there would. It uses up their rate limit.
+    /// Sends a request without a signature from the address of the nodes, as another program there would. It
+    /// uses up their rate limit.
     pub(crate) async fn request_from_same_address(&self, target: &str) {
         let mut socket = self.exchange.connect("nodes");
         let request = format!("GET {target} HTTP/1.1\r\nhost: sim\r\nconnection: close\r\n\r\n");
@@ -406,12 +415,14 @@ impl Harness {
             .expect("a number")
     }
 
-    /// Calls the simulator's control API, which injects faults, fills orders, changes settings and shows the ledger.
+    /// Calls the simulator's control API, which injects faults, fills orders, changes settings and shows the
+    /// ledger.
     pub(crate) async fn call_simulator(&self, method: &str, path: &str, body: Value) -> Value {
         self.exchange.operate(method, path, &body).await.expect("the operator is answered")
     }
 
-    /// Injects a fault into the next request of this method for a Spot order: `POST` places one, and `DELETE` cancels one.
+    /// Injects a fault into the next request of this method for a Spot order: `POST` places one, and `DELETE`
+    /// cancels one.
     pub(crate) async fn fault_next(&self, method: &str, act: &Value) {
         let fault = json!({"on": "request", "match": {"method": method, "path": "/api/v3/order"}, "do": act});
         self.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
@@ -432,7 +443,8 @@ impl Harness {
         self.applied_client_order_id(order).expect("a node has recorded it")
     }
 
-    /// Returns `None` while no running node has applied the order, as just after the end of the leader that authorised it.
+    /// Returns `None` while no running node has applied the order, as just after the end of the leader that
+    /// authorised it.
     pub(crate) fn applied_client_order_id(&self, order: OrderId) -> Option<String> {
         let mut states = self.cluster.nodes.keys().map(|node| self.cluster.replica(*node).local());
         let id = states.find_map(|state| state.client_order_id(state.orders().get(order)?));
@@ -502,7 +514,8 @@ pub(crate) fn authorized_order(answer: &Answer) -> OrderId {
     }
 }
 
-/// Returns a Spot desk without limits: one gateway account, one strategy, and the first `symbols` symbols of the exchange.
+/// Returns a Spot desk without limits: one gateway account, one strategy, and the first `symbols` symbols of
+/// the exchange.
 pub(crate) fn draft(symbols: usize) -> Draft {
     let instrument = Instrument {
         base: parse("BTC"),

@@ -1,6 +1,7 @@
 //! Invalid API keys are reported before their node leads, and new keys are checked before their use.
 //!
-//! An `Identity` has the key and secret of an account at the simulator. The desk trades on `ACCOUNTS[0]`, so the key of `ACCOUNTS[1]` is valid but that of another account.
+//! An `Identity` has the key and secret of an account at the simulator. The desk trades on `ACCOUNTS[0]`, so
+//! the key of `ACCOUNTS[1]` is valid but that of another account.
 
 use std::time::Duration;
 
@@ -61,7 +62,8 @@ async fn invalid_key_is_reported_until_replaced() {
     }
 }
 
-/// Leadership is forced on a node whose key is invalid or that of another account. It must hand over to a node that can trade.
+/// Leadership is forced on a node whose key is invalid or that of another account. It must hand over to a
+/// node that can trade.
 #[tokio::test(start_paused = true)]
 async fn leader_with_wrong_key_gives_way() {
     for identity in [Identity { secret: "x", ..ACCOUNTS[0] }, ACCOUNTS[1]] {
@@ -78,7 +80,8 @@ async fn leader_with_wrong_key_gives_way() {
     }
 }
 
-/// A follower must report the exchange's refusal (-2015), and drop it at its next check once the key may trade.
+/// A follower must report the exchange's refusal (-2015), and drop it at its next check once the key may
+/// trade.
 #[tokio::test(start_paused = true)]
 async fn read_only_key_is_reported() {
     let mut harness = Harness::open().await;
@@ -103,7 +106,8 @@ async fn invalid_new_key_is_never_used() {
     }
 }
 
-/// At feature level 4 a refused key stops trading through the circuit breaker. A new key that passes its check must end that phase.
+/// At feature level 4 a refused key stops trading through the circuit breaker. A new key that passes its
+/// check must end that phase.
 #[tokio::test(start_paused = true)]
 async fn new_key_ends_failed_authentication() {
     let mut harness = Harness::open_at_level(4).await;
@@ -115,7 +119,8 @@ async fn new_key_ends_failed_authentication() {
     harness.place_resting().await;
 }
 
-/// Three nodes probe the exchange every 5 s, which gives 12 requests in 20 s. The checks of their keys may add only a few.
+/// Three nodes probe the exchange every 5 s, which gives 12 requests in 20 s. The checks of their keys may
+/// add only a few.
 #[tokio::test(start_paused = true)]
 async fn idle_checks_use_little_weight() {
     let harness = Harness::open().await;
@@ -127,7 +132,8 @@ async fn idle_checks_use_little_weight() {
     assert!((12..20).contains(&weight), "{usage}");
 }
 
-/// Another program has used most of the address's rate limit. A follower must put off the costly query of its key's account.
+/// Another program has used most of the address's rate limit. A follower must put off the costly query of its
+/// key's account.
 #[tokio::test(start_paused = true)]
 async fn key_check_waits_for_request_weight() {
     let mut harness = Harness::open().await;

@@ -37,7 +37,8 @@ async fn until_bought(harness: &Harness, quantity: &str) -> Duration {
     begun.elapsed()
 }
 
-/// All events are lost, so only the read of the account's trades can find a purchase by hand. None may be booked twice.
+/// All events are lost, so only the read of the account's trades can find a purchase by hand. None may be
+/// booked twice.
 #[tokio::test(start_paused = true)]
 async fn manual_trades_are_found_once() {
     let mut harness = Harness::open().await;
@@ -58,7 +59,8 @@ async fn manual_trades_are_found_once() {
     assert_eq!(bought_by_hand(&harness).await, parse("1"));
 }
 
-/// All nodes restart with the key of another account. The leader must not open the account, and must not conclude from the other account's empty book that the order is gone.
+/// All nodes restart with the key of another account. The leader must not open the account, and must not
+/// conclude from the other account's empty book that the order is gone.
 #[tokio::test(start_paused = true)]
 async fn node_with_wrong_key_does_not_trade() {
     let mut harness = Harness::open().await;

@@ -1,6 +1,7 @@
 //! Tests of the cancels that the leader makes by itself: for a kill switch, and after the loss of a lease.
 //!
-//! A mass cancel is `Engaged` first, `Drained` once no order of its scope is being sent, and `Canceled` once none is open. `symbol(n)` is a generated symbol of the exchange.
+//! A mass cancel is `Engaged` first, `Drained` once no order of its scope is being sent, and `Canceled` once
+//! none is open. `symbol(n)` is a generated symbol of the exchange.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -48,7 +49,8 @@ impl Harness {
         orders
     }
 
-    /// Rests 40 orders in a symbol whose cancels all fail by `fault`, and a newer order in another symbol. Returns that one.
+    /// Rests 40 orders in a symbol whose cancels all fail by `fault`, and a newer order in another symbol.
+    /// Returns that one.
     async fn rest_behind_failing_symbol(&mut self, fault: Value) -> OrderId {
         for _ in 0..FAILING {
             self.place_resting_in(&symbol(3)).await;
@@ -75,7 +77,9 @@ impl Harness {
     }
 }
 
-/// A kill switch meets 2,000 resting orders and 20 in flight, two of which lose their answer or request. The leader dies in each stage, and one order is filled in between. Every order of the cluster must end, and be counted once.
+/// A kill switch meets 2,000 resting orders and 20 in flight, two of which lose their answer or request. The
+/// leader dies in each stage, and one order is filled in between. Every order of the cluster must end, and be
+/// counted once.
 #[tokio::test(start_paused = true)]
 async fn kill_switch_empties_book_across_failovers() {
     let settings = json!({"orders_per_10_seconds": 100_000, "round_trip_ms": 20});
@@ -113,7 +117,8 @@ async fn kill_switch_empties_book_across_failovers() {
     assert_eq!(canceled + filled + never_placed, (RESTING + IN_FLIGHT) as u64);
 }
 
-/// The exchange answers with a timeout, and places the order 8 s later. The first cancel finds nothing, so the mass cancel must not end before it has canceled that order.
+/// The exchange answers with a timeout, and places the order 8 s later. The first cancel finds nothing, so
+/// the mass cancel must not end before it has canceled that order.
 #[tokio::test(start_paused = true)]
 async fn kill_switch_cancels_late_order() {
     let mut harness = Harness::open().await;
@@ -150,7 +155,8 @@ async fn failing_symbol_delays_no_other() {
     }
 }
 
-/// The cancels for a lost lease begin after 1 s. Those that fail in one symbol must not delay the order in another.
+/// The cancels for a lost lease begin after 1 s. Those that fail in one symbol must not delay the order in
+/// another.
 #[tokio::test(start_paused = true)]
 async fn lease_loss_passes_failing_symbol() {
     let mut harness = Harness::with_symbols(5).await;
@@ -178,7 +184,8 @@ async fn lease_loss_cancels_after_its_delay() {
     assert!((5_000..6_000).contains(&waited.as_millis()), "{waited:?}");
 }
 
-/// The account has left the desk file with an open order. A kill switch must still cancel it, also under a leader that has never traded the account.
+/// The account has left the desk file with an open order. A kill switch must still cancel it, also under a
+/// leader that has never traded the account.
 #[tokio::test(start_paused = true)]
 async fn removed_account_is_still_canceled() {
     let mut harness = Harness::open().await;

@@ -1,6 +1,7 @@
 //! OCO lists: one request for both legs, unknown outcomes, cancels, and lists that were placed by hand.
 //!
-//! An OCO list has two *legs*, a stop and a limit order called the *target*. When one is filled or triggered, the exchange expires the other. The tests trade `symbol(3)`, whose price opens at 100.
+//! An OCO list has two *legs*, a stop and a limit order called the *target*. When one is filled or triggered,
+//! the exchange expires the other. The tests trade `symbol(3)`, whose price opens at 100.
 
 use std::time::Duration;
 
@@ -110,7 +111,8 @@ async fn filled_target_expires_the_stop() {
     }
 }
 
-/// One request places both legs. So after a lost answer, a lost request or a rejection both must get the same status.
+/// One request places both legs. So after a lost answer, a lost request or a rejection both must get the same
+/// status.
 #[tokio::test(start_paused = true)]
 async fn both_legs_share_the_outcome() {
     let mut harness = open().await;
@@ -139,7 +141,8 @@ async fn unsent_list_denies_both_legs() {
     harness.until_both(legs, Status::Denied).await;
 }
 
-/// The leader dies before the answer to a list, and the stop triggers and is filled while no node leads. Without any event, the next leader must find the outcome of both legs.
+/// The leader dies before the answer to a list, and the stop triggers and is filled while no node leads.
+/// Without any event, the next leader must find the outcome of both legs.
 #[tokio::test(start_paused = true)]
 async fn trigger_during_failover_is_found() {
     let mut harness = open().await;
@@ -156,7 +159,8 @@ async fn trigger_during_failover_is_found() {
     assert_eq!((harness.times_sent(stop).await, harness.position(&symbol(3)).await), (1, parse("-1")));
 }
 
-/// The answer to the cancel of one leg has both. So the log needs neither a second cancel nor a query, even without events.
+/// The answer to the cancel of one leg has both. So the log needs neither a second cancel nor a query, even
+/// without events.
 #[tokio::test(start_paused = true)]
 async fn one_request_cancels_both_legs() {
     let mut harness = open().await;
@@ -204,7 +208,8 @@ async fn mass_cancel_sends_one_request() {
     assert_eq!(harness.cancel_requests().await, 1);
 }
 
-/// A position of 1 has two lists that sell 1 each, and the bot loses its lease with `keep_stops`. The older list must keep both legs, and one request must cancel the other list.
+/// A position of 1 has two lists that sell 1 each, and the bot loses its lease with `keep_stops`. The older
+/// list must keep both legs, and one request must cancel the other list.
 #[tokio::test(start_paused = true)]
 async fn lost_lease_keeps_protective_list_whole() {
     let mut harness = open().await;
@@ -230,7 +235,8 @@ async fn lost_lease_keeps_protective_list_whole() {
     assert_eq!(harness.cancel_requests().await, 1);
 }
 
-/// The events of both legs are lost, and only the one that closes the list arrives. It must make the leader query the legs at once.
+/// The events of both legs are lost, and only the one that closes the list arrives. It must make the leader
+/// query the legs at once.
 #[tokio::test(start_paused = true)]
 async fn list_event_reveals_lost_order_events() {
     let mut harness = open().await;

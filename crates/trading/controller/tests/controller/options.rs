@@ -122,7 +122,8 @@ async fn order_by_amount_spends_the_amount() {
     assert_eq!(harness.position("BTCUSDT").await, parse("0.02"));
 }
 
-/// The exchange rounds each amount up, and the answers lack the rounded amounts. The balances differ slightly until the leader has read the trades, which must never become a finding.
+/// The exchange rounds each amount up, and the answers lack the rounded amounts. The balances differ slightly
+/// until the leader has read the trades, which must never become a finding.
 #[tokio::test(start_paused = true)]
 async fn rounded_amounts_leave_no_finding() {
     let mut harness = Harness::with_all_orders(json!({"quote_rounding": "up"})).await;

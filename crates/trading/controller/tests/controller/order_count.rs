@@ -1,6 +1,7 @@
 //! The count of an account's unfilled orders: the pause at its limit, and the probe after a fill.
 //!
-//! The exchange limits the orders of an account per 10 s and per day, and answers 429 beyond that. A fill lowers the count.
+//! The exchange limits the orders of an account per 10 s and per day, and answers 429 beyond that. A fill
+//! lowers the count.
 
 use std::time::Duration;
 
@@ -17,7 +18,8 @@ async fn refusals(harness: &Harness) -> usize {
     ledger["requests"].as_array().expect("a list").iter().filter(|request| request["status"] == 429).count()
 }
 
-/// Sets the account's count of the day at the exchange, has one order refused for it, and waits until the account pauses.
+/// Sets the account's count of the day at the exchange, has one order refused for it, and waits until the
+/// account pauses.
 async fn reach_daily_limit(harness: &mut Harness, count: u32) {
     harness.call_simulator("POST", "/order-count", json!({"per_day": count})).await;
     let refused = harness.buy().await;
@@ -25,7 +27,8 @@ async fn reach_daily_limit(harness: &mut Harness, count: u32) {
     within(1, "the account closes", async || !harness.is_all_open().await).await;
 }
 
-/// The exchange allows two orders in 10 s. After one refusal the leader queries that limit once, and from then on must pause before it is exceeded.
+/// The exchange allows two orders in 10 s. After one refusal the leader queries that limit once, and from
+/// then on must pause before it is exceeded.
 #[tokio::test(start_paused = true)]
 async fn account_pauses_at_its_queried_limit() {
     let mut harness = Harness::with_slow_heartbeat(json!({"orders_per_10_seconds": 2}), 1).await;
@@ -49,7 +52,8 @@ async fn fill_ends_the_daily_pause() {
     harness.place_resting().await;
 }
 
-/// The count is so far above the limit that a fill does not make room. Of three orders that follow the fill, only one may reach the exchange: its refusal is the second, after the one that began the pause.
+/// The count is so far above the limit that a fill does not make room. Of three orders that follow the fill,
+/// only one may reach the exchange: its refusal is the second, after the one that began the pause.
 #[tokio::test(start_paused = true)]
 async fn only_one_order_probes_after_fill() {
     let mut harness = Harness::open_at(json!({"orders_per_day": 100, "round_trip_ms": 400})).await;

@@ -64,7 +64,8 @@ async fn cancels_pass_and_reset_ends_pause() {
     }
 }
 
-/// Twenty cancels are queued in a pause, and the exchange refuses cancels too. Only one at a time may try, with a growing pause, or the address would be banned.
+/// Twenty cancels are queued in a pause, and the exchange refuses cancels too. Only one at a time may try,
+/// with a growing pause, or the address would be banned.
 #[tokio::test(start_paused = true)]
 async fn refused_cancel_makes_all_back_off() {
     for signal in PAUSES {
@@ -90,7 +91,8 @@ async fn refused_cancel_makes_all_back_off() {
     }
 }
 
-/// All nodes restart during a pause, so none has measured the exchange's clock, and none may probe. A cancel must pass all the same.
+/// All nodes restart during a pause, so none has measured the exchange's clock, and none may probe. A cancel
+/// must pass all the same.
 #[tokio::test(start_paused = true)]
 async fn leader_without_clock_cancels_in_pause() {
     let mut harness = Harness::open().await;
@@ -107,7 +109,8 @@ async fn leader_without_clock_cancels_in_pause() {
     harness.until_status(resting, &[Status::Canceled]).await;
 }
 
-/// Only a follower's probe gets the answer 418 or 429. The pause holds for the whole cluster, so it must reach the log.
+/// Only a follower's probe gets the answer 418 or 429. The pause holds for the whole cluster, so it must
+/// reach the log.
 #[tokio::test(start_paused = true)]
 async fn pause_met_by_follower_is_logged() {
     for (status, phase) in [(418, Phase::Banned), (429, Phase::Throttled)] {
@@ -117,7 +120,8 @@ async fn pause_met_by_follower_is_logged() {
     }
 }
 
-/// The exchange refuses a whole replacement for the account's order count. The old order must still be canceled, and the circuit breaker must not change.
+/// The exchange refuses a whole replacement for the account's order count. The old order must still be
+/// canceled, and the circuit breaker must not change.
 #[tokio::test(start_paused = true)]
 async fn order_count_holds_back_no_cancel() {
     let mut harness = Harness::open().await;
@@ -129,7 +133,8 @@ async fn order_count_holds_back_no_cancel() {
     assert_eq!(harness.breaker_phase().await, None);
 }
 
-/// These feature levels cannot log the pause of 3 s. The leader must still withhold an order after 2 s, and send one after 4 s.
+/// These feature levels cannot log the pause of 3 s. The leader must still withhold an order after 2 s, and
+/// send one after 4 s.
 #[tokio::test(start_paused = true)]
 async fn leader_obeys_pauses_at_older_levels() {
     for (level, signal) in [(3, "too_many_requests"), (4, "too_many_orders")] {

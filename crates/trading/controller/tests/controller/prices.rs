@@ -1,6 +1,7 @@
 //! The market price that limits on orders use.
 //!
-//! The leader records prices in the log only while a limit or a position needs them. BTCUSDT opens at 60,000. A *collar* refuses a limit price that is too far from the market price.
+//! The leader records prices in the log only while a limit or a position needs them. BTCUSDT opens at 60,000.
+//! A *collar* refuses a limit price that is too far from the market price.
 
 use std::time::Duration;
 
@@ -141,7 +142,8 @@ async fn no_price_is_recorded_without_limits() {
     assert_eq!(recorded(&harness).await, None);
 }
 
-/// Requests for prices fail while the market moves. Trading must go on with the old price, whose age a refusal shows, and the circuit breaker must stay closed.
+/// Requests for prices fail while the market moves. Trading must go on with the old price, whose age a
+/// refusal shows, and the circuit breaker must stay closed.
 #[tokio::test(start_paused = true)]
 async fn last_price_counts_during_outage() {
     let mut harness = Harness::open().await;
@@ -195,7 +197,8 @@ async fn hold(harness: &Harness, symbol: &str, quantity: &str) {
         .await;
 }
 
-/// The position in BTC loses 60 USDT while the one in ETH gains 60. Both prices must be recorded together, or the account would count a loss of the day that it never had.
+/// The position in BTC loses 60 USDT while the one in ETH gains 60. Both prices must be recorded together, or
+/// the account would count a loss of the day that it never had.
 #[tokio::test(start_paused = true)]
 async fn hedge_has_no_loss_between_symbols() {
     // In the second case ETH moves by less than its tolerance.
@@ -221,7 +224,8 @@ async fn hedge_has_no_loss_between_symbols() {
     }
 }
 
-/// Requests for prices fail or hang. `tenure status` must warn of that after 10 s, but only if a limit depends on them.
+/// Requests for prices fail or hang. `tenure status` must warn of that after 10 s, but only if a limit
+/// depends on them.
 #[tokio::test(start_paused = true)]
 async fn limit_without_prices_is_a_problem() {
     let fails = json!({"answer": {"status": 503, "executed": false}});

@@ -1,6 +1,8 @@
 //! Nodes cannot reach the exchange: all of them, a follower, or the leader.
 //!
-//! Each node *probes* the exchange every 5 s. A `Line` is the network between one node and the exchange. The nodes are 1, 2 and 3: so `1 + leader % 3` is a follower, and `6 - a - b` is the node that is neither `a` nor `b`.
+//! Each node *probes* the exchange every 5 s. A `Line` is the network between one node and the exchange. The
+//! nodes are 1, 2 and 3: so `1 + leader % 3` is a follower, and `6 - a - b` is the node that is neither `a`
+//! nor `b`.
 
 use std::time::Duration;
 
@@ -38,7 +40,8 @@ async fn successor(harness: &Harness, leader: u64) -> u64 {
     panic!("node {leader} does not hand over");
 }
 
-/// An outage of less than a second hits a new leader while it reads nine symbols, so many queries fail at once. That must not leave the circuit breaker open.
+/// An outage of less than a second hits a new leader while it reads nine symbols, so many queries fail at
+/// once. That must not leave the circuit breaker open.
 #[tokio::test(start_paused = true)]
 async fn short_outage_causes_no_pause() {
     for outage_ms in [300, 500, 700, 900] {
@@ -64,7 +67,8 @@ async fn short_outage_causes_no_pause() {
     }
 }
 
-/// No node reaches the exchange, so a hand-over would gain nothing. The breaker must open, and close soon after the outage, all in one term.
+/// No node reaches the exchange, so a hand-over would gain nothing. The breaker must open, and close soon
+/// after the outage, all in one term.
 #[tokio::test(start_paused = true)]
 async fn outage_opens_breaker_without_hand_over() {
     for (line, cause) in &OUTAGES[..3] {
@@ -151,7 +155,8 @@ async fn drain_chooses_the_node_that_trades() {
     }
 }
 
-/// The exchange is equally slow for all nodes. From `ROUND_TRIP_MAX` on the leader must report that, and stay the leader.
+/// The exchange is equally slow for all nodes. From `ROUND_TRIP_MAX` on the leader must report that, and stay
+/// the leader.
 #[tokio::test(start_paused = true)]
 async fn slow_exchange_names_the_leader() {
     let harness = Harness::open().await;

@@ -1,6 +1,7 @@
 //! Replacement of an order by another: whatever fails, there are never both.
 //!
-//! An ordinary replacement cancels the old order whatever becomes of the new one. A *conditional* one is valid only while the old order has no fills, and its cancel is never sent alone.
+//! An ordinary replacement cancels the old order whatever becomes of the new one. A *conditional* one is
+//! valid only while the old order has no fills, and its cancel is never sent alone.
 
 use std::time::Duration;
 
@@ -23,7 +24,8 @@ async fn order_is_replaced_at_exchange() {
     assert_eq!(harness.times_sent_and_status(old).await, (1, Some("CANCELED".into())));
 }
 
-/// The old order is filled, and the log does not know it yet. Its cancel fails, so the new order must not be placed.
+/// The old order is filled, and the log does not know it yet. Its cancel fails, so the new order must not be
+/// placed.
 #[tokio::test(start_paused = true)]
 async fn filled_order_is_not_replaced() {
     let mut harness = Harness::open().await;
@@ -37,7 +39,8 @@ async fn filled_order_is_not_replaced() {
     assert_eq!(harness.status_at_exchange(new).await, None, "two fills where one was meant");
 }
 
-/// The request or its answer is lost, and the leader dies. The next one must get the old order canceled in both cases, and find out whether the new one exists.
+/// The request or its answer is lost, and the leader dies. The next one must get the old order canceled in
+/// both cases, and find out whether the new one exists.
 #[tokio::test(start_paused = true)]
 async fn lost_replacement_answer_is_resolved() {
     for act in [json!("drop_request"), json!("drop_response")] {
@@ -70,7 +73,8 @@ async fn rejected_replacement_still_cancels_old_order() {
     assert_eq!(harness.status_at_exchange(new).await, None);
 }
 
-/// Returns a harness with a resting order of the size of `position_max`, so that only a conditional replacement passes.
+/// Returns a harness with a resting order of the size of `position_max`, so that only a conditional
+/// replacement passes.
 async fn harness_at_position_limit() -> (Harness, OrderId) {
     let mut harness = Harness::open().await;
     harness.configure(|draft| draft.strategies[0].limits.position_max = Some(parse("0.01"))).await;
@@ -86,7 +90,8 @@ async fn order_at_position_limit_is_replaced() {
     assert_eq!(harness.times_sent_and_status(old).await, (1, Some("CANCELED".into())));
 }
 
-/// The old order has a partial fill that the log lacks. The exchange must place nothing, and the old order must stay.
+/// The old order has a partial fill that the log lacks. The exchange must place nothing, and the old order
+/// must stay.
 #[tokio::test(start_paused = true)]
 async fn conditional_replacement_stops_at_unseen_fill() {
     let (mut harness, old) = harness_at_position_limit().await;
@@ -109,7 +114,8 @@ async fn conditional_replacement_stops_at_unseen_fill() {
     );
 }
 
-/// The request is lost, and the leader dies. The new order was never placed, so the next leader must not cancel the old one.
+/// The request is lost, and the leader dies. The new order was never placed, so the next leader must not
+/// cancel the old one.
 #[tokio::test(start_paused = true)]
 async fn lost_conditional_replacement_keeps_old_order() {
     let (mut harness, old) = harness_at_position_limit().await;

@@ -15,7 +15,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::harness::{Harness, authorized_order};
 
-/// A client sends one request id three times, to the leader and to a follower. Only the first may place an order.
+/// A client sends one request id three times, to the leader and to a follower. Only the first may place an
+/// order.
 #[tokio::test(start_paused = true)]
 async fn repeated_request_sends_one_order() {
     let mut harness = Harness::open().await;
@@ -60,7 +61,8 @@ async fn refused_cancel_shows_the_fill() {
     assert_eq!(harness.times_sent(order).await, 1, "no second order");
 }
 
-/// The exchange's clock jumps by more than the window of an order. The first order may be rejected for its timestamp, but the leader must then measure the clock again.
+/// The exchange's clock jumps by more than the window of an order. The first order may be rejected for its
+/// timestamp, but the leader must then measure the clock again.
 #[tokio::test(start_paused = true)]
 async fn clock_jump_loses_at_most_one() {
     let mut harness = Harness::open().await;
@@ -101,7 +103,8 @@ async fn manual_order_can_be_canceled() {
     harness.until_status(order, &[Status::Canceled]).await;
 }
 
-/// Timers stand still while a machine is suspended. The nodes must notice that their reading of the exchange's clock is old, and probe within a second.
+/// Timers stand still while a machine is suspended. The nodes must notice that their reading of the
+/// exchange's clock is old, and probe within a second.
 #[tokio::test(start_paused = true)]
 async fn clock_is_measured_after_a_suspension() {
     let harness = Harness::open().await;
@@ -116,7 +119,8 @@ async fn clock_is_measured_after_a_suspension() {
     }
 }
 
-/// Another program has used most of the address's rate limit, and four orders need queries. The leader must hold those back rather than be throttled, and still resolve the orders.
+/// Another program has used most of the address's rate limit, and four orders need queries. The leader must
+/// hold those back rather than be throttled, and still resolve the orders.
 #[tokio::test(start_paused = true)]
 async fn queries_respect_address_rate_limit() {
     let mut harness = Harness::open().await;

@@ -1,6 +1,7 @@
 //! A standby is ready for a take-over, also if its connections have died.
 //!
-//! Time is paused, so a duration here counts sequential round trips and fixed pauses, and nothing of the machine.
+//! Time is paused, so a duration here counts sequential round trips and fixed pauses, and nothing of the
+//! machine.
 
 use std::time::Duration;
 
@@ -13,8 +14,8 @@ use crate::harness::Harness;
 
 const ROUND_TRIP: Duration = Duration::from_millis(80);
 
-/// Returns a harness at a distant exchange, where TCP and TLS cost a round trip each. Each node has probed it on the connections
-/// for orders, cancels and queries.
+/// Returns a harness at a distant exchange, where TCP and TLS cost a round trip each. Each node has probed it
+/// on the connections for orders, cancels and queries.
 async fn harness_with_distant_exchange() -> Harness {
     let mut harness = Harness::with_slow_heartbeat(json!({"round_trip_ms": ROUND_TRIP.as_millis()}), 1).await;
     *harness.lines.handshake.lock() = 2 * ROUND_TRIP;
@@ -31,7 +32,8 @@ struct TakeOver {
     new_connections: usize,
 }
 
-/// Waits for the next leader, and places an order as soon as the account opens. Fails unless it is sent once and rests.
+/// Waits for the next leader, and places an order as soon as the account opens. Fails unless it is sent once
+/// and rests.
 async fn take_over(harness: &mut Harness) -> TakeOver {
     while harness.cluster.nodes.keys().all(|node| harness.cluster.replica(*node).stamp().is_none()) {
         sleep(Duration::from_millis(1)).await;
@@ -74,7 +76,8 @@ async fn take_over_needs_four_round_trips() {
     assert_eq!(harness.queries("openOrders").await, comparisons + 1, "the subscription came first");
 }
 
-/// The followers' connections are closed just before the failover. The new leader must replace them before its first order.
+/// The followers' connections are closed just before the failover. The new leader must replace them before
+/// its first order.
 #[tokio::test(start_paused = true)]
 async fn closed_connections_lose_no_order() {
     let mut harness = harness_with_distant_exchange().await;
@@ -92,7 +95,8 @@ fn streams(harness: &Harness) -> Vec<bool> {
     running.flat_map(|controller| controller.event_streams()).map(|(_, is_up)| is_up).collect()
 }
 
-/// The followers' connections drop all packets, as after a NAT has lost its table. The first order must not be sent into one of them.
+/// The followers' connections drop all packets, as after a NAT has lost its table. The first order must not
+/// be sent into one of them.
 #[tokio::test(start_paused = true)]
 async fn silently_dropped_connections_lose_no_order() {
     let mut harness = harness_with_distant_exchange().await;

@@ -1,6 +1,8 @@
-//! The failed cancel of a stop is repeated only while its bot could place the next one, or the operator's command is in force.
+//! The failed cancel of a stop is repeated only while its bot could place the next one, or the operator's
+//! command is in force.
 //!
-//! A bot cancels its stop in order to place the next one. If a kill switch would refuse that next one by the time the cancel is repeated, the position would be left without a stop.
+//! A bot cancels its stop in order to place the next one. If a kill switch would refuse that next one by the
+//! time the cancel is repeated, the position would be left without a stop.
 
 use std::time::Duration;
 
@@ -45,7 +47,8 @@ async fn refusing_cancels() -> (Harness, OrderId) {
     (harness, stop)
 }
 
-/// Returns a protected position and its stop after the bot has tried to cancel it. The exchange still refuses cancels.
+/// Returns a protected position and its stop after the bot has tried to cancel it. The exchange still refuses
+/// cancels.
 async fn with_failing_cancel() -> (Harness, OrderId) {
     let (harness, stop) = refusing_cancels().await;
     harness.cancel(stop).await;
@@ -96,7 +99,8 @@ async fn cancel_waits_for_release_of_switch() {
     }
 }
 
-/// The bot releases its lease after its cancel has failed. Nothing would place the next stop, so the cancel must not be repeated.
+/// The bot releases its lease after its cancel has failed. Nothing would place the next stop, so the cancel
+/// must not be repeated.
 #[tokio::test(start_paused = true)]
 async fn stop_outlives_its_bot() {
     let (harness, stop) = with_failing_cancel().await;
@@ -124,7 +128,9 @@ async fn released_mass_cancel_leaves_the_stop() {
     assert_eq!(harness.status(stop).await, Status::Open);
 }
 
-/// The leader must repeat the cancel as the cluster's, and not as an operator's, which would leave an audit record. `apply` refuses no cancel of an operator, so one that raced with the release of the switch would take the stop.
+/// The leader must repeat the cancel as the cluster's, and not as an operator's, which would leave an audit
+/// record. `apply` refuses no cancel of an operator, so one that raced with the release of the switch would
+/// take the stop.
 #[tokio::test(start_paused = true)]
 async fn mass_cancel_repeats_under_its_switch() {
     let (harness, stop) = refusing_cancels().await;

@@ -1,6 +1,7 @@
 //! The records of an account's stops agree with what its orders meet.
 //!
-//! A *stop* here is a time in which an account or a symbol could not trade, and no stop order. The log records each with its cause, start and end.
+//! A *stop* here is a time in which an account or a symbol could not trade, and no stop order. The log
+//! records each with its cause, start and end.
 
 use std::time::Duration;
 
@@ -35,7 +36,8 @@ pub(crate) async fn ended_stops(harness: &Harness) -> Vec<(StopCause, Option<Str
     stops.collect()
 }
 
-/// The exchange drops all packets. The breaker opens only seconds later, but the recorded stop must begin with the order that got no answer.
+/// The exchange drops all packets. The breaker opens only seconds later, but the recorded stop must begin
+/// with the order that got no answer.
 #[tokio::test(start_paused = true)]
 async fn silence_counts_from_first_unanswered_order() {
     let mut harness = Harness::open().await;
@@ -82,7 +84,8 @@ async fn only_symbols_in_use_have_stops() {
 
 #[tokio::test(start_paused = true)]
 async fn refused_order_reveals_a_halt() {
-    // The rules are first read after 2 s. A refusal right after that read must wait for the next one, and must not be forgotten.
+    // The rules are first read after 2 s. A refusal right after that read must wait for the next one, and
+    // must not be forgotten.
     for (refused_after_s, closed_within_s) in [(3, 7), (8, 3)] {
         let mut harness = Harness::with_symbols(5).await;
         sleep(Duration::from_secs(refused_after_s)).await;
@@ -96,7 +99,8 @@ async fn refused_order_reveals_a_halt() {
     }
 }
 
-/// The exchange rejects one order after the other for its timestamp. The account must pause with that cause, and then trade again.
+/// The exchange rejects one order after the other for its timestamp. The account must pause with that cause,
+/// and then trade again.
 #[tokio::test(start_paused = true)]
 async fn late_orders_pause_the_account() {
     let mut harness = Harness::open().await;
@@ -135,7 +139,8 @@ async fn earlier_rejection_does_not_start_outage() {
     assert!(stops.iter().all(|(.., duration)| *duration <= began.elapsed()), "{stops:?}");
 }
 
-/// After a planned hand-over the new leader's first query hangs for 4 s. Only the beginning of that time may count as planned.
+/// After a planned hand-over the new leader's first query hangs for 4 s. Only the beginning of that time may
+/// count as planned.
 #[tokio::test(start_paused = true)]
 async fn long_hand_over_becomes_unplanned() {
     let harness = harness_with_records().await;

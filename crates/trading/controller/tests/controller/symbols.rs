@@ -1,6 +1,8 @@
-//! Additions to the test harness for many symbols: orders in any of them, blocks, and the requests that the exchange has counted.
+//! Additions to the test harness for many symbols: orders in any of them, blocks, and the requests that the
+//! exchange has counted.
 //!
-//! A *block* refuses the new orders of a symbol or of the whole account. A generated symbol opens at a price of 100.
+//! A *block* refuses the new orders of a symbol or of the whole account. A generated symbol opens at a price
+//! of 100.
 
 use std::time::Duration;
 
@@ -74,7 +76,8 @@ impl Harness {
         self.trade_by_hand(symbol, false).await;
     }
 
-    /// Buys 1 at the exchange, without the cluster. With `is_routed` the exchange's smart order routing makes the fill.
+    /// Buys 1 at the exchange, without the cluster. With `is_routed` the exchange's smart order routing makes
+    /// the fill.
     pub(crate) async fn trade_by_hand(&self, symbol: &str, is_routed: bool) {
         let order = json!({"symbol": symbol, "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "1", "price": "98"});
         let placed = self.call_simulator("POST", "/orders", order).await;

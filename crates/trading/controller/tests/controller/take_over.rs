@@ -1,6 +1,9 @@
 //! A take-over costs what has changed, and misses nothing that has.
 //!
-//! The *take-over* is a new leader's first reconciliation. It compares open orders and balances with the log, and reads the trades (`myTrades`) only of the symbols that differ. The *read lag* is the time by which queries can lag, and the *sweep* reads idle symbols in turn. `symbol(n)` is a generated symbol of the exchange.
+//! The *take-over* is a new leader's first reconciliation. It compares open orders and balances with the log,
+//! and reads the trades (`myTrades`) only of the symbols that differ. The *read lag* is the time by which
+//! queries can lag, and the *sweep* reads idle symbols in turn. `symbol(n)` is a generated symbol of the
+//! exchange.
 
 use std::time::Duration;
 
@@ -15,7 +18,8 @@ use tokio::time::sleep;
 use crate::harness::{Harness, authorized_order, parse, refusal_reasons};
 use crate::symbols::{symbol, within};
 
-/// The desk has the greatest number of symbols, and nothing changes during the failover. All must open without one read of trades.
+/// The desk has the greatest number of symbols, and nothing changes during the failover. All must open
+/// without one read of trades.
 #[tokio::test(start_paused = true)]
 async fn unchanged_symbols_open_without_queries() {
     let mut harness = Harness::with_symbols(domain::limits::INSTRUMENTS_MAX).await;
@@ -30,7 +34,8 @@ async fn unchanged_symbols_open_without_queries() {
     harness.place_resting_in(&symbol(2048)).await;
 }
 
-/// Without events, 20 orders end in one symbol and 1,010 trades happen in another. The new leader must learn all that from a few lists, and query no single order.
+/// Without events, 20 orders end in one symbol and 1,010 trades happen in another. The new leader must learn
+/// all that from a few lists, and query no single order.
 #[tokio::test(start_paused = true)]
 async fn changed_symbols_are_read_by_pages() {
     let mut harness = Harness::with_symbols(50).await;
@@ -57,7 +62,8 @@ async fn changed_symbols_are_read_by_pages() {
     assert_eq!((harness.queries("order").await, harness.queries("allOrders").await), (0, 3));
 }
 
-/// A fill comes just before the failover, and queries show it only 8 s later. The first comparison misses it, so the one after the read lag must find it.
+/// A fill comes just before the failover, and queries show it only 8 s later. The first comparison misses it,
+/// so the one after the read lag must find it.
 #[tokio::test(start_paused = true)]
 async fn lagging_trade_is_read_after_lag() {
     let mut harness = Harness::with_symbols(50).await;
@@ -72,7 +78,8 @@ async fn lagging_trade_is_read_after_lag() {
     within(15, "the fill is found", async || harness.position(&symbol(3)).await == parse("1")).await;
 }
 
-/// A trade by hand without an event changes a balance, which must lead the regular comparison to its symbol. Once it is booked, the next take-over has nothing to read.
+/// A trade by hand without an event changes a balance, which must lead the regular comparison to its symbol.
+/// Once it is booked, the next take-over has nothing to read.
 #[tokio::test(start_paused = true)]
 async fn changed_balance_has_its_symbol_read() {
     let mut harness = Harness::with_symbols(100).await;
@@ -87,7 +94,8 @@ async fn changed_balance_has_its_symbol_read() {
     assert_eq!(harness.queries("myTrades").await, before);
 }
 
-/// The exchange lists no balance of the symbol's base asset, so no comparison can show a trade in it. The take-over must read the symbol before it opens.
+/// The exchange lists no balance of the symbol's base asset, so no comparison can show a trade in it. The
+/// take-over must read the symbol before it opens.
 #[tokio::test(start_paused = true)]
 async fn symbol_without_balance_is_read_first() {
     let mut harness = Harness::with_symbols(5).await;
@@ -111,7 +119,8 @@ async fn symbol_without_balance_is_read_first() {
     within(60, "the sweep", async || harness.position(&misnamed).await == parse("3")).await;
 }
 
-/// The desk gives the symbol another existing asset as its base. That balance is unchanged and proves nothing, so the take-over must read the symbol.
+/// The desk gives the symbol another existing asset as its base. That balance is unchanged and proves
+/// nothing, so the take-over must read the symbol.
 #[tokio::test(start_paused = true)]
 async fn mistyped_base_hides_no_trade() {
     let mut harness = Harness::with_symbols(5).await;
@@ -130,7 +139,8 @@ async fn mistyped_base_hides_no_trade() {
     assert_eq!(harness.position(&misnamed).await, parse("1"));
 }
 
-/// Comparisons, probes and the sweep together must use less than a sixth of the 6,000 that the exchange allows in a minute.
+/// Comparisons, probes and the sweep together must use less than a sixth of the 6,000 that the exchange
+/// allows in a minute.
 #[tokio::test(start_paused = true)]
 async fn idle_desk_uses_little_weight() {
     let harness = Harness::with_symbols(100).await;
@@ -143,7 +153,8 @@ async fn idle_desk_uses_little_weight() {
     assert!((500..1_000).contains(&used), "{used}");
 }
 
-/// Another program has used most of the address's rate limit. The take-over must use the remainder, and not wait for the next minute.
+/// Another program has used most of the address's rate limit. The take-over must use the remainder, and not
+/// wait for the next minute.
 #[tokio::test(start_paused = true)]
 async fn take_over_uses_last_request_weight() {
     let mut harness = Harness::with_symbols(5).await;
@@ -159,7 +170,8 @@ async fn take_over_uses_last_request_weight() {
     assert_eq!(harness.fills(order).await, 1);
 }
 
-/// A buy of 2 has an unknown outcome under a `position_max` of 3. The symbol opens at once, but with room for only 1 until the order is proven absent.
+/// A buy of 2 has an unknown outcome under a `position_max` of 3. The symbol opens at once, but with room for
+/// only 1 until the order is proven absent.
 #[tokio::test(start_paused = true)]
 async fn unknown_order_counts_at_its_worst() {
     let mut harness = Harness::with_symbols(5).await;
@@ -178,7 +190,8 @@ async fn unknown_order_counts_at_its_worst() {
     authorized_order(&harness.submit(&symbol(3), Side::Buy, "2").await);
 }
 
-/// An order arrives every 20 ms, at each node in turn, and the leader hands over in the middle. Each must be authorised, and be open without a wait for its resolution.
+/// An order arrives every 20 ms, at each node in turn, and the leader hands over in the middle. Each must be
+/// authorised, and be open without a wait for its resolution.
 #[tokio::test(start_paused = true)]
 async fn hand_over_refuses_no_order() {
     let mut harness = Harness::open_at(json!({"round_trip_ms": 80})).await;
@@ -209,7 +222,8 @@ async fn hand_over_refuses_no_order() {
     }
 }
 
-/// A position of 1 has a sale of 0.5 with an unknown outcome. After a failover its symbol must take only exits, which is at most 0.5 more, and the other symbols everything.
+/// A position of 1 has a sale of 0.5 with an unknown outcome. After a failover its symbol must take only
+/// exits, which is at most 0.5 more, and the other symbols everything.
 #[tokio::test(start_paused = true)]
 async fn close_on_unknown_closes_one_symbol() {
     let mut harness = Harness::with_symbols(5).await;
@@ -235,7 +249,8 @@ async fn close_on_unknown_closes_one_symbol() {
     assert_eq!(harness.status(lost).await, Status::NeverPlaced);
 }
 
-/// Feature level 4 cannot block single symbols. So the account must stay closed until its unknown order is resolved.
+/// Feature level 4 cannot block single symbols. So the account must stay closed until its unknown order is
+/// resolved.
 #[tokio::test(start_paused = true)]
 async fn below_level_5_account_opens_whole() {
     let mut harness = Harness::open_at_level(4).await;

@@ -1,6 +1,8 @@
 //! Deposits, withdrawals and dust whose events were missed, and a wallet that refuses or fails.
 //!
-//! A *finding* is a logged difference between a balance at the exchange and the one that the log expects. Before it logs one, the leader reads the *wallet's histories*, and books the entries that explain the difference as transfers.
+//! A *finding* is a logged difference between a balance at the exchange and the one that the log expects.
+//! Before it logs one, the leader reads the *wallet's histories*, and books the entries that explain the
+//! difference as transfers.
 
 use std::time::Duration;
 
@@ -51,7 +53,8 @@ fn deposit(amount: &str) -> Value {
     json!({"kind": "deposit", "asset": "USDT", "amount": amount})
 }
 
-/// One deposit has its event. An equal one, a withdrawal with its fee and a conversion of dust have none. All must be booked once: 100 + 100 − 30 − 1 = 169 USDT.
+/// One deposit has its event. An equal one, a withdrawal with its fee and a conversion of dust have none. All
+/// must be booked once: 100 + 100 − 30 − 1 = 169 USDT.
 #[tokio::test(start_paused = true)]
 async fn missed_transfers_explain_themselves() {
     let mut harness = open().await;
@@ -73,7 +76,8 @@ async fn missed_transfers_explain_themselves() {
     }
 }
 
-/// A reward is in none of the histories that the leader reads. The earlier deposit of the same amount must not explain it too.
+/// A reward is in none of the histories that the leader reads. The earlier deposit of the same amount must
+/// not explain it too.
 #[tokio::test(start_paused = true)]
 async fn booked_deposit_hides_no_equal_difference() {
     let harness = open().await;
@@ -97,7 +101,8 @@ async fn short_failure_of_wallet_delays_finding() {
     harness.until_transferred("USDT", "100").await;
 }
 
-/// The wallet never answers, so the difference becomes a finding. Its errors must not reach the circuit breaker.
+/// The wallet never answers, so the difference becomes a finding. Its errors must not reach the circuit
+/// breaker.
 #[tokio::test(start_paused = true)]
 async fn refusing_wallet_stops_no_trading() {
     for status in [404, 429] {

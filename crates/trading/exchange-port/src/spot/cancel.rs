@@ -1,6 +1,7 @@
 //! Cancels and replacements of orders and lists.
 //!
-//! At Binance a cancel has a client order id of its own, the *cancel id*. The port notes it at the order, for the event of the cancel.
+//! At Binance a cancel has a client order id of its own, the *cancel id*. The port notes it at the order, for
+//! the event of the cancel.
 
 use std::sync::Arc;
 
@@ -52,7 +53,8 @@ pub(super) async fn cancel_list(
     }
 }
 
-/// Cancels the strategy's orders in a symbol, also those that the exchange has not shown yet. Fails if one of them may still be open.
+/// Cancels the strategy's orders in a symbol, also those that the exchange has not shown yet. Fails if one of
+/// them may still be open.
 pub(super) async fn cancel_all(
     port: &Arc<Port>,
     params: &Params,
@@ -72,7 +74,8 @@ pub(super) async fn cancel_all(
     Ok(canceled.iter().map(|group| json::canceled(group, &cancel_id)).collect())
 }
 
-/// Cancels an order and places another. The answer has both results, unless the cluster refuses the request as a whole.
+/// Cancels an order and places another. The answer has both results, unless the cluster refuses the request
+/// as a whole.
 pub(super) async fn replace(port: &Arc<Port>, params: &Params, deadline: Deadline) -> Result<Reply, Refusal> {
     check_replace_mode(params)?;
     let mut placement = terms::placement(params, deadline)?;
@@ -117,7 +120,8 @@ pub(super) async fn replace(port: &Arc<Port>, params: &Params, deadline: Deadlin
         port.view.events.publish(|| event);
     }
 
-    // In the mode `STOP_ON_FAILURE`, a new order that is not placed after a failed cancel counts as not attempted.
+    // In the mode `STOP_ON_FAILURE`, a new order that is not placed after a failed cancel counts as not
+    // attempted.
     let is_attempted = canceled.is_ok() || placed.is_ok();
     replacement_answer(canceled, is_attempted.then_some(placed))
 }
@@ -147,7 +151,8 @@ fn cancel_id(params: &Params, name: &str) -> Result<String, Refusal> {
     Ok(params.client_order_id(name, &ID_FORMAT)?.map_or_else(random_order_id, str::to_owned))
 }
 
-/// Returns the answer to a replacement, with the results of both halves. `placed` is `None` if the new order was not attempted.
+/// Returns the answer to a replacement, with the results of both halves. `placed` is `None` if the new order
+/// was not attempted.
 fn replacement_answer(
     canceled: Result<Value, Refusal>,
     placed: Option<Result<Value, Refusal>>,
@@ -159,7 +164,8 @@ fn replacement_answer(
         "newOrderResponse": placed.as_ref().map(result_body),
     });
 
-    // A placed order is a success even if the cancel is not confirmed: a bot takes an error to mean that the new order is not placed.
+    // A placed order is a success even if the cancel is not confirmed: a bot takes an error to mean that the
+    // new order is not placed.
     if matches!(placed, Some(Ok(_))) {
         return Ok(data.into());
     }

@@ -1,7 +1,8 @@
 //! The events that lead from the versions of a group that the bot has seen to the newest ones.
 //!
-//! A watch of the cluster can merge changes, so they are taken apart here as Binance would send them: `NEW`, the trigger of a stop, each
-//! fill, then the final status. A list has an event before those of its legs, and one after both have closed.
+//! A watch of the cluster can merge changes, so they are taken apart here as Binance would send them: `NEW`,
+//! the trigger of a stop, each fill, then the final status. A list has an event before those of its legs, and
+//! one after both have closed.
 //!
 //! A *group* is a single order, or the stop leg and the target leg of an OCO list. A *version* is an order as
 //! of one change.
@@ -28,7 +29,8 @@ pub(super) fn events(group: &Group, shown: &[Option<Arc<Order>>], cancel_id: Opt
         events.push(report(order, &Execution::New, Executed::default()));
     }
 
-    // At Binance the target leg trades before the stop expires, and expires before the stop trades. A cancel begins with the stop.
+    // At Binance the target leg trades before the stop expires, and expires before the stop trades. A cancel
+    // begins with the stop.
     let mut changed = Vec::from_iter(versions());
     if group.first().stage != Stage::Canceled {
         changed.reverse();

@@ -1,6 +1,8 @@
-//! Orders, lists, trades and events in the JSON of Binance Spot. `orderId` is the cluster's id, and `clientOrderId` the bot's own.
+//! Orders, lists, trades and events in the JSON of Binance Spot. `orderId` is the cluster's id, and
+//! `clientOrderId` the bot's own.
 //!
-//! The log does not know when a stop order is triggered, so such an order counts as working from its first fill.
+//! The log does not know when a stop order is triggered, so such an order counts as working from its first
+//! fill.
 //!
 //! A *group* is a single order, or both legs of an OCO list.
 
@@ -192,7 +194,8 @@ pub(super) fn trade(order: &Order, fill: &Fill) -> Value {
     })
 }
 
-/// Returns an `executionReport`, the event of a change of an order. `executed` includes the fill of this execution.
+/// Returns an `executionReport`, the event of a change of an order. `executed` includes the fill of this
+/// execution.
 pub(super) fn report(order: &Order, execution: &Execution<'_>, executed: Executed) -> Value {
     let (kind, status, time_ms, fill, cancel_id) = match *execution {
         Execution::New => ("NEW", "NEW", order.created_ms, None, None),
@@ -203,7 +206,8 @@ pub(super) fn report(order: &Order, execution: &Execution<'_>, executed: Execute
     };
     let (side, order_type, time_in_force) = order.terms.words();
 
-    // The event of a cancel has the cancel's id in the place of the order's, and the order's as the original one.
+    // The event of a cancel has the cancel's id in the place of the order's, and the order's as the original
+    // one.
     let (client_id, original_client_id) = match cancel_id {
         Some(cancel_id) => (cancel_id, order.client_id()),
         None => (order.client_id(), ""),
@@ -216,7 +220,8 @@ pub(super) fn report(order: &Order, execution: &Execution<'_>, executed: Execute
 
     let of_fill = |field: fn(&Fill) -> Decimal| amount(fill.map(field).unwrap_or_default());
     let report = json!({
-        // The event's type and time, the times of the change and of the order's creation, and the execution id.
+        // The event's type and time, the times of the change and of the order's creation, and the execution
+        // id.
         "e": "executionReport", "E": now_ms(), "T": time_ms, "O": order.created_ms, "I": order.serial,
         // The order: its terms and ids, then its quantities and prices.
         "s": order.terms.symbol, "S": side, "o": order_type, "f": time_in_force, "V": order.terms.self_trade_word(),
@@ -226,7 +231,8 @@ pub(super) fn report(order: &Order, execution: &Execution<'_>, executed: Execute
         // The kind of the change, and the status and sums after it.
         "x": kind, "X": status, "r": "NONE", "w": is_on_book,
         "z": amount(executed.quantity), "Z": amount(executed.quote),
-        // The fill, if there is one: its amounts, its commission, its trade id, and whether the order was the maker.
+        // The fill, if there is one: its amounts, its commission, its trade id, and whether the order was the
+        // maker.
         "l": of_fill(|fill| fill.quantity), "L": of_fill(|fill| fill.price), "Y": of_fill(Fill::quote),
         "n": fill.map_or("0".into(), |fill| amount(fill.commission)), "N": fill.and_then(|fill| fill.commission_asset.as_ref()),
         "t": fill.map_or(NO_TRADE, |fill| fill.trade_id), "m": fill.is_some_and(|fill| fill.is_maker), "M": false,
@@ -244,7 +250,8 @@ pub(super) fn report(order: &Order, execution: &Execution<'_>, executed: Execute
     )
 }
 
-/// Returns the event of a replacement's new order that has failed. `None` unless the exchange's engine has refused it.
+/// Returns the event of a replacement's new order that has failed. `None` unless the exchange's engine has
+/// refused it.
 pub(super) fn rejection(order: &Order, refusal: &Refusal) -> Option<Value> {
     if order.stage != Stage::Rejected || refusal.code != PERMANENT {
         return None;
@@ -268,7 +275,8 @@ fn ids(order: &Order) -> Value {
     json!({"symbol": order.terms.symbol, "orderId": order.id, "orderListId": list_id(order), "clientOrderId": order.client_id()})
 }
 
-/// Returns the ids, terms and status of an order: the fields that the answers to orders, cancels and queries share.
+/// Returns the ids, terms and status of an order: the fields that the answers to orders, cancels and queries
+/// share.
 fn result(order: &Order) -> Value {
     let (side, kind, time_in_force) = order.terms.words();
     let executed = order.executed();
@@ -316,7 +324,8 @@ fn working_ms(order: &Order) -> Option<i64> {
     }
 }
 
-/// Returns the time since which a trailing stop follows the price. The log does not know it for one that waits for a stop price.
+/// Returns the time since which a trailing stop follows the price. The log does not know it for one that
+/// waits for a stop price.
 fn trailing_ms(order: &Order) -> Option<i64> {
     let starts_at_once = order.terms.trailing_delta_bps.is_some() && order.terms.stop_price.is_none();
     starts_at_once.then_some(order.created_ms)

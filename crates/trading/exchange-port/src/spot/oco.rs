@@ -1,5 +1,6 @@
-//! Parses a new OCO list, in both of Binance's forms. `orderList/oco` names its legs *above* and *below* the market price; the older
-//! `order/oco` names them *limit* and *stop*. Both become a stop leg and a target leg.
+//! Parses a new OCO list, in both of Binance's forms. `orderList/oco` names its legs *above* and *below* the
+//! market price; the older `order/oco` names them *limit* and *stop*. Both become a stop leg and a target
+//! leg.
 
 use tenure_client::v1::OrderType::{self, Limit, LimitMaker, Market, StopLoss, StopLossLimit};
 use tenure_client::v1::Side;

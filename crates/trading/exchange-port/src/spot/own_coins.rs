@@ -1,7 +1,8 @@
 //! `--own-balances`: narrows the account's balances to the strategy's *own coins*.
 //!
-//! These are the assets that the strategy trades and never pays with. Their balance is the strategy's position in the log, so a bot
-//! notices a flatten, and sells neither holdings nor the coins of another strategy. It never exceeds the account's balance.
+//! These are the assets that the strategy trades and never pays with. Their balance is the strategy's
+//! position in the log, so a bot notices a flatten, and sells neither holdings nor the coins of another
+//! strategy. It never exceeds the account's balance.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -104,7 +105,8 @@ impl Port {
         Ok(answer.into())
     }
 
-    /// Narrows a balance event. A deposit or a withdrawal of an own coin changes no position, so it has no event.
+    /// Narrows a balance event. A deposit or a withdrawal of an own coin changes no position, so it has no
+    /// event.
     pub(crate) async fn narrowed_event(&self, event: &str) -> Result<Option<String>, Error> {
         let Ok(mut event) = serde_json::from_str::<Value>(event) else { return Ok(None) };
         let coins = self.own_coins(Deadline::from_now()).await?;
@@ -120,8 +122,8 @@ impl Port {
         Ok(Some(event.to_string()))
     }
 
-    /// Publishes all balances after each change of the own coins. The exchange's event can precede the fill in the log, and an
-    /// adjustment of the position has none.
+    /// Publishes all balances after each change of the own coins. The exchange's event can precede the fill
+    /// in the log, and an adjustment of the position has none.
     pub(crate) async fn follow_own_coins(self: Arc<Self>) {
         let mut published = None;
         loop {

@@ -1,7 +1,9 @@
-//! Market orders by quote quantity, which name the amount to spend or to receive ("BTC for 100 USDT") instead of a quantity.
+//! Market orders by quote quantity, which name the amount to spend or to receive ("BTC for 100 USDT") instead
+//! of a quantity.
 //!
-//! A buy goes to the exchange as it is, so that the minimum notional and the whole balance work. The desk counts it with a quantity that
-//! is a little too great. A sale, a buy that this makes fail, and any such order below feature level 6 are *converted* to a quantity.
+//! A buy goes to the exchange as it is, so that the minimum notional and the whole balance work. The desk
+//! counts it with a quantity that is a little too great. A sale, a buy that this makes fail, and any such
+//! order below feature level 6 are *converted* to a quantity.
 
 use rust_decimal::Decimal;
 use tenure_client::v1::{self, Side};
@@ -16,7 +18,8 @@ use crate::public::Exchange;
 use crate::refusal::Refusal;
 
 impl Port {
-    /// Completes an order that names an amount of the quote asset: with that amount and an estimate, or with a converted quantity.
+    /// Completes an order that names an amount of the quote asset: with that amount and an estimate, or with
+    /// a converted quantity.
     pub(crate) async fn by_amount(
         &self,
         order: v1::NewOrder,
@@ -27,7 +30,8 @@ impl Port {
             return self.converted(order, amount, deadline).await;
         }
 
-        // The log has prices only of some symbols, so it gets an estimate. That is never zero, which would mean none.
+        // The log has prices only of some symbols, so it gets an estimate. That is never zero, which would
+        // mean none.
         let price = self.best_price(&order, deadline).await?;
         let Some(estimate) = amount.checked_div(price) else { return Err(Refusal::filter("LOT_SIZE")) };
         let estimate = estimate.trunc_with_scale(PLACES).max(Decimal::new(1, PLACES));
@@ -39,7 +43,8 @@ impl Port {
         })
     }
 
-    /// Returns a refused buy by amount as a converted order, if the desk's check passes that. Otherwise the refusal stands.
+    /// Returns a refused buy by amount as a converted order, if the desk's check passes that. Otherwise the
+    /// refusal stands.
     pub(crate) async fn converted_if_passing(
         &self,
         order: v1::NewOrder,
@@ -62,7 +67,8 @@ impl Port {
         checked.await.map_err(|second: Refusal| if second.is_temporary() { second } else { refusal })
     }
 
-    /// Gives an order the quantity that an amount is worth at the best price of the book, rounded down to the symbol's step.
+    /// Gives an order the quantity that an amount is worth at the best price of the book, rounded down to the
+    /// symbol's step.
     async fn converted(
         &self,
         order: v1::NewOrder,
@@ -110,7 +116,8 @@ impl Port {
     }
 }
 
-/// Returns the best price at which an order on this side would trade; `None` if the book has none, or cannot be read.
+/// Returns the best price at which an order on this side would trade; `None` if the book has none, or cannot
+/// be read.
 async fn book_price(exchange: &Exchange, symbol: &str, side: Side) -> Option<Decimal> {
     let answer =
         exchange.read("/api/v3/ticker/bookTicker", [("symbol", symbol)].into_iter(), false).await.ok()?;

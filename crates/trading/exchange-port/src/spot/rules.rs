@@ -7,7 +7,8 @@ use crate::order::decimal;
 use crate::refusal::{PERMANENT, Refusal};
 use crate::rules::{raise, tighten_filter};
 
-/// Tightens the order types and filters of one symbol, so that an order which meets them also passes the desk.
+/// Tightens the order types and filters of one symbol, so that an order which meets them also passes the
+/// desk.
 pub(super) fn tighten(symbol: &mut Value, desk: &Instrument) {
     if let Some(Value::Array(types)) = symbol.get_mut("orderTypes") {
         let allowed = desk.order_types().map(|kind| kind.as_str_name().trim_start_matches("ORDER_TYPE_"));
@@ -26,7 +27,8 @@ pub(super) fn tighten(symbol: &mut Value, desk: &Instrument) {
         }
     }
 
-    // The exchange has no minimum, so the desk's is added. The desk checks the notional only of orders with a price.
+    // The exchange has no minimum, so the desk's is added. The desk checks the notional only of orders with a
+    // price.
     if !has_notional && !notional_min.is_zero() {
         let mut filter = json!({"filterType": "MIN_NOTIONAL", "applyToMarket": false, "avgPriceMins": 0});
         raise(&mut filter, "minNotional", notional_min);

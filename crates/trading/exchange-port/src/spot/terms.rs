@@ -1,4 +1,5 @@
-//! The terms of an order, parsed from a request. The order type decides which parameters are required, and which are refused.
+//! The terms of an order, parsed from a request. The order type decides which parameters are required, and
+//! which are refused.
 
 use rust_decimal::Decimal;
 use tenure_client::v1::{OrderType, PositionSide, TimeInForce};
@@ -58,7 +59,8 @@ pub(super) fn requested(params: &Params, kind: OrderType, fields: &Fields) -> Re
     Ok(Requested { client_id, terms })
 }
 
-/// Parses the terms of a new order. Fails with Binance's error for the first parameter that is missing, invalid or not allowed.
+/// Parses the terms of a new order. Fails with Binance's error for the first parameter that is missing,
+/// invalid or not allowed.
 fn parse(params: &Params, kind: OrderType, fields: &Fields) -> Result<Terms, Refusal> {
     use OrderType::{Limit, LimitMaker, StopLossLimit, TakeProfitLimit};
 
@@ -100,7 +102,8 @@ pub(super) fn order_type(params: &Params, name: &str) -> Result<OrderType, Refus
         .ok_or(Refusal::new(-1116, "Invalid orderType."))
 }
 
-/// Whether an order names an amount of the quote asset instead of a quantity. Only a market order can, and it must name exactly one.
+/// Whether an order names an amount of the quote asset instead of a quantity. Only a market order can, and it
+/// must name exactly one.
 fn is_by_quote(params: &Params, kind: OrderType) -> Result<bool, Refusal> {
     if kind != OrderType::Market {
         return Ok(false);
@@ -125,7 +128,8 @@ fn time_in_force(params: &Params, name: &str, is_required: bool) -> Result<TimeI
     }
 }
 
-/// Parses the stop price and the trailing delta. A stop or take-profit order needs at least one, and other types take neither.
+/// Parses the stop price and the trailing delta. A stop or take-profit order needs at least one, and other
+/// types take neither.
 fn trigger(
     params: &Params,
     kind: OrderType,

@@ -1,7 +1,8 @@
 //! Reads of the wallet, which is Binance's name for the routes below `/sapi`.
 //!
-//! The test network and the demo mode have no wallet, and answer 404. Bots skip these reads only in a test mode of their own, which
-//! is off behind the port. So the port answers in the place of such a host, and only then.
+//! The test network and the demo mode have no wallet, and answer 404. Bots skip these reads only in a test
+//! mode of their own, which is off behind the port. So the port answers in the place of such a host, and only
+//! then.
 
 use std::collections::HashMap;
 
@@ -48,7 +49,8 @@ pub(super) fn or_empty(path: &str, answer: RawAnswer) -> Reply {
     })
 }
 
-/// Answers `apiRestrictions` for the port's key. It can read, and trade if the cluster's key can. It can do nothing else.
+/// Answers `apiRestrictions` for the port's key. It can read, and trade if the cluster's key can. It can do
+/// nothing else.
 pub(super) async fn key_permissions(port: &Port, deadline: Deadline) -> Result<Reply, Refusal> {
     let can_trade = match port.relay(KEY_PERMISSIONS, HashMap::new(), deadline).await {
         Ok(answer) if answer.status != NOT_FOUND => match parsed(&answer) {
@@ -56,7 +58,8 @@ pub(super) async fn key_permissions(port: &Port, deadline: Deadline) -> Result<R
             None => return Ok(Reply::Raw(answer)),
         },
         Err(refusal) if refusal.code != UNSUPPORTED => return Err(refusal),
-        // A host without a wallet, or a leader of 0.3.0, cannot show the permissions. The key of a gateway account is made to trade.
+        // A host without a wallet, or a leader of 0.3.0, cannot show the permissions. The key of a gateway
+        // account is made to trade.
         Ok(_) | Err(_) => true,
     };
 
@@ -78,7 +81,8 @@ pub(super) async fn key_permissions(port: &Port, deadline: Deadline) -> Result<R
     })))
 }
 
-/// Answers `getUserAsset`. A host without a wallet still has balances, so they are then taken from the account.
+/// Answers `getUserAsset`. A host without a wallet still has balances, so they are then taken from the
+/// account.
 pub(super) async fn user_assets(
     port: &Port,
     parameters: HashMap<String, String>,

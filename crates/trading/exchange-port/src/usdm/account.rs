@@ -1,5 +1,5 @@
-//! Positions and income, in answers and in events. A bot sees only those of its strategy's symbols, because it would take any other
-//! position for its own. The wallet is shared by all strategies of the account.
+//! Positions and income, in answers and in events. A bot sees only those of its strategy's symbols, because
+//! it would take any other position for its own. The wallet is shared by all strategies of the account.
 
 use serde_json::{Value, json};
 
@@ -22,7 +22,8 @@ pub(super) async fn relay_own_part(port: &Port, request: &Request<'_>) -> Result
     Ok(content.into())
 }
 
-/// Returns an event of the account without the positions of other strategies. `None` if it concerns only those.
+/// Returns an event of the account without the positions of other strategies. `None` if it concerns only
+/// those.
 pub(super) fn own_part_of_event(event: String, desk: &Desk) -> Option<String> {
     let mut event: Value = serde_json::from_str(&event).ok()?;
 
@@ -38,8 +39,9 @@ pub(super) fn own_part_of_event(event: String, desk: &Desk) -> Option<String> {
     is_own.then(|| event.to_string())
 }
 
-/// Returns an `ACCOUNT_UPDATE` with all balances and positions in an answer to `GET /fapi/v2/account`. It does not know what has
-/// changed, so the change of each balance and the sum of each position's realised profit are zero.
+/// Returns an `ACCOUNT_UPDATE` with all balances and positions in an answer to `GET /fapi/v2/account`. It
+/// does not know what has changed, so the change of each balance and the sum of each position's realised
+/// profit are zero.
 pub(super) fn event(account: &Value) -> Option<Value> {
     let balance = |asset: &Value| json!({"a": asset["asset"], "wb": asset["walletBalance"], "cw": asset["crossWalletBalance"], "bc": "0"});
     let position = |position: &Value| {

@@ -1,7 +1,7 @@
 //! Amendments: a new quantity and price for a limit order, which keeps its ids.
 //!
-//! An amendment succeeds only on the exchange's evidence. Without that in time the answer is *unknown*, and an event follows if it
-//! was applied.
+//! An amendment succeeds only on the exchange's evidence. Without that in time the answer is *unknown*, and
+//! an event follows if it was applied.
 
 use std::sync::Arc;
 
@@ -62,7 +62,8 @@ pub(super) async fn amend(port: &Arc<Port>, params: &Params, deadline: Deadline)
         return Err(Refusal::new(-5027, "No need to modify the order."));
     }
 
-    // A bot that repeats an amendment with an unknown outcome waits for that one. A refusal would say that nothing happens.
+    // A bot that repeats an amendment with an unknown outcome waits for that one. A refusal would say that
+    // nothing happens.
     let serial_min = match order.amendment.as_ref().filter(|last| !has_outcome(last) && size.is_of(last)) {
         Some(pending) => pending.serial,
         None => authorize(port, &order, size, deadline).await?,
@@ -71,8 +72,8 @@ pub(super) async fn amend(port: &Arc<Port>, params: &Params, deadline: Deadline)
     Ok(merged(json::order(&amended), present(json!({"modifyId": modify_id}))))
 }
 
-/// Has the cluster authorise an amendment, and waits for a leader and for reconciliation as a placement does. Returns the least sequence
-/// number that the amendment has, if it is in the log.
+/// Has the cluster authorise an amendment, and waits for a leader and for reconciliation as a placement does.
+/// Returns the least sequence number that the amendment has, if it is in the log.
 async fn authorize(port: &Port, order: &Order, size: Size, deadline: Deadline) -> Result<u64, Refusal> {
     loop {
         let request = &v1::AmendRequest {
@@ -99,7 +100,8 @@ async fn authorize(port: &Port, order: &Order, size: Size, deadline: Deadline) -
     }
 }
 
-/// Waits until the log has the outcome of an amendment to this size. Returns the order if it was applied, or has closed instead.
+/// Waits until the log has the outcome of an amendment to this size. Returns the order if it was applied, or
+/// has closed instead.
 async fn await_outcome(
     port: &Arc<Port>,
     id: u64,

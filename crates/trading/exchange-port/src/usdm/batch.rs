@@ -1,5 +1,5 @@
-//! `batchOrders`: several orders, amendments or cancels in one request. They run side by side, and each has its own row in the answer:
-//! the order, or an error.
+//! `batchOrders`: several orders, amendments or cancels in one request. They run side by side, and each has
+//! its own row in the answer: the order, or an error.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -12,7 +12,8 @@ use crate::order::Order;
 use crate::params::Params;
 use crate::refusal::Refusal;
 
-/// Cancels the order or the stop that the request names, and returns the answer once the exchange has confirmed it.
+/// Cancels the order or the stop that the request names, and returns the answer once the exchange has
+/// confirmed it.
 pub(super) async fn cancel(
     port: &Arc<Port>,
     family: Family,
@@ -38,8 +39,9 @@ pub(super) async fn cancel(
     })
 }
 
-/// Cancels the strategy's orders or stops in a symbol, also those that the exchange has not shown yet. Fails if one of them may still be
-/// open. External orders stay, because no lease covers them, unless they are restored ones.
+/// Cancels the strategy's orders or stops in a symbol, also those that the exchange has not shown yet. Fails
+/// if one of them may still be open. External orders stay, because no lease covers them, unless they are
+/// restored ones.
 pub(super) async fn cancel_all(
     port: &Arc<Port>,
     family: Family,

@@ -1,8 +1,8 @@
 //! The events that lead from the version of an order that the bot has seen to the newest one.
 //!
-//! A watch of the cluster can merge changes, so they are taken apart here. An order has `NEW`, its new size, each fill, then its final
-//! status. A stop has its own `NEW`, its trigger, the events of its order, and `FINISHED` last: NautilusTrader invents every fill that it
-//! has not seen by then.
+//! A watch of the cluster can merge changes, so they are taken apart here. An order has `NEW`, its new size,
+//! each fill, then its final status. A stop has its own `NEW`, its trigger, the events of its order, and
+//! `FINISHED` last: NautilusTrader invents every fill that it has not seen by then.
 
 use std::sync::Arc;
 

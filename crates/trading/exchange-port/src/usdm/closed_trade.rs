@@ -1,7 +1,9 @@
-//! Refuses Freqtrade's stop for a position that was closed without it: by a flatten, a liquidation, or a trade by hand.
+//! Refuses Freqtrade's stop for a position that was closed without it: by a flatten, a liquidation, or a
+//! trade by hand.
 //!
-//! Binance accepts a reducing stop without a position. Freqtrade looks for the order that has closed a trade only while that has no
-//! stop. So it would keep the trade forever, and trail a stop that can close the next position.
+//! Binance accepts a reducing stop without a position. Freqtrade looks for the order that has closed a trade
+//! only while that has no stop. So it would keep the trade forever, and trail a stop that can close the next
+//! position.
 
 use serde_json::Value;
 use tenure_client::{Client, v1};
@@ -19,13 +21,15 @@ const POSITIONS: &str = "/fapi/v2/positionRisk";
 /// Binance's code for a reducing order without a position.
 const NOTHING_TO_REDUCE: i64 = -2022;
 
-/// Refuses Freqtrade's stop if its position is gone. Other bots may place a stop before their entry has filled.
+/// Refuses Freqtrade's stop if its position is gone. Other bots may place a stop before their entry has
+/// filled.
 pub(super) async fn check_stop(port: &Port, terms: &Terms) -> Result<(), Refusal> {
     if port.settings.preset != Some(Preset::Freqtrade) || !terms.has_trigger() || !terms.reduce_only {
         return Ok(());
     }
 
-    // Either source can lag behind the other, and a wrong refusal makes the bot sell. So both must agree, and in time.
+    // Either source can lag behind the other, and a wrong refusal makes the bot sell. So both must agree, and
+    // in time.
     let deadline = Deadline::at_most(POSITION_WAIT);
     let symbol = &terms.symbol;
     if is_flat_in_log(port, symbol, deadline).await && is_flat_at_exchange(port, symbol, deadline).await {

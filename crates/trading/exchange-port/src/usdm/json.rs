@@ -1,5 +1,5 @@
-//! Orders, stops, trades and events in the JSON of Binance USD-M. `orderId`, `algoId` and `actualOrderId` are all the cluster's id, and
-//! the client ids are the bot's own.
+//! Orders, stops, trades and events in the JSON of Binance USD-M. `orderId`, `algoId` and `actualOrderId` are
+//! all the cluster's id, and the client ids are the bot's own.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};
@@ -95,7 +95,8 @@ pub(super) fn stop(order: &Order) -> Value {
     if order.has_triggered { merged(stop, placed) } else { stop }
 }
 
-/// Returns Binance's word for the status of a stop. `FINISHED` means that its order has closed, filled or not.
+/// Returns Binance's word for the status of a stop. `FINISHED` means that its order has closed, filled or
+/// not.
 pub(super) fn stop_status(order: &Order) -> &'static str {
     match (order.has_triggered, order.stage.is_closed()) {
         (true, true) => "FINISHED",
@@ -125,7 +126,8 @@ pub(super) fn trade(order: &Order, fill: &Fill) -> Value {
     })
 }
 
-/// Returns an `ORDER_TRADE_UPDATE`, the event of a change of an order. `executed` includes the fill of this execution.
+/// Returns an `ORDER_TRADE_UPDATE`, the event of a change of an order. `executed` includes the fill of this
+/// execution.
 pub(super) fn order_update(order: &Order, execution: &Execution<'_>, executed: Executed) -> Value {
     let trade = if order.forced == ForcedCause::Liquidation { "CALCULATED" } else { "TRADE" };
     let (kind, status, time_ms, fill) = match *execution {
@@ -142,7 +144,8 @@ pub(super) fn order_update(order: &Order, execution: &Execution<'_>, executed: E
         "o": words.placed_type, "ot": words.original_type, "f": words.time_in_force, "q": quantity(order),
         "p": amount(terms.price.unwrap_or_default()), "sp": amount(terms.stop_price.unwrap_or_default()),
         "R": is_reducing(terms), "cp": terms.close_position, "wt": words.working_type, "V": terms.self_trade_word(),
-        // Options that the port does not take, and the notionals of the account's bids and asks, which the log does not have.
+        // Options that the port does not take, and the notionals of the account's bids and asks, which the
+        // log does not have.
         "pP": false, "pm": "NONE", "gtd": 0, "si": 0, "ss": 0, "b": "0", "a": "0",
     });
 
@@ -150,7 +153,8 @@ pub(super) fn order_update(order: &Order, execution: &Execution<'_>, executed: E
     let changed = present(json!({
         // The kind of the change, and the status and sums after it.
         "x": kind, "X": status, "T": time_ms, "z": amount(executed.quantity), "ap": average_price(executed),
-        // The fill, if there is one: its amounts, its commission, its trade id, and whether the order was the maker.
+        // The fill, if there is one: its amounts, its commission, its trade id, and whether the order was the
+        // maker.
         "l": of_fill(|fill| fill.quantity), "L": of_fill(|fill| fill.price), "rp": of_fill(|fill| fill.realized_profit),
         "n": of_fill(|fill| fill.commission), "N": fill.and_then(|fill| fill.commission_asset.as_ref()),
         "t": fill.map_or(0, |fill| fill.trade_id), "m": fill.is_some_and(|fill| fill.is_maker),
@@ -176,7 +180,8 @@ pub(super) fn stop_update(order: &Order, status: &str) -> Value {
         "pP": false, "pm": "NONE", "gtd": 0, "ai": "", "tt": 0,
     });
 
-    // NautilusTrader makes up a fill from this price if it has not processed the real one yet. It notices that only on a full order.
+    // NautilusTrader makes up a fill from this price if it has not processed the real one yet. It notices
+    // that only on a full order.
     let executed = if status == "FINISHED" { order.executed() } else { Executed::default() };
     let price = average_price(if order.stage == Stage::Filled { executed } else { Executed::default() });
 
@@ -222,14 +227,15 @@ impl Words {
     }
 }
 
-/// Returns the quantity of an order. The exchange cuts a reducing order to the position, and a stop that closes the position has no
-/// quantity until it has traded.
+/// Returns the quantity of an order. The exchange cuts a reducing order to the position, and a stop that
+/// closes the position has no quantity until it has traded.
 fn quantity(order: &Order) -> String {
     let shows_executed = order.stage == Stage::Filled || order.terms.close_position;
     amount(if shows_executed { order.executed().quantity } else { order.terms.quantity })
 }
 
-/// Whether Binance shows an order as `reduceOnly`. In hedge mode it does so for each one that closes its side.
+/// Whether Binance shows an order as `reduceOnly`. In hedge mode it does so for each one that closes its
+/// side.
 fn is_reducing(terms: &Terms) -> bool {
     let closes_side = matches!(
         (terms.position_side, terms.side),
@@ -243,7 +249,8 @@ fn average_price(executed: Executed) -> String {
     amount(executed.quote.checked_div(executed.quantity).unwrap_or_default())
 }
 
-/// Returns the time of a stop's trigger. The log does not keep it, so the first fill or the last change takes its place.
+/// Returns the time of a stop's trigger. The log does not keep it, so the first fill or the last change takes
+/// its place.
 fn trigger_ms(order: &Order) -> Option<i64> {
     order.has_triggered.then(|| order.fills.first().map_or(order.updated_ms, |fill| fill.time_ms))
 }

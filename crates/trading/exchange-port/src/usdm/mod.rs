@@ -1,8 +1,8 @@
 //! The dialect of Binance USD-M futures.
 //!
-//! Binance has stops in routes of their own, as *algo orders*. At its trigger a stop places an ordinary order under another id. The log
-//! has both as one order, so here they share its id: the stop is always in the routes of algo orders, and from its trigger on also in
-//! the ordinary ones.
+//! Binance has stops in routes of their own, as *algo orders*. At its trigger a stop places an ordinary order
+//! under another id. The log has both as one order, so here they share its id: the stop is always in the
+//! routes of algo orders, and from its trigger on also in the ordinary ones.
 //!
 //! | modules, in reading order | subject |
 //! |---|---|

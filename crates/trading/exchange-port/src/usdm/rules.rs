@@ -8,7 +8,8 @@ use crate::order::decimal;
 use crate::refusal::Refusal;
 use crate::rules::{raise, tighten_filter, tighten_quantities};
 
-/// Tightens the order types and filters of one symbol, so that an order which meets them also passes the port and the desk.
+/// Tightens the order types and filters of one symbol, so that an order which meets them also passes the port
+/// and the desk.
 pub(super) fn tighten(symbol: &mut Value, desk: &Instrument) {
     if let Some(Value::Array(types)) = symbol.get_mut("orderTypes") {
         types.retain(|word| desk.order_types().any(|kind| word == type_word(kind)));
@@ -31,8 +32,8 @@ pub(super) fn tighten(symbol: &mut Value, desk: &Instrument) {
     }
 }
 
-/// Returns Binance's error for an order whose field breaks a rule. Where Binance has several for one field, the cluster's message says
-/// which rule it is.
+/// Returns Binance's error for an order whose field breaks a rule. Where Binance has several for one field,
+/// the cluster's message says which rule it is.
 pub(super) fn broken_rule(field: &str, denial: &Denial) -> Option<Refusal> {
     let own_text = || format!("tenure: {}: {}", denial.reason, denial.message);
     Some(match field {

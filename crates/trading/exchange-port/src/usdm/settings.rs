@@ -1,6 +1,8 @@
-//! Leverage, margin type and position mode. Bots set them at their start or before each order, but only an operator changes them.
+//! Leverage, margin type and position mode. Bots set them at their start or before each order, but only an
+//! operator changes them.
 //!
-//! A request for the value in the desk gets Binance's answer for a value that is set already. Any other is refused. None is forwarded.
+//! A request for the value in the desk gets Binance's answer for a value that is set already. Any other is
+//! refused. None is forwarded.
 //!
 //! The *desk* is the cluster's configuration of accounts and strategies.
 
@@ -37,8 +39,8 @@ pub(super) async fn set_leverage(port: &Port, params: &Params, deadline: Deadlin
     Ok(json!({"symbol": symbol, "leverage": leverage, "maxNotionalValue": notional_max}).into())
 }
 
-/// Asks the exchange for the greatest position at the present leverage. Freqtrade sets the leverage between the cancel of a stop and
-/// the next one, so this must neither wait long nor fail the request.
+/// Asks the exchange for the greatest position at the present leverage. Freqtrade sets the leverage between
+/// the cancel of a stop and the next one, so this must neither wait long nor fail the request.
 async fn notional_max(port: &Port, symbol: &str, deadline: Deadline) -> Option<Value> {
     let parameters = HashMap::from([("symbol".to_owned(), symbol.to_owned())]);
     let answer = timeout(DESK_WAIT, port.relay(SYMBOL_CONFIG, parameters, deadline)).await.ok()?.ok()?;
@@ -89,7 +91,8 @@ fn margin_of(desk: &Desk, symbol: &str) -> Result<(u32, MarginType), Refusal> {
         return Err(Refusal { cause: Some(cause), ..Refusal::bad_symbol() });
     }
 
-    // A symbol can have settings of its own. The cluster fills in all their fields, so none falls back to the account's.
+    // A symbol can have settings of its own. The cluster fills in all their fields, so none falls back to the
+    // account's.
     Ok(match desk.futures.symbols.iter().find(|exception| exception.symbol == symbol) {
         Some(exception) => (exception.leverage(), exception.margin_type()),
         None => (desk.futures.leverage(), desk.futures.margin_type()),

@@ -1,5 +1,5 @@
-//! The URLs of streams. Binance has three *roots* on futures: `/public` for the book, `/market` for all other market data, and
-//! `/private` for the user data stream. A connection gets only the streams of its root.
+//! The URLs of streams. Binance has three *roots* on futures: `/public` for the book, `/market` for all other
+//! market data, and `/private` for the user data stream. A connection gets only the streams of its root.
 //!
 //! The *listen key* is the secret name of the bot's user data stream, which has the events of its orders and
 //! balances.
@@ -58,8 +58,8 @@ pub(super) fn target(uri: &Uri, listen_key: &str) -> Result<Option<Target>, Refu
     Ok(Some(target))
 }
 
-/// Returns the root for a URL that has none. NautilusTrader omits it for any host but Binance's, and still keeps the streams of each root
-/// on connections of their own.
+/// Returns the root for a URL that has none. NautilusTrader omits it for any host but Binance's, and still
+/// keeps the streams of each root on connections of their own.
 fn root_of_first_stream(url: &str) -> &'static str {
     // The name of a market stream has the form `SYMBOL@KIND` or `!KIND`.
     let Some(first) = url.split(['/', '=', '&']).find(|part| part.contains(['@', '!'])) else {
@@ -69,7 +69,8 @@ fn root_of_first_stream(url: &str) -> &'static str {
     if is_public { PUBLIC } else { MARKET }
 }
 
-/// Parses the parameter `events`. Refuses a type that never comes: a bot that waits for it would miss its fills.
+/// Parses the parameter `events`. Refuses a type that never comes: a bot that waits for it would miss its
+/// fills.
 fn filter(types: &str) -> Result<Filter, Refusal> {
     let types: Vec<String> = types.split('/').map(str::to_owned).collect();
     match types.iter().find(|kind| !EVENT_TYPES.contains(&kind.as_str())) {

@@ -1,4 +1,5 @@
-//! The terms of an order or a stop, parsed from a request. An option that the log cannot keep is refused by name.
+//! The terms of an order or a stop, parsed from a request. An option that the log cannot keep is refused by
+//! name.
 
 use tenure_client::v1::{OrderType, PositionSide, TimeInForce, WorkingType};
 
@@ -26,7 +27,8 @@ const TYPES: [(&str, OrderType); 7] = [
 /// The only kind of algo order.
 pub(super) const ALGO_TYPE: &str = "CONDITIONAL";
 
-/// Parses a request for a new order or stop. Fails with Binance's error for the first parameter that is missing, invalid or not allowed.
+/// Parses a request for a new order or stop. Fails with Binance's error for the first parameter that is
+/// missing, invalid or not allowed.
 pub(super) fn placement(family: Family, params: &Params, deadline: Deadline) -> Result<Placement, Refusal> {
     let (terms, kind, client_id_name) = match family {
         Family::Orders => (order(params)?, Kind::Order, "newClientOrderId"),
@@ -38,7 +40,8 @@ pub(super) fn placement(family: Family, params: &Params, deadline: Deadline) -> 
     Ok(Placement { order: Requested { client_id, terms }, kind, deadline })
 }
 
-/// Returns Binance's word for an order type. An external order of a type that the log lacks counts as a market order.
+/// Returns Binance's word for an order type. An external order of a type that the log lacks counts as a
+/// market order.
 pub(super) fn type_word(kind: OrderType) -> &'static str {
     TYPES.iter().find(|(_, listed)| *listed == kind).map_or("MARKET", |(word, _)| word)
 }

@@ -1,15 +1,16 @@
 //! Proves that an order was never placed, by two "not found" answers after a safe delay.
 //!
-//! Binance checks the window of an order before it hands the order to its engine. It then waits up to 10 s for the engine, and it
-//! answers queries from replicas that lag behind. So "not found" proves nothing until all these delays have passed:
+//! Binance checks the window of an order before it hands the order to its engine. It then waits up to 10 s
+//! for the engine, and it answers queries from replicas that lag behind. So "not found" proves nothing until
+//! all these delays have passed:
 //!
 //! ```text
 //! timestamp ──window 2 s──▶ deadline ──engine 10 s──▶ ──read lag 10 s──▶ settled: "not found" ──2 s──▶ "not found" ▶ absent
 //! ```
 //!
-//! The *window* is the time after its timestamp in which Binance accepts an order. With a window of 2 s the proof takes 24 s.
-//! [`judge`] decides on each "not found". The caller must then also check the open orders, recent orders and trades. Without a proof
-//! the order stays unknown: it is never assumed to be absent.
+//! The *window* is the time after its timestamp in which Binance accepts an order. With a window of 2 s the
+//! proof takes 24 s. [`judge`] decides on each "not found". The caller must then also check the open orders,
+//! recent orders and trades. Without a proof the order stays unknown: it is never assumed to be absent.
 
 use std::time::Duration;
 
@@ -32,7 +33,8 @@ const QUERY_INTERVAL_MS: i64 = 2_000;
 /// The conclusion from a "not found" answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Absence {
-    /// Query again after `ask_after_ms`. `not_found_ms` is the time of the first "not found" that counts, if there was one.
+    /// Query again after `ask_after_ms`. `not_found_ms` is the time of the first "not found" that counts, if
+    /// there was one.
     Unproven { ask_after_ms: i64, not_found_ms: Option<i64> },
     /// Holds only if the open orders, recent orders and trades do not have the order either.
     Proven(AbsenceProof),
@@ -50,7 +52,8 @@ pub(super) fn judge(query: &OrderQuery, asked_ms: i64) -> Absence {
         return Absence::Proven(AbsenceProof { settled_ms, not_found_ms: [asked_ms; 2] });
     }
 
-    // The order can still appear, so this answer does not count. The next query comes just after that time at the latest.
+    // The order can still appear, so this answer does not count. The next query comes just after that time at
+    // the latest.
     if asked_ms <= settled_ms {
         let left_ms = settled_ms.saturating_sub(asked_ms) + 1;
         return Absence::Unproven { ask_after_ms: left_ms.min(QUERY_INTERVAL_MS), not_found_ms: None };

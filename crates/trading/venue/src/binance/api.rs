@@ -1,4 +1,5 @@
-//! The trait by which the shared code reaches one of Binance's markets. The shared code must never ask which one it has.
+//! The trait by which the shared code reaches one of Binance's markets. The shared code must never ask which
+//! one it has.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,7 +27,8 @@ pub(crate) trait Api: Send + Sync + 'static {
     /// Returns why the outcome is unknown; `None` if the exchange certainly did not execute the request.
     fn unknown_cause(&self, refusal: &Refusal) -> Option<UnknownCause>;
 
-    /// Returns the health of the exchange as a refusal shows it, with the pause that it demands. `now_ms` is the exchange's time.
+    /// Returns the health of the exchange as a refusal shows it, with the pause that it demands. `now_ms` is
+    /// the exchange's time.
     fn signal(&self, refusal: &Refusal, now_ms: Option<i64>) -> Signal;
 
     /// Returns the market's adapter for the account of this session.

@@ -1,7 +1,7 @@
 //! The values in Binance's JSON that all markets write alike.
 //!
-//! A message that differs from the documentation is an [`InvalidMessage`]. The caller then skips the row, fails the read, or treats
-//! the outcome as unknown. A value must never be guessed.
+//! A message that differs from the documentation is an [`InvalidMessage`]. The caller then skips the row,
+//! fails the read, or treats the outcome as unknown. A value must never be guessed.
 
 use std::str::FromStr;
 
@@ -15,8 +15,8 @@ use serde::de::DeserializeOwned;
 
 use crate::limits::EXCHANGE_TIME_MS_MAX;
 
-/// The reason reported for an order that expired without one. It sorts after the exchange's own reasons, which are in capitals,
-/// so that a later answer with the real reason replaces it.
+/// The reason reported for an order that expired without one. It sorts after the exchange's own reasons,
+/// which are in capitals, so that a later answer with the real reason replaces it.
 pub(super) const NO_REASON: &str = "unspecified";
 
 /// The error for a message that does not match the exchange's documentation.
@@ -58,7 +58,8 @@ pub(super) fn side(text: &str) -> Result<Side, InvalidMessage> {
     Side::ALL.into_iter().find(|side| side.as_str() == text).ok_or(InvalidMessage)
 }
 
-/// Returns the commission of a trade; `None` if Binance names no asset for it, as it may for a trade without a fee.
+/// Returns the commission of a trade; `None` if Binance names no asset for it, as it may for a trade without
+/// a fee.
 pub(super) fn commission(amount: &str, asset: Option<&str>) -> Result<Option<Commission>, InvalidMessage> {
     let Some(asset) = asset.filter(|asset| !asset.is_empty()) else { return Ok(None) };
     Ok(Some(Commission { amount: parse(amount)?, asset: parse(asset)? }))

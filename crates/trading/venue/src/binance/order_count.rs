@@ -1,7 +1,9 @@
-//! The count of an account's orders. Binance limits it for 10 s, and also for a day on Spot and for a minute on futures.
+//! The count of an account's orders. Binance limits it for 10 s, and also for a day on Spot and for a minute
+//! on futures.
 //!
-//! Each accepted order has the count in a header. The limits differ between accounts, so the caller has them queried after a refusal
-//! (error -1015). From then on the account pauses *at* the limit: repeated refusals would earn the whole address a ban.
+//! Each accepted order has the count in a header. The limits differ between accounts, so the caller has them
+//! queried after a refusal (error -1015). From then on the account pauses *at* the limit: repeated refusals
+//! would earn the whole address a ban.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
@@ -55,14 +57,16 @@ impl OrderLimits {
         *self.0.lock() = limits.collect();
     }
 
-    /// Returns the time until the account may place orders again; `None` if the answer shows no count at its limit.
+    /// Returns the time until the account may place orders again; `None` if the answer shows no count at its
+    /// limit.
     pub(super) fn pause(&self, reply: &Reply, now_ms: i64) -> Option<Duration> {
         let mut limits = self.0.lock();
 
         // The exchange may raise a limit without notice, so an old one is forgotten.
         limits.retain(|_, limit| now_ms - limit.learned_ms <= ORDER_LIMIT_AGE_MAX.as_millis() as i64);
 
-        // The count may be that of an interval that ended before the answer arrived, so it is dated at the start of the request.
+        // The count may be that of an interval that ended before the answer arrived, so it is dated at the
+        // start of the request.
         let sent_ms = now_ms - reply.took.as_millis() as i64;
 
         // If several limits are reached, the pause lasts until the last of their intervals ends.
@@ -84,7 +88,8 @@ impl OrderLimit {
 }
 
 impl LimitMessage {
-    /// Returns a limit of orders with the name of the header that has its count, such as `x-mbx-order-count-10s`.
+    /// Returns a limit of orders with the name of the header that has its count, such as
+    /// `x-mbx-order-count-10s`.
     fn limit(&self, learned_ms: i64) -> Option<(String, OrderLimit)> {
         let (letter, unit_ms) = match (self.rate_limit_type.as_str(), self.interval.as_str()) {
             ("ORDERS", "SECOND") => ('s', 1_000),

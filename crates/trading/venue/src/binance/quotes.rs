@@ -38,7 +38,8 @@ impl ExchangeInfo {
     }
 }
 
-/// Adds the last price and the best prices to the `limits` of a symbol. Call it last: the book changes fastest.
+/// Adds the last price and the best prices to the `limits` of a symbol. Call it last: the book changes
+/// fastest.
 pub(super) async fn with_book(
     transport: &Transport,
     [last_path, book_path]: [&str; 2],
@@ -57,7 +58,8 @@ pub(super) async fn with_book(
 }
 
 impl SymbolMessage {
-    /// Returns the limits of the filters `PERCENT_PRICE` and `PERCENT_PRICE_BY_SIDE` around a price. The strictest holds.
+    /// Returns the limits of the filters `PERCENT_PRICE` and `PERCENT_PRICE_BY_SIDE` around a price. The
+    /// strictest holds.
     fn limits(&self, centre: Option<Decimal>) -> Quotes {
         // A filter states each limit as a multiple of the centre. The two filters have different names for
         // it.

@@ -1,7 +1,8 @@
 //! An answer that is not a result: any answer with another status than 200.
 //!
-//! An order must never count as refused unless the answer proves it. In every other case its outcome is unknown, and the order is
-//! queried. Each market judges that by a table of its own, see [`Api`](super::api::Api).
+//! An order must never count as refused unless the answer proves it. In every other case its outcome is
+//! unknown, and the order is queried. Each market judges that by a table of its own, see
+//! [`Api`](super::api::Api).
 
 use std::time::Duration;
 
@@ -38,7 +39,8 @@ pub(super) struct ApiError {
 #[derive(Clone, Debug)]
 pub(crate) struct Refusal {
     pub(super) status: u16,
-    /// `None` if the body has no Binance error that can be read, as when a proxy or firewall in front of the exchange answers.
+    /// `None` if the body has no Binance error that can be read, as when a proxy or firewall in front of the
+    /// exchange answers.
     pub(super) error: Option<ApiError>,
     pub(super) retry_after: Option<Duration>,
 }
@@ -69,7 +71,8 @@ impl Refusal {
         self.retry_after.unwrap_or(default).min(PAUSE_MAX)
     }
 
-    /// Returns the code and the message for the log. Without an error of Binance, the HTTP status is the code.
+    /// Returns the code and the message for the log. Without an error of Binance, the HTTP status is the
+    /// code.
     pub(super) fn rejection(&self) -> Rejection {
         let (code, message) = match &self.error {
             Some(ApiError { code, msg }) => (code.to_string(), msg.clone()),

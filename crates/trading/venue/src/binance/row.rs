@@ -1,7 +1,8 @@
 //! One row of a list in an answer of Binance, parsed by itself.
 //!
-//! People also trade on the account, and Binance adds symbols and order types without notice. A row that cannot be parsed must
-//! never fail the other rows of its list, and must never count as a failure of the exchange.
+//! People also trade on the account, and Binance adds symbols and order types without notice. A row that
+//! cannot be parsed must never fail the other rows of its list, and must never count as a failure of the
+//! exchange.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,7 +32,8 @@ impl Row {
         serde_json::from_str(fields.get(name)?.get()).ok()
     }
 
-    /// Returns the field `symbol`; `None` if no desk can have a symbol of that name. Fails if the row has none.
+    /// Returns the field `symbol`; `None` if no desk can have a symbol of that name. Fails if the row has
+    /// none.
     pub(super) fn symbol(&self) -> Result<Option<Symbol>, ReadError> {
         let name: String = self.field("symbol").ok_or_else(|| self.unreadable())?;
         Ok(name.parse().ok())
@@ -42,7 +44,8 @@ impl Row {
         self.field("time").filter(|time_ms| (0..=EXCHANGE_TIME_MS_MAX).contains(time_ms))
     }
 
-    /// Returns the error for a query that needs this very row. The exchange has answered, so the error has no health signal.
+    /// Returns the error for a query that needs this very row. The exchange has answered, so the error has no
+    /// health signal.
     pub(super) fn unreadable(&self) -> ReadError {
         ReadError { message: format!("cannot parse this row of the exchange: {self}"), signal: Signal::None }
     }
@@ -60,7 +63,8 @@ impl fmt::Display for Row {
     }
 }
 
-/// Converts each row. Leaves out those that cannot be parsed or converted, with a warning that names their `list`.
+/// Converts each row. Leaves out those that cannot be parsed or converted, with a warning that names their
+/// `list`.
 pub(super) fn convert<M: DeserializeOwned, T>(
     rows: &[Row],
     list: &str,

@@ -1,7 +1,8 @@
-//! The last step of the proof that an order was never placed: a search of the open orders, the recent orders and the trades.
+//! The last step of the proof that an order was never placed: a search of the open orders, the recent orders
+//! and the trades.
 //!
-//! "Not found" alone must never make an order absent: it would be forgotten while it can still fill. A row that cannot be parsed and
-//! could be the order prevents the proof.
+//! "Not found" alone must never make an order absent: it would be forgotten while it can still fill. A row
+//! that cannot be parsed and could be the order prevents the proof.
 
 use std::collections::BTreeSet;
 
@@ -58,7 +59,8 @@ impl<'a> Search<'a> {
         Self { session, query, since_ms, doubtful: None }
     }
 
-    /// Searches the open orders, the recent orders and the orders of recent trades. Returns the row of the wanted order.
+    /// Searches the open orders, the recent orders and the orders of recent trades. Returns the row of the
+    /// wanted order.
     pub(super) async fn in_orders(&mut self, paths: &OrderPaths) -> Result<Option<Row>, ReadError> {
         let open = self.open(paths.open_orders).await?;
         if let Some(row) = self.find(open, "clientOrderId") {
@@ -72,8 +74,8 @@ impl<'a> Search<'a> {
             return Ok(Some(row));
         }
 
-        // A trade has no client order id, so its order must be queried unless it was in the list. That leaves orders that were
-        // placed earlier, and any that the list does not show yet.
+        // A trade has no client order id, so its order must be queried unless it was in the list. That leaves
+        // orders that were placed earlier, and any that the list does not show yet.
         for trade in self.recent(paths.trades, BY_TRADE).await? {
             let order = match trade.field("orderId") {
                 Some(id) if !checked_order_ids.insert(id) => continue,
@@ -183,8 +185,8 @@ impl Session {
     }
 }
 
-/// Returns whether the exchange has answered with another order than the one that was asked for. An exchange that was reset gives
-/// the ids of forgotten orders to new ones.
+/// Returns whether the exchange has answered with another order than the one that was asked for. An exchange
+/// that was reset gives the ids of forgotten orders to new ones.
 pub(super) fn is_another_order(
     created_ms: Option<i64>,
     client_order_id: Option<ClientOrderId>,

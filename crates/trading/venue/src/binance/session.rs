@@ -1,11 +1,12 @@
 //! The signed requests of one account, in either market.
 //!
-//! Binance refuses a signed request that arrives more than its *window* after its timestamp. A new order carries the timestamp of
-//! its *authorisation*, the log entry that allowed it, so the log shows until when the order can be accepted. The *gate* is the
-//! caller's last check, right before the first byte of a request.
+//! Binance refuses a signed request that arrives more than its *window* after its timestamp. A new order
+//! carries the timestamp of its *authorisation*, the log entry that allowed it, so the log shows until when
+//! the order can be accepted. The *gate* is the caller's last check, right before the first byte of a
+//! request.
 //!
-//! A request that changes something must never be sent twice: without a certain answer its outcome is [`Outcome::Unknown`], and
-//! the caller queries the order. Only queries are retried.
+//! A request that changes something must never be sent twice: without a certain answer its outcome is
+//! [`Outcome::Unknown`], and the caller queries the order. Only queries are retried.
 
 use std::sync::Arc;
 
@@ -51,7 +52,8 @@ impl Session {
         Self { id, key, transport, order_limits: OrderLimits::default(), balance_events }
     }
 
-    /// Sends a new order once, with the timestamp of its authorisation. `order_query` returns its query string.
+    /// Sends a new order once, with the timestamp of its authorisation. `order_query` returns its query
+    /// string.
     pub(super) async fn send_order(
         &self,
         path: &str,
@@ -80,7 +82,8 @@ impl Session {
         sent
     }
 
-    /// Sends a cancel, or another change that has no timestamp from an authorisation, once. `reports` is as in [`Self::classify`].
+    /// Sends a cancel, or another change that has no timestamp from an authorisation, once. `reports` is as
+    /// in [`Self::classify`].
     pub(super) async fn send_now(
         &self,
         purpose: Purpose,
@@ -89,8 +92,9 @@ impl Session {
         gate: &Gate<'_>,
         reports: impl FnOnce(&[u8]) -> Result<Vec<Report>, InvalidMessage>,
     ) -> Answer {
-        // While the circuit breaker pauses requests, nothing else measures the clock. If this measurement fails, a doubtful
-        // reading is better than none: the request is given up only if there is no reading at all.
+        // While the circuit breaker pauses requests, nothing else measures the clock. If this measurement
+        // fails, a doubtful reading is better than none: the request is given up only if there is no reading
+        // at all.
         let clock = &self.transport.clock;
         if clock.age().is_none()
             && let Err(ReadError { message, signal }) = self.transport.measure_clock(purpose).await
@@ -104,7 +108,8 @@ impl Session {
         self.classify(sent, reports)
     }
 
-    /// Signs and sends a request that changes something, once. `query` returns its query string when a connection is open.
+    /// Signs and sends a request that changes something, once. `query` returns its query string when a
+    /// connection is open.
     pub(super) async fn send(
         &self,
         purpose: Purpose,
@@ -122,7 +127,8 @@ impl Session {
         self.transport.send(purpose, build).await
     }
 
-    /// Classifies the answer to a request that changes something. `reports` converts the body of a successful one for the log.
+    /// Classifies the answer to a request that changes something. `reports` converts the body of a successful
+    /// one for the log.
     pub(super) fn classify(
         &self,
         sent: Result<Reply, Failure>,
@@ -161,7 +167,8 @@ impl Session {
         let build = || request(Method::POST, path, &self.query_with_time(terms)?, Some(&self.key));
         let reply = self.transport.read_once(Purpose::Query, build).await?;
 
-        // Binance checks the key first, so a refusal for the order's terms or for the order count shows that the key may trade.
+        // Binance checks the key first, so a refusal for the order's terms or for the order count shows that
+        // the key may trade.
         match Refusal::from_reply(&reply).map(|refusal| self.transport.error(&refusal)) {
             None | Some(ReadError { signal: Signal::Healthy | Signal::OrderCount(_), .. }) => Ok(()),
             Some(error) => Err(error),
@@ -177,7 +184,8 @@ impl Session {
         self.transport.parse(&self.get(path, parameters).await?)
     }
 
-    /// Sends a signed query, and parses its result; `None` if the exchange refuses it with one of the codes `missing`.
+    /// Sends a signed query, and parses its result; `None` if the exchange refuses it with one of the codes
+    /// `missing`.
     pub(super) async fn find<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -196,7 +204,8 @@ impl Session {
         self.transport.get(path, &|| self.query_with_time(parameters.clone()), Some(&self.key)).await
     }
 
-    /// Returns the parameters as a query string, with the exchange's current time. Fails without a recent clock measurement.
+    /// Returns the parameters as a query string, with the exchange's current time. Fails without a recent
+    /// clock measurement.
     pub(super) fn query_with_time(&self, parameters: Vec<(&str, String)>) -> Result<String, NotSentReason> {
         with_timestamp(parameters, self.transport.clock.now_ms())
     }
@@ -207,7 +216,8 @@ impl Session {
     }
 }
 
-/// Returns the parameters that name an order. The exchange's id goes first: an amendment on Spot changes the client order id.
+/// Returns the parameters that name an order. The exchange's id goes first: an amendment on Spot changes the
+/// client order id.
 pub(super) fn identify(order: &OrderRef) -> Result<Parameters, NotSentReason> {
     let id = match (&order.venue_order_id, &order.client_order_id) {
         (Some(venue), _) => ("orderId", venue.to_string()),

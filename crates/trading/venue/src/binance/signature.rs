@@ -1,6 +1,7 @@
 //! API keys and request signatures, HMAC-SHA256 or Ed25519.
 //!
-//! A key has an id, which each request carries, and a secret, which signs it. The id and the secret must never appear in logs.
+//! A key has an id, which each request carries, and a secret, which signs it. The id and the secret must
+//! never appear in logs.
 
 use std::fmt;
 use std::sync::Arc;
@@ -94,7 +95,8 @@ impl fmt::Debug for ApiKey {
     }
 }
 
-/// The key that an account uses now, if it has one. Clones share it, so that it can be replaced while the node runs.
+/// The key that an account uses now, if it has one. Clones share it, so that it can be replaced while the
+/// node runs.
 #[derive(Clone, Debug, Default)]
 pub struct KeySlot(Arc<Mutex<Option<Arc<ApiKey>>>>);
 

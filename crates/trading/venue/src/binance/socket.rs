@@ -1,7 +1,7 @@
 //! WebSocket connections for the events of an account. A *route* is one of the URLs of the event stream.
 //!
-//! A failure of the stream must never count as one of the exchange: trading goes on without events. An error must never show the
-//! path of a connection, which can contain a secret.
+//! A failure of the stream must never count as one of the exchange: trading goes on without events. An error
+//! must never show the path of a connection, which can contain a secret.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -24,8 +24,8 @@ use crate::routes::Route;
 
 pub(super) type Connection = WebSocketStream<Box<dyn Socket>>;
 
-/// Opens a WebSocket on the first route that accepts a connection, and returns it with that route. A failed handshake is not
-/// repeated on another route.
+/// Opens a WebSocket on the first route that accepts a connection, and returns it with that route. A failed
+/// handshake is not repeated on another route.
 pub(super) async fn connect(transport: &Transport, path: &str) -> Result<(Route, Connection), ReadError> {
     let (route, socket) = transport.events.open().await.map_err(|error| stream_error(&error))?;
     let handshake = upgrade(transport, transport.events.endpoint(route), path, socket);
@@ -60,7 +60,8 @@ async fn upgrade(
 
     match client_async_with_config(upgrade, socket, Some(config)).await {
         Ok((connection, _)) => Ok(connection),
-        // An HTTP answer instead of the upgrade can be a rate limit or a ban, so it is classified like a REST answer.
+        // An HTTP answer instead of the upgrade can be a rate limit or a ban, so it is classified like a REST
+        // answer.
         Err(Error::Http(response)) => {
             let (head, body) = response.into_parts();
             let body = body.unwrap_or_default().into();
@@ -96,7 +97,8 @@ pub(super) async fn receive(connection: &mut Connection, silence_max: Duration) 
     }
 }
 
-/// Returns the error for a refused subscription, and reports it to the circuit breaker if it also concerns REST requests.
+/// Returns the error for a refused subscription, and reports it to the circuit breaker if it also concerns
+/// REST requests.
 pub(super) fn report_refusal(transport: &Transport, refusal: &Refusal) -> ReadError {
     let ReadError { message, signal } = transport.error(refusal);
 

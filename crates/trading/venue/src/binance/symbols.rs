@@ -1,7 +1,7 @@
 //! The rules of symbols (`exchangeInfo`): public data, which needs no API key.
 //!
-//! The rules are a symbol's status, its tick and step sizes, and its limits on quantity and notional; Binance calls most of them
-//! *filters*. A symbol that Binance does not know must never hide the others.
+//! The rules are a symbol's status, its tick and step sizes, and its limits on quantity and notional; Binance
+//! calls most of them *filters*. A symbol that Binance does not know must never hide the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,7 +89,8 @@ impl SymbolMessage {
         }
     }
 
-    /// Returns the assets and the limits of the symbol; `None` if one that Tenure needs is missing or switched off.
+    /// Returns the assets and the limits of the symbol; `None` if one that Tenure needs is missing or
+    /// switched off.
     fn instrument(
         &self,
         filters: &[Filter],

@@ -1,10 +1,11 @@
 //! Binance as seen from one address: connections, clock and rate limits, shared by all accounts of a node.
 //!
-//! Every REST request passes [`Transport::send`], which asks the circuit breaker before it and reports to the breaker after it.
-//! Queries are retried up to [`READ_RETRIES`] times. Requests that change something must never be retried.
+//! Every REST request passes [`Transport::send`], which asks the circuit breaker before it and reports to the
+//! breaker after it. Queries are retried up to [`READ_RETRIES`] times. Requests that change something must
+//! never be retried.
 //!
-//! A *route* is one of the exchange's URLs. *Request weight* is the unit of Binance's rate limit for an address. Orders, cancels and
-//! queries have separate connections, so that one kind cannot block another.
+//! A *route* is one of the exchange's URLs. *Request weight* is the unit of Binance's rate limit for an
+//! address. Orders, cancels and queries have separate connections, so that one kind cannot block another.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -119,7 +120,8 @@ impl Transport {
         }
     }
 
-    /// Returns the rate limit, and the weight used in the exchange's current minute; 0 if that minute is unknown.
+    /// Returns the rate limit, and the weight used in the exchange's current minute; 0 if that minute is
+    /// unknown.
     pub(super) fn weight_budget(&self) -> WeightBudget {
         let used = self.clock.now_ms().map_or(0, |now_ms| self.weight.used(now_ms));
         WeightBudget { weight_per_minute: self.weight.per_minute(), used, window: weight::WINDOW }
@@ -197,12 +199,14 @@ impl Transport {
             time_ms.map_err(|InvalidMessage| invalid_answer("its time is not between 1970 and 9999"))?;
         self.clock.learn(time_ms, reply.took);
 
-        // `send` could not record the weight of this answer if the clock was unknown: it belonged to no known minute.
+        // `send` could not record the weight of this answer if the clock was unknown: it belonged to no known
+        // minute.
         self.record_weight(&reply);
         Ok(())
     }
 
-    /// Opens a connection for each of the `queries` that a new leader begins with, and one for its first order.
+    /// Opens a connection for each of the `queries` that a new leader begins with, and one for its first
+    /// order.
     pub(super) async fn open_connections(&self, queries: usize) {
         if self.admit(Purpose::Query).is_ok() {
             let reads = join_all((0..queries).map(|_| self.reads.open_ahead()));
@@ -216,8 +220,8 @@ impl Transport {
         purpose: Purpose,
         build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
     ) -> Result<Reply, Failure> {
-        // The breaker is asked twice: during a pause no connection is opened, and a pause may begin while the request waits
-        // for its connection.
+        // The breaker is asked twice: during a pause no connection is opened, and a pause may begin while the
+        // request waits for its connection.
         self.admit(purpose).map_err(Failure::NotSent)?;
         let build_if_admitted = || {
             self.admit(purpose)?;
@@ -270,7 +274,8 @@ impl Transport {
         self.observe(purpose, signal, &cause);
     }
 
-    /// Chooses the connections for a request. A probe, the query of the exchange's time, also keeps idle connections open.
+    /// Chooses the connections for a request. A probe, the query of the exchange's time, also keeps idle
+    /// connections open.
     fn pool(&self, purpose: Purpose) -> &ConnectionPool {
         match purpose {
             Purpose::Order | Purpose::Exit => &self.orders,
@@ -290,8 +295,8 @@ impl Transport {
     }
 }
 
-/// Returns whether the host does not have the path of a query. Not every host has every path, so neither a retry nor another route
-/// helps. A host that has none fails its probes.
+/// Returns whether the host does not have the path of a query. Not every host has every path, so neither a
+/// retry nor another route helps. A host that has none fails its probes.
 fn lacks_path(purpose: Purpose, reply: &Reply) -> bool {
     purpose == Purpose::Query && reply.status == StatusCode::NOT_FOUND
 }
@@ -357,7 +362,8 @@ pub(super) fn describe(purpose: Purpose, failure: &Failure) -> ReadError {
     ReadError { message, signal: failure.signal() }
 }
 
-/// Returns the error for an answer that differs from Binance's documentation. It counts as a failure of the exchange.
+/// Returns the error for an answer that differs from Binance's documentation. It counts as a failure of the
+/// exchange.
 pub(super) fn invalid_answer(why: &str) -> ReadError {
     ReadError { message: format!("cannot read the exchange's answer: {why}"), signal: Signal::Failing }
 }

@@ -1,8 +1,8 @@
-//! The count of request weight. Binance limits the weight that an address may use in a minute, and starts a new count at the
-//! first second of each minute.
+//! The count of request weight. Binance limits the weight that an address may use in a minute, and starts a
+//! new count at the first second of each minute.
 //!
-//! Each market estimates the weight of a query before it is sent, so that a query without room in the budget can be postponed. The
-//! estimate may be off; the count in Binance's answers is exact.
+//! Each market estimates the weight of a query before it is sent, so that a query without room in the budget
+//! can be postponed. The estimate may be off; the count in Binance's answers is exact.
 
 use std::time::Duration;
 
@@ -45,8 +45,9 @@ impl WeightCounter {
     pub(super) fn learn(&self, sent_ms: i64, answered_ms: i64, used: u32) {
         let mut count = self.0.lock();
 
-        // Answers to concurrent requests can overtake each other, so their highest value holds. A request that left after the
-        // recorded answer corrects it, also downwards: an answer that arrives early in a minute can have the count of the last one.
+        // Answers to concurrent requests can overtake each other, so their highest value holds. A request
+        // that left after the recorded answer corrects it, also downwards: an answer that arrives early in a
+        // minute can have the count of the last one.
         let is_later_request = sent_ms > count.answered_ms;
         if is_later_request || used >= count.used_at(answered_ms) {
             *count = WeightCount { answered_ms, used, ..*count };

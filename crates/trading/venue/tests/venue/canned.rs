@@ -25,7 +25,8 @@ struct Script {
 }
 
 impl Canned {
-    /// Returns an exchange that answers 404 to all but the query of its time, and an adapter that has measured that.
+    /// Returns an exchange that answers 404 to all but the query of its time, and an adapter that has
+    /// measured that.
     pub(crate) async fn start() -> (Self, Arc<dyn Exchange>) {
         Self::start_at("http://primary").await
     }

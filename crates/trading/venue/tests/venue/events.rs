@@ -100,7 +100,8 @@ async fn subscription_reports_weight_limit() {
     assert_eq!(fixture.account.weight_budget().weight_per_minute, 1_200);
 }
 
-/// Calls `stand_by` as a standby does, for this many seconds. Returns the number of connections that it opened.
+/// Calls `stand_by` as a standby does, for this many seconds. Returns the number of connections that it
+/// opened.
 async fn stand_by(fixture: &Fixture, seconds: u64) -> usize {
     let before = fixture.lines.dialed.lock().len();
     for _ in 0..seconds / 5 {

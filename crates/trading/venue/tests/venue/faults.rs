@@ -1,4 +1,5 @@
-//! Tests with every kind of fault that an order is sent at most once, and that its outcome claims no more than is certain.
+//! Tests with every kind of fault that an order is sent at most once, and that its outcome claims no more
+//! than is certain.
 //!
 //! `fixture.account` is the Spot adapter. `fixture.inject_fault` makes the simulated exchange behind it
 //! mishandle the next order (`POST`) or cancel (`DELETE`).

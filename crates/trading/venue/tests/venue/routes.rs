@@ -1,4 +1,5 @@
-//! Tests the routes to the exchange: failed connections, fallback URLs, the events URL, and connections that stay open.
+//! Tests the routes to the exchange: failed connections, fallback URLs, the events URL, and connections that
+//! stay open.
 //!
 //! `fixture.account` is the Spot adapter. `fixture.lines` is the network to the simulated exchange, with one
 //! line for each host that a test can break.

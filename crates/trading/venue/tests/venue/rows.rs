@@ -1,5 +1,5 @@
-//! Seeded tests of answers with damaged rows and reworded messages. Such a row stops nothing else, and never allows a false proof of
-//! absence.
+//! Seeded tests of answers with damaged rows and reworded messages. Such a row stops nothing else, and never
+//! allows a false proof of absence.
 //!
 //! [`Canned`] is an exchange that gives prepared answers to the Spot adapter. A *proof of absence* is the
 //! adapter's conclusion that an order was never placed.
@@ -151,7 +151,8 @@ async fn damaged_asset_or_symbol_hides_no_other() {
     }
 }
 
-/// Asks for our order for the second time. The exchange does not find it by its client order id, and has these lists.
+/// Asks for our order for the second time. The exchange does not find it by its client order id, and has
+/// these lists.
 async fn resolve(
     exchange: &Canned,
     account: &Arc<dyn Exchange>,

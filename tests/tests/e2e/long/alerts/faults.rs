@@ -14,7 +14,8 @@ use tokio::time::interval;
 
 use super::{MINUTES, back_up, desk};
 
-/// Time from a fault to its notification. Most of it is the `for` of the rule and the `group_wait` of the route.
+/// Time from a fault to its notification. Most of it is the `for` of the rule and the `group_wait` of the
+/// route.
 const DELIVERED_WITHIN: Duration = Duration::from_secs(120);
 
 /// Clusters that run at once. More of them starve each other on two cores, and lose their quorums.

@@ -1,5 +1,5 @@
-//! Real nodes under Prometheus and Alertmanager with the shipped rules and routes: each fault delivers its alert, and normal
-//! trading delivers none.
+//! Real nodes under Prometheus and Alertmanager with the shipped rules and routes: each fault delivers its
+//! alert, and normal trading delivers none.
 
 mod faults;
 mod quiet;

@@ -47,8 +47,8 @@ fn normal_trading_delivers_no_alert() {
     });
 }
 
-/// Trades through all nodes in turn, and returns the numbers of all market orders and of refused ones. A change of leader
-/// refuses some requests, and a bot goes on then.
+/// Trades through all nodes in turn, and returns the numbers of all market orders and of refused ones. A
+/// change of leader refuses some requests, and a bot goes on then.
 async fn trade(cluster: &Cluster, end: Instant) -> Result<(u64, u64)> {
     let (cli, token) = (cluster.cli(), acquire(cluster).await?);
     let mut pace = interval(PACE);

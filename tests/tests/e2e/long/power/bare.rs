@@ -1,8 +1,8 @@
-//! Power cuts under the log alone, without a node: the log must be found as it was at one moment, which is not before the
-//! last acknowledgement.
+//! Power cuts under the log alone, without a node: the log must be found as it was at one moment, which is
+//! not before the last acknowledgement.
 //!
-//! Example: of the operations 1 to 9, up to 6 were acknowledged. After the cut the log may hold the result of the first 6,
-//! 7, 8 or all 9, and nothing else.
+//! Example: of the operations 1 to 9, up to 6 were acknowledged. After the cut the log may hold the result of
+//! the first 6, 7, 8 or all 9, and nothing else.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -111,7 +111,8 @@ async fn run_until_cut(
     let mut cut_timer = std::pin::pin!(sleep(until));
 
     let mut is_on = true;
-    // The log as the program reports it while it recovers; `None` once it is open. The timer of an ordinary cut starts then.
+    // The log as the program reports it while it recovers; `None` once it is open. The timer of an ordinary
+    // cut starts then.
     let mut found = Some(Log::default());
     loop {
         tokio::select! {

@@ -195,8 +195,9 @@ impl PoweredCluster {
         Ok(())
     }
 
-    /// Waits until these nodes answer. A node that ends instead has refused its disk, unless the library of the state store
-    /// panicked: the store is a cache, and the next start rebuilds it, as under any supervisor.
+    /// Waits until these nodes answer. A node that ends instead has refused its disk, unless the library of
+    /// the state store panicked: the store is a cache, and the next start rebuilds it, as under any
+    /// supervisor.
     pub(super) async fn answer(&mut self, nodes: &[u64]) -> Result<()> {
         for node in nodes {
             let first = self.answer_of(*node).await;

@@ -1,5 +1,5 @@
-//! One, two or all three nodes lose their power under load: everything acknowledged is still there, and they recover by
-//! themselves.
+//! One, two or all three nodes lose their power under load: everything acknowledged is still there, and they
+//! recover by themselves.
 //!
 //! A ledger is one client's record of its writes and their replies.
 
@@ -29,7 +29,8 @@ const AFTER: u64 = 1000;
 /// Longest random delay of a cut that waits for no event on the disk.
 const PLAIN_MAX_MS: u64 = 300;
 
-/// Time and interval of the search for a moment: a snapshot is being written, or a segment of the log has just been removed.
+/// Time and interval of the search for a moment: a snapshot is being written, or a segment of the log has
+/// just been removed.
 const MOMENT_WITHIN: Duration = Duration::from_secs(8);
 const POLL_PAUSE: Duration = Duration::from_millis(1);
 const MOMENT_TO_CUT_MAX_MS: u64 = 12;
@@ -43,8 +44,8 @@ const ELECTED_TO_CUT_MS: [u64; 2] = [10, 300];
 /// Time from the start of a process to the next cut.
 const STARTED_TO_CUT_MS: [u64; 2] = [50, 500];
 
-/// Number of cuts after which the data of a load is read for the last time: more cuts than a log is long, and fewer keys
-/// than a cluster holds.
+/// Number of cuts after which the data of a load is read for the last time: more cuts than a log is long, and
+/// fewer keys than a cluster holds.
 const LOADS_KEPT: usize = 50;
 
 /// Log messages about the state of a disk. They are counted, not judged.
@@ -222,7 +223,8 @@ async fn wait_for_moment(cluster: &PoweredCluster, moment: Moment, node: u64) ->
     Ok(false)
 }
 
-/// Cuts the power and waits until three nodes are ready again. Returns the nodes that were without power at the same time.
+/// Cuts the power and waits until three nodes are ready again. Returns the nodes that were without power at
+/// the same time.
 async fn cut_and_recover(
     cluster: &mut PoweredCluster,
     moment: Moment,
@@ -233,8 +235,8 @@ async fn cut_and_recover(
     match moment {
         Moment::Writes | Moment::Snapshot | Moment::Purge => cluster.cut(&down, rng).await?,
         Moment::Election => {
-            // First the leader, then its successor in its first moments; if all three are to be cut, the last node goes with
-            // the successor.
+            // First the leader, then its successor in its first moments; if all three are to be cut, the last
+            // node goes with the successor.
             let leader = cluster.leader().await?;
             cluster.cut(&[leader], rng).await?;
             let others: Vec<u64> = NODES.into_iter().filter(|node| *node != leader).collect();

@@ -1,5 +1,5 @@
-//! One flipped bit in a file of each kind, while its node is down. The node must recover all data, or refuse to start and
-//! name the file. The state store is a cache, and is rebuilt at the second start at the latest.
+//! One flipped bit in a file of each kind, while its node is down. The node must recover all data, or refuse
+//! to start and name the file. The state store is a cache, and is rebuilt at the second start at the latest.
 
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};

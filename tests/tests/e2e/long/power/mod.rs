@@ -1,7 +1,8 @@
 //! Power cuts under the real processes: `cargo xtask power`.
 //!
-//! [`bare`] tests the log alone, [`cuts`] three nodes under load with a disk each ([`cluster`]), and [`flips`] one flipped bit
-//! in a file of each kind. After a failure the images of the disks and the logs are kept, and their place is printed.
+//! [`bare`] tests the log alone, [`cuts`] three nodes under load with a disk each ([`cluster`]), and
+//! [`flips`] one flipped bit in a file of each kind. After a failure the images of the disks and the logs are
+//! kept, and their place is printed.
 
 mod bare;
 mod cluster;
@@ -16,7 +17,8 @@ use tests::rng::Rng;
 use tests::{figures, suite};
 use tokio::time::timeout;
 
-/// Variable with the seed of all random choices. A run prints its seed, and the same seed repeats the choices.
+/// Variable with the seed of all random choices. A run prints its seed, and the same seed repeats the
+/// choices.
 const SEED: &str = "TENURE_POWER_SEED";
 
 /// Power cuts of the log alone for each cut of the cluster. They take little time.

@@ -1,4 +1,5 @@
-//! HTTP requests of a recording that only an admin sends: upgrades, members, users, access tokens and the enforcement of rights.
+//! HTTP requests of a recording that only an admin sends: upgrades, members, users, access tokens and the
+//! enforcement of rights.
 
 use serde_json::json;
 use tests::replay::HttpExchange;

@@ -1,4 +1,5 @@
-//! HTTP requests of a recording for order options, OCO lists, futures and flattens. They use a desk of their own accounts.
+//! HTTP requests of a recording for order options, OCO lists, futures and flattens. They use a desk of their
+//! own accounts.
 
 use serde_json::{Value, json};
 use tests::replay::HttpExchange;

@@ -1,6 +1,7 @@
 //! Records the replies of a released build, which later builds must give, too: `cargo xtask replies VERSION`.
 //!
-//! The requests are in `http.rs`, `futures.rs`, `administration.rs` and `redis.txt`. A new route or command belongs there before its release.
+//! The requests are in `http.rs`, `futures.rs`, `administration.rs` and `redis.txt`. A new route or command
+//! belongs there before its release.
 
 mod administration;
 mod futures;

@@ -9,8 +9,8 @@ use tokio::time::sleep;
 
 use super::cluster::{NODES, UnsupervisedCluster};
 
-/// Number and length of the freezes by which a follower falls behind, and the time between them, in which it may or may not
-/// catch up.
+/// Number and length of the freezes by which a follower falls behind, and the time between them, in which it
+/// may or may not catch up.
 const LAGS: [u64; 2] = [3, 6];
 const LAG_MS: [u64; 2] = [500, 5000];
 const BETWEEN_LAGS_MS: [u64; 2] = [200, 2000];
@@ -24,7 +24,8 @@ const DOWN_MS: [u64; 2] = [0, 3000];
 const SCARCE_MS: [u64; 2] = [5000, 15_000];
 const SCARCE_AROUND_MS: [u64; 2] = [500, 3000];
 
-/// CPU quota of the three nodes together, in percent of one processor. Below it there would be nothing but elections.
+/// CPU quota of the three nodes together, in percent of one processor. Below it there would be nothing but
+/// elections.
 const QUOTA_PERCENT: [u64; 2] = [20, 60];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,7 +42,8 @@ pub(super) enum Fault {
     Scarcity,
 }
 
-/// All faults of a round. The race that the test searches for needs a lagging follower, so that this fault comes twice.
+/// All faults of a round. The race that the test searches for needs a lagging follower, so that this fault
+/// comes twice.
 const FAULTS: [Fault; 6] = [Fault::Lag, Fault::Lag, Fault::Freeze, Fault::Kill, Fault::Stop, Fault::Scarcity];
 
 /// Fault, and the share of the processors that the nodes have meanwhile.
@@ -69,8 +71,8 @@ pub(super) fn draw(rng: &mut Rng) -> Vec<Disturbance> {
 }
 
 impl Disturbance {
-    /// Applies the fault, and returns once every node answers and has all processors again. Nodes may still have to recover.
-    /// The result is the number of times that the fault happened.
+    /// Applies the fault, and returns once every node answers and has all processors again. Nodes may still
+    /// have to recover. The result is the number of times that the fault happened.
     pub(super) async fn apply(self, cluster: &mut UnsupervisedCluster, rng: &mut Rng) -> Result<u64> {
         let is_scarce = self.share != Share::All;
         if is_scarce {

@@ -1,11 +1,11 @@
 //! Full load with one fault after another: `cargo xtask soak`.
 //!
-//! Snapshots, purges and the state machine race with followers that fall behind and with scarce processors, the conditions
-//! of openraft's issue 2116. The nodes must recover without an operator: the test restarts only the processes that it has
-//! ended itself.
+//! Snapshots, purges and the state machine race with followers that fall behind and with scarce processors,
+//! the conditions of openraft's issue 2116. The nodes must recover without an operator: the test restarts
+//! only the processes that it has ended itself.
 //!
-//! [`round`] is the life of one cluster, [`disturbance`] its faults, [`cluster`] its processes, and [`tally`] the sum of all
-//! rounds. After a failure data and logs are kept, and their place is printed.
+//! [`round`] is the life of one cluster, [`disturbance`] its faults, [`cluster`] its processes, and [`tally`]
+//! the sum of all rounds. After a failure data and logs are kept, and their place is printed.
 
 mod cluster;
 mod disturbance;
@@ -23,22 +23,23 @@ use tokio::time::timeout;
 use disturbance::Fault;
 use tally::Tally;
 
-/// Variable with the seed of the first round. A run prints the seeds, and the same seed repeats the random choices. Each
-/// further round uses the next seed.
+/// Variable with the seed of the first round. A run prints the seeds, and the same seed repeats the random
+/// choices. Each further round uses the next seed.
 const SEED: &str = "TENURE_SOAK_SEED";
 
-/// Settings for snapshots and for the log behind them, which decide whether a follower needs a snapshot. Each round uses the
-/// next one.
+/// Settings for snapshots and for the log behind them, which decide whether a follower needs a snapshot. Each
+/// round uses the next one.
 ///
-/// At full load an entry has some 200 commands. A snapshot is also taken when the log after the last one is larger than the
-/// log to be kept. So the number of entries matters only if values are small.
+/// At full load an entry has some 200 commands. A snapshot is also taken when the log after the last one is
+/// larger than the log to be kept. So the number of entries matters only if values are small.
 const SETTINGS: [Setting; 3] = [
     // A snapshot about every 500 entries, as configured.
     Setting { snapshot_entries: 500, retain_mib: 8, value_bytes: 1 },
-    // A snapshot whenever the node checks its log, which is every two seconds or some 300 entries, because the smallest
-    // permitted log fills up sooner. The values are as large as those of openraft's issue 2116.
+    // A snapshot whenever the node checks its log, which is every two seconds or some 300 entries, because
+    // the smallest permitted log fills up sooner. The values are as large as those of openraft's issue 2116.
     Setting { snapshot_entries: 5000, retain_mib: 8, value_bytes: 1024 },
-    // The default number of entries, and a log that covers a short absence: a follower returns by log or by snapshot.
+    // The default number of entries, and a log that covers a short absence: a follower returns by log or by
+    // snapshot.
     Setting { snapshot_entries: 50_000, retain_mib: 32, value_bytes: 1024 },
 ];
 

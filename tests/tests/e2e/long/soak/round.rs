@@ -18,7 +18,8 @@ use crate::parallel::cluster::status::digests_agree;
 /// Number of acknowledged requests before the first fault.
 const BEFORE: u64 = 5000;
 
-/// Requests that must be acknowledged within this time after a fault; otherwise the cluster does not serve again.
+/// Requests that must be acknowledged within this time after a fault; otherwise the cluster does not serve
+/// again.
 const SERVED: u64 = 1000;
 const SERVES_WITHIN: Duration = Duration::from_secs(30);
 
@@ -168,7 +169,8 @@ impl Round {
         }
     }
 
-    /// Checks after the end of the load that every node has all acknowledged data, and that all three have the same state.
+    /// Checks after the end of the load that every node has all acknowledged data, and that all three have
+    /// the same state.
     async fn judge(&mut self, cluster: &mut UnsupervisedCluster, ledgers: &[ClientHistory]) -> Result<()> {
         let sum = |what: fn(&ClientHistory) -> u64| ledgers.iter().map(what).sum::<u64>();
         self.acknowledged = sum(|ledger| ledger.acknowledged);

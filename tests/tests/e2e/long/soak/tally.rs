@@ -78,7 +78,8 @@ impl Tally {
     }
 }
 
-/// Returns the largest memory in the first and in the last rounds of a setting. For a single round they are equal.
+/// Returns the largest memory in the first and in the last rounds of a setting. For a single round they are
+/// equal.
 fn memory(rounds: &[&Round]) -> (u64, u64) {
     let part = rounds.len().div_ceil(PART);
     let worst = |rounds: &[&Round]| {

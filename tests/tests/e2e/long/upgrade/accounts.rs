@@ -1,4 +1,5 @@
-//! Desk of the upgrade, beside that of the load: gateway accounts at a simulated exchange, and orders that live through all builds.
+//! Desk of the upgrade, beside that of the load: gateway accounts at a simulated exchange, and orders that
+//! live through all builds.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -71,8 +72,9 @@ impl GatewayAccounts {
         accepted(&http::post(self.port, &format!("/api/v1/{path}"), body).await?)
     }
 
-    /// Runs the commands that the remaining problems name, until there are none. Each round has left a position in a removed symbol,
-    /// and has deposited 1 USDT right after an outage, when the event of it can be missed.
+    /// Runs the commands that the remaining problems name, until there are none. Each round has left a
+    /// position in a removed symbol, and has deposited 1 USDT right after an outage, when the event of it can
+    /// be missed.
     pub(super) async fn settle_problems(&self, rounds: usize) -> Result<()> {
         wait::until(SETTLED_WITHIN, "a status without problems", || async {
             let status = self.trader.run("status").await?;

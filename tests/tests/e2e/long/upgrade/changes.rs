@@ -1,6 +1,8 @@
-//! Causes many kinds of entries, so that both builds must apply them alike. The caller then compares the digests.
+//! Causes many kinds of entries, so that both builds must apply them alike. The caller then compares the
+//! digests.
 //!
-//! The cases of this file end alike at both levels, whichever build leads. `protection.rs` has those that the newest level changes.
+//! The cases of this file end alike at both levels, whichever build leads. `protection.rs` has those that the
+//! newest level changes.
 
 use std::time::Duration;
 

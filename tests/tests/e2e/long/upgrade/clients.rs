@@ -1,5 +1,5 @@
-//! Programs that were written for the Rust and Python clients of the last release. Each runs with that release's library and with
-//! the present one: on old nodes, on new nodes, and after the upgrade is finished.
+//! Programs that were written for the Rust and Python clients of the last release. Each runs with that
+//! release's library and with the present one: on old nodes, on new nodes, and after the upgrade is finished.
 
 use std::env;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,5 @@
-//! Causes the entries of the risk controls. Each case ends alike whichever build leads. The caller then compares the digests.
+//! Causes the entries of the risk controls. Each case ends alike whichever build leads. The caller then
+//! compares the digests.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -25,7 +26,8 @@ impl Round<'_> {
         trader.wait_status(order, "CANCELED").await.map(drop)
     }
 
-    /// The limit is lowered below the position, and a part of the position is sold. The fee is in a third asset.
+    /// The limit is lowered below the position, and a part of the position is sold. The fee is in a third
+    /// asset.
     async fn exit_beyond_limit(&self) -> Result<()> {
         let account = self.add_account("limited", true).await?;
         let entry = self.accounts.authorize(&account, &format!("{account}-entry")).await?;

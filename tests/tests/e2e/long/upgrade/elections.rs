@@ -1,5 +1,5 @@
-//! A group with nodes of both builds elects a leader after a transfer, a freeze and a crash, whichever build the leader and its
-//! followers have.
+//! A group with nodes of both builds elects a leader after a transfer, a freeze and a crash, whichever build
+//! the leader and its followers have.
 
 use std::path::PathBuf;
 
@@ -58,7 +58,8 @@ async fn transfer_to(cli: &Cli, id: u64) -> Result<()> {
     .await
 }
 
-/// Waits until another node leads, and commits two writes: a kill switch, which clients send past a frozen node, and a new lease.
+/// Waits until another node leads, and commits two writes: a kill switch, which clients send past a frozen
+/// node, and a new lease.
 async fn await_successor(cli: &Cli, id: u64) -> Result<()> {
     wait::until(SETTLED_WITHIN, "another leader", || async {
         Ok(cli.status().await?.active.filter(|active| *active != id))

@@ -1,4 +1,5 @@
-//! Light load of leases, Redis commands and orders at every node. A request may fail only at a node that restarts.
+//! Light load of leases, Redis commands and orders at every node. A request may fail only at a node that
+//! restarts.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -52,8 +53,8 @@ struct Shared {
 }
 
 impl Load {
-    /// Starts three clients at each node, without TLS. `ports` are the gRPC and the Redis port of each node. The names of leases,
-    /// keys and orders are numbered from `first`.
+    /// Starts three clients at each node, without TLS. `ports` are the gRPC and the Redis port of each node.
+    /// The names of leases, keys and orders are numbered from `first`.
     pub(super) fn start(ports: Vec<[u16; 2]>, token: u64, first: u64) -> Self {
         let (shared, transport) = (Arc::<Shared>::default(), watch::Sender::new(None));
         let mut clients = Vec::new();

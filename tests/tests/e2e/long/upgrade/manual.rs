@@ -1,4 +1,5 @@
-//! Runs every command of `docs/upgrading.md` on nodes of the last release and compares its output with the text there.
+//! Runs every command of `docs/upgrading.md` on nodes of the last release and compares its output with the
+//! text there.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,7 +1,9 @@
-//! Rolling upgrade as an operator does it: `cargo xtask upgrade`. Nodes of the last release are replaced one by one, then
-//! rolled back, then upgraded again, and the feature level is raised. Then TLS is switched on and permissions are enforced.
+//! Rolling upgrade as an operator does it: `cargo xtask upgrade`. Nodes of the last release are replaced one
+//! by one, then rolled back, then upgraded again, and the feature level is raised. Then TLS is switched on
+//! and permissions are enforced.
 //!
-//! The cluster trades on a gateway account all the while, and writes many kinds of entries under leaders of both builds.
+//! The cluster trades on a gateway account all the while, and writes many kinds of entries under leaders of
+//! both builds.
 
 mod accounts;
 mod changes;
@@ -36,8 +38,8 @@ use self::accounts::{GatewayAccounts, STUCK, VENUE};
 use self::changes::Round;
 use self::load::Load;
 
-/// Small files, and frequent snapshots. A flush leaves an audit record. Elections are slow, so that the chosen node keeps the
-/// lead on a busy machine.
+/// Small files, and frequent snapshots. A flush leaves an audit record. Elections are slow, so that the
+/// chosen node keeps the lead on a busy machine.
 const SETTINGS: &str = "[redis]\nallow_flush = true\n[raft]\nprofile = \"wan\"\nround_trip = \"100ms\"\nsnapshot_entries = 500\n\
      [log]\nsegment = \"4MiB\"\nretain = \"8MiB\"\nreserve = \"64MiB\"\n";
 
@@ -207,7 +209,8 @@ impl Group {
         Ok(())
     }
 
-    /// Stops a node as an operator does, and starts another build on its data. An order is filled while it is down.
+    /// Stops a node as an operator does, and starts another build on its data. An order is filled while it is
+    /// down.
     async fn replace(&mut self, id: u64, binary: &Path) -> Result<()> {
         let order = self.accounts.trader.place(RESTING, "OPEN").await?;
         let file = self.stop(id).await?;
@@ -217,8 +220,8 @@ impl Group {
         self.accounts.trader.wait_status(order, "FILLED").await.map(drop)
     }
 
-    /// Replaces a node that stood still until the leader had purged its log and sealed more history. The new build then needs the
-    /// leader's snapshot and its history files.
+    /// Replaces a node that stood still until the leader had purged its log and sealed more history. The new
+    /// build then needs the leader's snapshot and its history files.
     async fn replace_far_behind(&mut self, id: u64, leader: u64, binary: &Path) -> Result<()> {
         let file = self.stop(id).await?;
         let leader = self.desk.nodes.iter().find(|node| node.file.id == leader).context("the leader runs")?;
@@ -238,7 +241,8 @@ impl Group {
         .await
     }
 
-    /// Runs the released command line against the present nodes: a client that was built from the released protobuf files.
+    /// Runs the released command line against the present nodes: a client that was built from the released
+    /// protobuf files.
     async fn run_released_commands(&self) -> Result<()> {
         let released = self.cli.clone().with_binary(&self.released);
         for command in RELEASED_COMMANDS {
@@ -340,7 +344,8 @@ fn history(data: &Path) -> Result<BTreeMap<std::ffi::OsString, Vec<u8>>> {
     files.collect()
 }
 
-/// Writes until the node's log has purged all present entries. After that only a snapshot has the feature level.
+/// Writes until the node's log has purged all present entries. After that only a snapshot has the feature
+/// level.
 async fn purge(file: &NodeFile) -> Result<()> {
     let status = || async {
         let status = grpc::cluster(file.first_port)?.status(StatusRequest { quorum_wait_ms: 0 }).await?;

@@ -1,4 +1,5 @@
-//! This build's exchange port in front of nodes of the last release. The tests are in `tests/port/test_released.py`.
+//! This build's exchange port in front of nodes of the last release. The tests are in
+//! `tests/port/test_released.py`.
 
 use tests::suite;
 

@@ -1,6 +1,7 @@
 //! Causes what the newest feature level treats differently (`docs/protection.md`), on Spot and on futures.
 //!
-//! Below the level each case must end as in the last release, whichever build leads, and both builds must have the same digest.
+//! Below the level each case must end as in the last release, whichever build leads, and both builds must
+//! have the same digest.
 
 use std::path::Path;
 

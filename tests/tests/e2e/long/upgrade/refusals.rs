@@ -1,5 +1,5 @@
-//! Refused orders and configurations in a group of two builds. Refusals are part of the replicated state, so nodes that hash
-//! them differently would go out of service.
+//! Refused orders and configurations in a group of two builds. Refusals are part of the replicated state, so
+//! nodes that hash them differently would go out of service.
 
 use std::collections::BTreeSet;
 

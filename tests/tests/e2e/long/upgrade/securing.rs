@@ -1,4 +1,5 @@
-//! Protects an upgraded cluster under load as `docs/tls.md` and `docs/access.md` say: TLS, the first admin, enforced permissions.
+//! Protects an upgraded cluster under load as `docs/tls.md` and `docs/access.md` say: TLS, the first admin,
+//! enforced permissions.
 
 use std::path::Path;
 

@@ -1,4 +1,5 @@
-//! The operator's machine is upgraded first: this build's `tenure setup` extends the folder of a cluster of the last release.
+//! The operator's machine is upgraded first: this build's `tenure setup` extends the folder of a cluster of
+//! the last release.
 
 use std::path::Path;
 

@@ -1,7 +1,8 @@
 //! One set of faults for all clients, on one cluster.
 //!
-//! Each client trades under a lease of its own, which a rival takes whenever it expires, and watches the orders of all. A stall of the
-//! machine may cost a client its lease at any time, so the test asks only that each one trades again after each fault.
+//! Each client trades under a lease of its own, which a rival takes whenever it expires, and watches the
+//! orders of all. A stall of the machine may cost a client its lease at any time, so the test asks only that
+//! each one trades again after each fault.
 //!
 //! A driver is a program that uses one of the clients, and prints what it sees as events.
 
@@ -159,7 +160,8 @@ impl Scene {
         self.players.iter().map(|player| player.driver.freeze()).collect()
     }
 
-    /// Waits until each client has placed an order that it began after now, and its watch has shown that order.
+    /// Waits until each client has placed an order that it began after now, and its watch has shown that
+    /// order.
     async fn wait_trading(&self) -> Result<()> {
         let counts: Vec<usize> =
             self.players.iter().map(|player| placed(&player.driver.events()).len()).collect();

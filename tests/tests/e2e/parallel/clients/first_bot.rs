@@ -1,7 +1,7 @@
 //! Two copies of the tutorial's bot, through a killed leader, a frozen node 1 and a frozen active bot.
 //!
-//! The bot reads its position before each order, so it would make up for an order that was placed twice. The test therefore also
-//! counts its steps: it prints one line for each.
+//! The bot reads its position before each order, so it would make up for an order that was placed twice. The
+//! test therefore also counts its steps: it prints one line for each.
 
 use std::ffi::OsString;
 use std::process::Stdio;
@@ -17,8 +17,8 @@ use tokio::time::timeout;
 
 const TUTORIAL: &str = include_str!("../../../../../docs/first-bot.md");
 
-/// The tutorial's settings, and those of the test: [`ORDERS`] orders in quick steps. An order that a frozen bot has left held must
-/// expire before the audit.
+/// The tutorial's settings, and those of the test: [`ORDERS`] orders in quick steps. An order that a frozen
+/// bot has left held must expire before the audit.
 const SETTINGS: [(&str, &str); 2] = [
     (r#"Decimal("0.1"), Decimal("0.001"), 3"#, r#"Decimal("0.04"), Decimal("0.001"), 0.3"#),
     ("hold=3600", "hold=30"),
@@ -28,7 +28,8 @@ const ORDERS: usize = 40;
 /// Orders that must reach the exchange during each fault.
 const ORDERS_PER_FAULT: usize = 3;
 
-/// Starts of one copy. The frozen copy loses its lease once, and a stall of the machine can have the same effect.
+/// Starts of one copy. The frozen copy loses its lease once, and a stall of the machine can have the same
+/// effect.
 const RUNS_MAX: usize = 4;
 
 #[test]

@@ -1,4 +1,5 @@
-//! `tenure backup`: all nodes are lost and restored, restores to a time, killed runs, and input that must be refused.
+//! `tenure backup`: all nodes are lost and restored, restores to a time, killed runs, and input that must be
+//! refused.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -46,7 +47,8 @@ impl Nodes {
         Ok(nodes)
     }
 
-    /// Kills all nodes at once. Their ports stay reserved: a restore would take another test's node there for a survivor.
+    /// Kills all nodes at once. Their ports stay reserved: a restore would take another test's node there for
+    /// a survivor.
     async fn lose(&mut self) -> Result<()> {
         for node in self.nodes.drain(..) {
             node.kill().await?;

@@ -59,7 +59,8 @@ fn diagnosis_hides_accounts_of_others() {
     });
 }
 
-/// Waits until the command line, and gRPC and HTTP at each of the nodes, report the same problems, which have these codes.
+/// Waits until the command line, and gRPC and HTTP at each of the nodes, report the same problems, which have
+/// these codes.
 async fn agree(cluster: &Cluster, nodes: &[u64], codes: &[&str]) -> Result<()> {
     let agreed = wait::until(AGREE_WITHIN, "the same problems on all interfaces", || async {
         let status = cluster.cli().run_json(&["status"]).await?.json()?;

@@ -293,7 +293,8 @@ async fn stop(drill: Child, signal: Signal) -> Result<CommandResult> {
     })
 }
 
-/// Starts a restore drill and freezes one of its nodes, so that it cannot end. Returns the process ids of the nodes.
+/// Starts a restore drill and freezes one of its nodes, so that it cannot end. Returns the process ids of the
+/// nodes.
 async fn start_stuck_drill(cluster: &Cluster, directories: &Directories) -> Result<(Child, Vec<u32>)> {
     let drill = spawn(cluster, &directories.drill(""))?;
     let pid = drill.id().context("the drill runs")?;

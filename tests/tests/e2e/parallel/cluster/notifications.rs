@@ -1,5 +1,5 @@
-//! Real nodes deliver a stop of trading and test messages, reload their receivers, and never show a URL. The crate `notify` tests the
-//! timing in paused time, and `cargo xtask notifications` with real faults.
+//! Real nodes deliver a stop of trading and test messages, reload their receivers, and never show a URL. The
+//! crate `notify` tests the timing in paused time, and `cargo xtask notifications` with real faults.
 
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -1,5 +1,5 @@
-//! Runs every command of `docs/operations.md` and compares its output with the text. Each section starts with three new
-//! nodes.
+//! Runs every command of `docs/operations.md` and compares its output with the text. Each section starts with
+//! three new nodes.
 
 use std::collections::BTreeMap;
 

@@ -71,7 +71,8 @@ impl Holder {
         wait::until(WITHIN, "a renewal", || async { Ok((self.last() > after).then_some(())) }).await
     }
 
-    /// Returns the longest time without a renewal since `from`. Shorter ones come from the load of this machine.
+    /// Returns the longest time without a renewal since `from`. Shorter ones come from the load of this
+    /// machine.
     fn longest_gap_ms(&self, from: Instant) -> u64 {
         let renewed = self.renewed.lock().expect("no task panics");
         let gaps = renewed.windows(2).filter(|pair| pair[1] > from).map(|pair| pair[1] - pair[0]);

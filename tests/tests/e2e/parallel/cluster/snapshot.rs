@@ -26,7 +26,8 @@ fn lagging_follower_returns_by_snapshot() {
         let loaded = resp::ask(cluster.redis(leader), &["SCRIPT", "LOAD", "return KEYS[1]"]).await?;
         let sha = loaded.text()?;
 
-        // The load runs on the two other nodes until the log that the follower needs is purged. The three ids add up to 6.
+        // The load runs on the two other nodes until the log that the follower needs is purged. The three ids
+        // add up to 6.
         let other_follower = 6 - leader - away;
         let [one, other] = [leader, other_follower].map(|node| cluster.redis(node));
         let ports = [one, other, one];

@@ -50,7 +50,8 @@ fn status_answers_within_two_seconds() {
         }
         ensure!(value["problems"] == serde_json::json!([]) && value["failure_tolerance"] == 1, "{value}");
 
-        // A frozen node is the hardest to distinguish from a dead one: it accepts connections and answers nothing.
+        // A frozen node is the hardest to distinguish from a dead one: it accepts connections and answers
+        // nothing.
         let follower = cluster.followers().await?[0];
         cluster.signal(follower, Signal::STOP).await?;
         let frozen = cluster.cli().run_json(&["status"]).await?.expect(0, "")?;
@@ -112,8 +113,8 @@ fn lease_commands_fail_without_quorum() {
             cluster.signal(node, Signal::KILL).await?;
         }
         let cli = cluster.cli_at(leader);
-        // The old leader may still accept a write, whose outcome is then unknown and no failure. Once it knows that it has
-        // no quorum, the write was certainly not executed.
+        // The old leader may still accept a write, whose outcome is then unknown and no failure. Once it
+        // knows that it has no quorum, the write was certainly not executed.
         let acquire = ["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10s"];
         let first = cli.run_json(&acquire).await?;
         ensure!(first.code == 5 || first.code == 7, "{first:?}");
@@ -160,7 +161,8 @@ fn digests_of_three_nodes_agree() {
     });
 }
 
-/// Waits for a checkpoint that all three nodes have reported. Fails if their digests differ; otherwise returns its index.
+/// Waits for a checkpoint that all three nodes have reported. Fails if their digests differ; otherwise
+/// returns its index.
 pub(crate) async fn digests_agree(cli: &Cli) -> Result<u64> {
     wait::until(Duration::from_secs(40), "a checkpoint at the same index on three nodes", || async {
         let nodes = cli.status().await?.nodes;

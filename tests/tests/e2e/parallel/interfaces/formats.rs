@@ -1,7 +1,7 @@
 //! The present build opens the data directories of earlier formats and finds all their data.
 //!
-//! `tests/fixtures/formats/N` has the directory of one node, which was killed while it worked, and the expected data. `cargo
-//! xtask fixture N` writes it (`long/fixture.rs`).
+//! `tests/fixtures/formats/N` has the directory of one node, which was killed while it worked, and the
+//! expected data. `cargo xtask fixture N` writes it (`long/fixture.rs`).
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -22,7 +22,8 @@ pub(crate) const DATA: &str = "data.tar.zst";
 
 pub(crate) const EXPECTED: &str = "expected.json";
 
-/// State store for a fast restart. It may be lost or unreadable; then the node rebuilds the state from snapshot and log.
+/// State store for a fast restart. It may be lost or unreadable; then the node rebuilds the state from
+/// snapshot and log.
 const STATE: &str = "sled";
 
 /// Time until a group of one node has a leader: it elects itself after the longest election timeout.
@@ -31,8 +32,8 @@ const ACTIVE_WITHIN: Duration = Duration::from_secs(20);
 /// Time from the start of a node until it returns closed orders.
 const INDEXED_WITHIN: Duration = Duration::from_secs(20);
 
-/// Log messages that show damage. A node that opens an intact directory has none of them. It may warn that it cut off an
-/// unacknowledged write, or that it cannot read the state store of another layout.
+/// Log messages that show damage. A node that opens an intact directory has none of them. It may warn that it
+/// cut off an unacknowledged write, or that it cannot read the state store of another layout.
 const COMPLAINTS: [&str; 2] = ["\"level\":\"ERROR\"", "history files are missing"];
 
 /// Expected data of a directory.
@@ -297,7 +298,8 @@ async fn check_opens(format: &Path, unused: Option<&str>) -> Result<()> {
     Ok(())
 }
 
-/// Opens a fixture with the wall clock set back to its trading day, and checks the use of its limits at both levels.
+/// Opens a fixture with the wall clock set back to its trading day, and checks the use of its limits at both
+/// levels.
 async fn check_day(format: &Path, day: &TradingDay, faketime: OsString) -> Result<()> {
     let ports = Ports::claim()?;
     let parent = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;

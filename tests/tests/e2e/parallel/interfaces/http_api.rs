@@ -1,6 +1,8 @@
-//! Runs every request of `docs/http-api.md` in its order, and compares the status and the JSON keys of each reply with the page.
+//! Runs every request of `docs/http-api.md` in its order, and compares the status and the JSON keys of each
+//! reply with the page.
 //!
-//! Ids, tokens and times on the page are examples. Later requests repeat them, and are sent with those of this run.
+//! Ids, tokens and times on the page are examples. Later requests repeat them, and are sent with those of
+//! this run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
@@ -22,7 +24,8 @@ const ROUTER: &str = include_str!("../../../../../crates/protocols/http/src/rout
 /// Fields whose values later requests repeat.
 const IDS: [&str; 3] = ["order_id", "token", "id"];
 
-/// An access token and its hash. The hash on the page belongs to no token, so that a copied command lets nobody in.
+/// An access token and its hash. The hash on the page belongs to no token, so that a copied command lets
+/// nobody in.
 const TOKEN: &str = "docs-token";
 const TOKEN_HASH: &str = "7884cbff5c32e7b6abb118517b6c148290c4ec540ee1ffc379a8a65cf299c266";
 const SHOWN_HASH: &str = "f5c16bba6a2f56a7ff8bc0e1e515f84664cc41383f08824406a4ce5d6d19b787";
@@ -143,8 +146,8 @@ fn is_like(shown: &str, body: &str, ids: &mut Ids) -> bool {
     }
 }
 
-/// Returns whether both have the same keys at every depth, and the same words in capitals, which are from closed lists. Records
-/// the ids.
+/// Returns whether both have the same keys at every depth, and the same words in capitals, which are from
+/// closed lists. Records the ids.
 fn has_keys(shown: &Value, value: &Value, ids: &mut Ids) -> bool {
     match (shown, value) {
         (Value::Object(shown), Value::Object(value)) => {

@@ -1,4 +1,5 @@
-//! The files of `deploy/monitoring`: rules, routes and dashboards pass the tools of Prometheus, and agree with the documents.
+//! The files of `deploy/monitoring`: rules, routes and dashboards pass the tools of Prometheus, and agree
+//! with the documents.
 
 use std::collections::BTreeSet;
 use std::fs::read_to_string;

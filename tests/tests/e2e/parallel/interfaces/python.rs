@@ -16,7 +16,8 @@ const PACKAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../clients/python");
 /// Maximum time of one program, on a machine that stalls.
 const ENDS_WITHIN: Duration = Duration::from_secs(300);
 
-/// The first example of the manual, which also prints where the package is. It buys again if a failover has kept its order back.
+/// The first example of the manual, which also prints where the package is. It buys again if a failover has
+/// kept its order back.
 const EXAMPLE: &str = r#"
 import sys, tenure
 with tenure.Client(sys.argv[1:]) as desk, desk.lease("manual", ttl=60) as lease:
@@ -65,7 +66,8 @@ fn installed_package_places_order() {
     });
 }
 
-/// Builds the wheel and installs it into a directory, without the network. The dependencies are those of `python`.
+/// Builds the wheel and installs it into a directory, without the network. The dependencies are those of
+/// `python`.
 async fn install(python: &OsStr, directory: &Path) -> Result<()> {
     let mut pip = Command::new(python);
     pip.args(["-m", "pip", "install", "--no-index", "--no-deps", "--no-build-isolation", "--no-compile"]);

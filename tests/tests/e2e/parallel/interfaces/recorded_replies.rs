@@ -1,8 +1,9 @@
 //! The present build answers HTTP requests and Redis commands as each released build did.
 //!
-//! `tests/fixtures/replies/VERSION.json` has the requests with the replies of a release. `cargo xtask replies VERSION` writes it
-//! (`long/replies`). Later builds may add fields and reword texts for people. Everything else is a promise: status codes,
-//! headers, keys, types, reason codes and values. [`correct`] lists the replies that were wrong in a release.
+//! `tests/fixtures/replies/VERSION.json` has the requests with the replies of a release.
+//! `cargo xtask replies VERSION` writes it (`long/replies`). Later builds may add fields and reword texts for
+//! people. Everything else is a promise: status codes, headers, keys, types, reason codes and values.
+//! [`correct`] lists the replies that were wrong in a release.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -25,7 +26,8 @@ const MEASURED_WITHIN: Duration = Duration::from_secs(20);
 /// Last metric that a new leader exports: it counts the voters that are up some time after its election.
 const LAST_METRIC: &str = "tenure_cluster_failure_tolerance ";
 
-/// Keys and headers whose values differ in each run or build: ids, tokens, times, addresses and texts for people.
+/// Keys and headers whose values differ in each run or build: ids, tokens, times, addresses and texts for
+/// people.
 const VARYING: &str = "api applied at authorized_serial changes client_order_id cluster_id commands_waiting committed day http id issued_at \
      last_log level list_id log_bytes message newest_level next not_canceled_orders order_id other_leg_id peer pid proof \
      purged_index redis remaining_ms retry-after retry_after_ms revision sentinel serial snapshot_index stage submitted_at \
@@ -37,7 +39,8 @@ const MEASURING: &str = "CLIENT EXPIRETIME HELLO LEASE.ACQUIRE LEASE.INFO LEASE.
 /// Fields of `INFO` by whose values clients decide. Of all others only the names are a promise.
 const INFO: &str = "cluster_enabled loading maxmemory_policy redis_mode redis_version role";
 
-/// Errors that Redis does not have, by a part of their texts in any release. Of all other errors the whole text is a promise.
+/// Errors that Redis does not have, by a part of their texts in any release. Of all other errors the whole
+/// text is a promise.
 const OWN_ERRORS: [&str; 7] = [
     "No Raft leader",
     "a WATCH before it failed",
@@ -134,8 +137,8 @@ fn compare(present: &Conversation, recorded: &mut Conversation) -> Vec<String> {
 
 /// Corrects replies of releases that were wrong, each for a reason that the changelog names.
 fn correct(present: &HttpExchange, recorded: &mut HttpExchange) {
-    // 0.1.0 refused an order beyond a limit of size with 429 and a time to retry, so clients repeated forever what could never
-    // pass.
+    // 0.1.0 refused an order beyond a limit of size with 429 and a time to retry, so clients repeated forever
+    // what could never pass.
     if recorded.response["reason"] == "LIMIT" && (recorded.status, present.status) == (429, 422) {
         recorded.status = 422;
         recorded.response["code"] = 422.into();
@@ -215,7 +218,8 @@ fn fields(text: &str) -> Value {
     fields.collect::<Map<_, _>>().into()
 }
 
-/// Returns a reply without the texts of own errors and, if it is `measured`, without the values of positive numbers.
+/// Returns a reply without the texts of own errors and, if it is `measured`, without the values of positive
+/// numbers.
 fn comparable_reply(reply: &Value, measured: bool) -> Value {
     match reply {
         Value::Array(items) => items.iter().map(|item| comparable_reply(item, measured)).collect(),

@@ -1,7 +1,8 @@
-//! Wall clocks jump and run at the wrong speed while leases are held: no lease expires early, and no token goes back.
+//! Wall clocks jump and run at the wrong speed while leases are held: no lease expires early, and no token
+//! goes back.
 //!
-//! libfaketime gives each node its own wall clock, which it reads from a file at every call. The monotonic clock that
-//! measures leases stays unchanged, because no time daemon adjusts it.
+//! libfaketime gives each node its own wall clock, which it reads from a file at every call. The monotonic
+//! clock that measures leases stays unchanged, because no time daemon adjusts it.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -141,8 +142,8 @@ fn set_clocks(clock: impl Fn(u64) -> PathBuf, clocks: [&str; 3]) -> Result<()> {
     Ok(())
 }
 
-/// Acquires a lease, renews it once and changes the clocks. Returns the time from the sending of the renewal to the expiry,
-/// and the token.
+/// Acquires a lease, renews it once and changes the clocks. Returns the time from the sending of the renewal
+/// to the expiry, and the token.
 async fn hold_until_expiry(
     ports: &[u16],
     step: usize,
@@ -170,8 +171,8 @@ async fn hold_until_expiry(
     }
 }
 
-/// Checks that the clocks were wrong: in the last steps the wall time in the history is an hour off. Returns the difference
-/// in seconds.
+/// Checks that the clocks were wrong: in the last steps the wall time in the history is an hour off. Returns
+/// the difference in seconds.
 async fn wait_wrong_wall_time(cli: &Cli) -> Result<i64> {
     cli.json(&["leader", "transfer", "--yes"]).await?;
     let off = wait::until(Duration::from_secs(10), "a change of leadership at a wrong wall time", || async {

@@ -1,4 +1,5 @@
-//! `tenure lease exec`: the environment of a program, its exit code, and the cases in which it must not start.
+//! `tenure lease exec`: the environment of a program, its exit code, and the cases in which it must not
+//! start.
 //!
 //! The wrapper is the process of `lease exec`. Its exit code is 75 if it did not get the lease, 76 if it lost
 //! the lease, and otherwise that of the program, with 128 + N for the signal N. The bots write to one log,
@@ -197,8 +198,8 @@ fn late_grant_starts_no_program() {
             cluster.thaw(node)?;
             wrapper.ends_with(75, SOON).await?;
             ensure!(bots.runs()?.is_empty(), "the program was started");
-            // If the request was granted, the watch shows that grant before this one. This acquisition succeeds only if the
-            // lease was released again.
+            // If the request was granted, the watch shows that grant before this one. This acquisition
+            // succeeds only if the lease was released again.
             let lease =
                 cluster.cli().json(&["lease", "acquire", "desk", "--holder", "next", "--ttl", "5m"]).await?;
             let first = next_holder().await?.context("the change shows no holder")?;

@@ -32,7 +32,8 @@ fn program_survives_leader_kill() {
             let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
             cluster.signal(leader, Signal::KILL).await?;
 
-            // Without a renewal at the new leader, the wrapper would have ended its bot within one lease time.
+            // Without a renewal at the new leader, the wrapper would have ended its bot within one lease
+            // time.
             sleep(LEASE).await;
             let runs = bots.runs()?;
             ensure!(

@@ -1,5 +1,5 @@
-//! `tenure lease exec` under faults: whatever is killed, frozen or isolated, the program has ended before another can
-//! acquire the lease, and two never run at once.
+//! `tenure lease exec` under faults: whatever is killed, frozen or isolated, the program has ended before
+//! another can acquire the lease, and two never run at once.
 //!
 //! The wrapper is the process of `lease exec`, and the guard is the process between it and the program. Exit
 //! code 76 means that the lease was lost.
@@ -51,7 +51,8 @@ impl Pair {
         self.cluster.signal_pid(self.node, self.node_pid, Signal::STOP)
     }
 
-    /// Waits for the second program. Records how long after the fault it started, and how long no program ran.
+    /// Waits for the second program. Records how long after the fault it started, and how long no program
+    /// ran.
     async fn wait_successor(&self, name: &str, fault: Instant) -> Result<()> {
         let run = wait::until(SUCCEEDED_WITHIN, "the successor", || async {
             let runs = self.bots.runs()?;

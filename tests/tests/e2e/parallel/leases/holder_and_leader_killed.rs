@@ -1,4 +1,5 @@
-//! The holder of a lease and the leader are killed together on an idle cluster: the lease expires on time, and never early.
+//! The holder of a lease and the leader are killed together on an idle cluster: the lease expires on time,
+//! and never early.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! `tenure node check` and the start of a node: an invalid configuration file is refused with an error that names the fault.
+//! `tenure node check` and the start of a node: an invalid configuration file is refused with an error that
+//! names the fault.
 
 use std::fs::Permissions;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};

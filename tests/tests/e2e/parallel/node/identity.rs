@@ -61,7 +61,8 @@ fn node_of_other_cluster_stays_out() {
         let file = NodeFile::new(follower, directory, ours.api(follower));
         let node = file.start().await?;
 
-        // The node must not be taken for the member: the group continues with two nodes, and the foreign state stays out.
+        // The node must not be taken for the member: the group continues with two nodes, and the foreign
+        // state stays out.
         let status = ours.cli_at(leader).status().await?;
         ensure!(status.leader == Some(leader), "{status:?}");
         let status = ours.status().await?;

@@ -1,4 +1,5 @@
-//! `tenure node check --peers` on nodes that run and are not initialised yet: it names each fault of the others.
+//! `tenure node check --peers` on nodes that run and are not initialised yet: it names each fault of the
+//! others.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -31,7 +32,8 @@ fn peer_check_names_each_fault() {
             );
         }
 
-        // The clock of node 2 is wrong, node 3 advertises a port on which nobody listens, and there is no fourth node.
+        // The clock of node 2 is wrong, node 3 advertises a port on which nobody listens, and there is no
+        // fourth node.
         for node in nodes.drain(1..) {
             node.stop().await?;
         }

@@ -1,4 +1,5 @@
-//! A node whose log and whose reports to systemd nobody reads serves its clients, counts the dropped lines, and stops on SIGTERM.
+//! A node whose log and whose reports to systemd nobody reads serves its clients, counts the dropped lines,
+//! and stops on SIGTERM.
 
 use std::os::unix::net::UnixDatagram;
 use std::process::Stdio;

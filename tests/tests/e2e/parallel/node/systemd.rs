@@ -1,4 +1,5 @@
-//! A node under systemd (`Type=notify`), played by a socket of the test: it reports readiness, role, signs of life and stop.
+//! A node under systemd (`Type=notify`), played by a socket of the test: it reports readiness, role, signs of
+//! life and stop.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

@@ -8,8 +8,8 @@ use tests::resp::{Connection, Value};
 use tests::{grpc, suite};
 use tokio::time::timeout;
 
-/// Malformed requests, and a part of the error. The connection is closed, because nothing shows where the next request
-/// begins.
+/// Malformed requests, and a part of the error. The connection is closed, because nothing shows where the
+/// next request begins.
 const MALFORMED: [(&[u8], &str); 6] = [
     (b"*1\r\n+PING\r\n", "expected '$'"),
     (b"*1\r\n$x\r\nPING\r\n", "invalid bulk length"),

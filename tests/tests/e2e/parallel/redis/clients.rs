@@ -1,4 +1,5 @@
-//! Foreign clients, current and unmodified: each connects, takes a lock, and releases it as its own documentation says.
+//! Foreign clients, current and unmodified: each connects, takes a lock, and releases it as its own
+//! documentation says.
 
 use std::path::Path;
 use std::process::Stdio;

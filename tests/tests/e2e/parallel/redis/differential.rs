@@ -22,8 +22,8 @@ const STEPS: usize = 100_000;
 /// Largest percentage of errors among the replies: more of them would prove nothing.
 const ERRORS_PERCENT_MAX: u64 = 30;
 
-/// Always the same requests, so that a change is not blamed for a difference that it did not make. `cargo xtask differential` draws
-/// new ones.
+/// Always the same requests, so that a change is not blamed for a difference that it did not make.
+/// `cargo xtask differential` draws new ones.
 const SEED_OF_EVERY_RUN: u64 = 1;
 
 /// Variable with the seed of the requests.

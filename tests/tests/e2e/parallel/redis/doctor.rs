@@ -1,4 +1,5 @@
-//! `tenure redis doctor` against Debian's redis-server, which supports the whole catalogue, and against this cluster.
+//! `tenure redis doctor` against Debian's redis-server, which supports the whole catalogue, and against this
+//! cluster.
 
 use std::path::Path;
 
@@ -78,8 +79,9 @@ async fn examine(port: u16, login: &[&str]) -> Result<Value> {
     doctor(&[&["--only", "go-redis", &address_of(port)], login].concat()).await?.expect(0, "")?.json()
 }
 
-/// Writes the largest value of each type that fits into Tenure, plus `ARGV[1]` bytes or elements. An element counts 32 bytes more
-/// than its own. The list has the most elements that fit, and the set has packed integers and a name that is not UTF-8.
+/// Writes the largest value of each type that fits into Tenure, plus `ARGV[1]` bytes or elements. An element
+/// counts 32 bytes more than its own. The list has the most elements that fit, and the set has packed
+/// integers and a name that is not UTF-8.
 const FILL_TO_LIMITS: &str = r"
     local more = tonumber(ARGV[1])
     redis.call('flushall')
@@ -143,7 +145,8 @@ fn doctor_reports_what_cannot_move() {
             ensure!(warned(&report, what), "{what}: {report:#}");
         }
 
-        // The small database is scanned first. The scan of the large one ends at its bound, or at a stall of the machine.
+        // The small database is scanned first. The scan of the large one ends at its bound, or at a stall of
+        // the machine.
         ensure!(!warned(&report, "SLOWLOG") && left_open(&report, "some keys"), "{report:#}");
         ensure!(report["endpoints"][0]["fit"]["fits"] == false, "{report:#}");
 

@@ -1,4 +1,5 @@
-//! The election of the Redis documentation, through redis-py. The program and its judge are in `clients/python`.
+//! The election of the Redis documentation, through redis-py. The program and its judge are in
+//! `clients/python`.
 
 use std::path::Path;
 use std::process::Stdio;

@@ -5,7 +5,8 @@ use tests::cluster::Cluster;
 use tests::resp::{Connection, ask};
 use tests::suite;
 
-/// Number of the largest values that each of two clients reads: together more than fits into one message between nodes.
+/// Number of the largest values that each of two clients reads: together more than fits into one message
+/// between nodes.
 const VALUES: usize = 800;
 const VALUE_BYTES: usize = 64 * 1024;
 

@@ -1,4 +1,5 @@
-//! Locks of widely used Redis libraries, unmodified: each works at every node, and holds while the leader is killed.
+//! Locks of widely used Redis libraries, unmodified: each works at every node, and holds while the leader is
+//! killed.
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
@@ -43,7 +44,8 @@ pub(crate) async fn kill_under(cluster: &mut Cluster, contest: &mut Contest, hol
     contest.pass(holders).await.with_context(what)
 }
 
-/// Fails unless every library has held its lock through every kill. Libraries that give up by themselves are excepted.
+/// Fails unless every library has held its lock through every kill. Libraries that give up by themselves are
+/// excepted.
 pub(crate) fn check(verdicts: &[Verdict]) -> Result<()> {
     for verdict in verdicts {
         let kept = verdict.kills > 0 && verdict.kept_through == verdict.kills;

@@ -1,5 +1,5 @@
-//! `PUBLISH` and `SUBSCRIBE` of redis-py through every node, while leaders are killed: messages arrive once and in order,
-//! and a connected subscriber misses none.
+//! `PUBLISH` and `SUBSCRIBE` of redis-py through every node, while leaders are killed: messages arrive once
+//! and in order, and a connected subscriber misses none.
 
 use anyhow::ensure;
 use tests::cluster::Cluster;

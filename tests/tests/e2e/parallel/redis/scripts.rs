@@ -1,5 +1,5 @@
-//! Lua scripts of Redis clients through every node: each runs atomically or not at all, and endless ones disturb no other
-//! client.
+//! Lua scripts of Redis clients through every node: each runs atomically or not at all, and endless ones
+//! disturb no other client.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -39,7 +39,8 @@ const FLOODERS: usize = 20;
 /// Number of locks that another client takes during the flood, in a whole run.
 const LOCKS: usize = 200;
 
-/// Longest median time of a lock and its release, both durable at a majority, while the endless scripts use a processor.
+/// Longest median time of a lock and its release, both durable at a majority, while the endless scripts use a
+/// processor.
 const LOCK_MEDIAN_MAX: Duration = Duration::from_millis(200);
 
 /// Clients at all nodes increment one key with a script that reads and then writes. Each number must be

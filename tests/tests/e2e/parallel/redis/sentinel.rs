@@ -1,5 +1,5 @@
-//! Clients that find their node through a Sentinel keep a lock while the leader is killed, while a node is drained, and
-//! while one is stopped. The programs are in `clients`.
+//! Clients that find their node through a Sentinel keep a lock while the leader is killed, while a node is
+//! drained, and while one is stopped. The programs are in `clients`.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -137,8 +137,8 @@ fn keeps_a_lock(figure: &str, mut command: Command, follows_leader: bool) {
 
         let pid = cluster.pid(killed).await?;
         cluster.signal_pid(killed, pid, Signal::KILL)?;
-        // Any port is right: a node that has just started accepts requests too, and its Sentinel returns its own address
-        // until it knows the leader.
+        // Any port is right: a node that has just started accepts requests too, and its Sentinel returns its
+        // own address until it knows the leader.
         keeper.renews_at(&all).await?;
         cluster.wait_ready().await?;
 

@@ -1,5 +1,5 @@
-//! redlock-py uses the nodes as three independent masters: it never gets a majority, and a node logs why. The program is in
-//! `clients`.
+//! redlock-py uses the nodes as three independent masters: it never gets a majority, and a node logs why. The
+//! program is in `clients`.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Users and their permissions over gRPC, HTTP and the command line: who may send which request, the dry run, and the change to enforced
-//! permissions on a running cluster.
+//! Users and their permissions over gRPC, HTTP and the command line: who may send which request, the dry run,
+//! and the change to enforced permissions on a running cluster.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -166,8 +166,8 @@ async fn is_route_allowed(port: u16, verb: &str, path: &str, token: &str) -> Res
 /// Returns whether a call passes the check of permissions. Its request changes nothing.
 async fn is_method_allowed(port: u16, method: Method, token: &str) -> Result<bool> {
     let body = match method {
-        // Protobuf for field 1: `enforced = true`, and `to = 99`. Empty requests would end the enforcement, and hand over to
-        // any node.
+        // Protobuf for field 1: `enforced = true`, and `to = 99`. Empty requests would end the enforcement,
+        // and hand over to any node.
         Method::AccessEnforce => &[8, 1][..],
         Method::ClusterTransferLeader => &[8, 99],
         _ => &[],

@@ -1,4 +1,5 @@
-//! Users of the Redis port: logins with a password, and what a user with one key prefix can learn about other keys.
+//! Users of the Redis port: logins with a password, and what a user with one key prefix can learn about other
+//! keys.
 
 use anyhow::{Result, bail, ensure};
 use tests::cluster::{Cluster, Options};

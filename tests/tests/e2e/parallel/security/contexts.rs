@@ -33,7 +33,8 @@ impl Shell<'_> {
         shell
     }
 
-    /// Returns all that a line prints. Fails unless it has this exit code, and prints these texts and no token.
+    /// Returns all that a line prints. Fails unless it has this exit code, and prints these texts and no
+    /// token.
     async fn expect(&self, line: &str, code: i32, texts: &[&str]) -> Result<String> {
         let output = timeout(SERVES_WITHIN, self.command(line).output()).await??;
         let printed = String::from_utf8([output.stdout, output.stderr].concat())?;

@@ -1,7 +1,7 @@
 //! The present build works with the set-up folder of each release, and restores the backup of its cluster.
 //!
-//! `cargo xtask fixture N` writes both to `tests/fixtures/setups/N`. Their keys and tokens are valid nowhere else. Every process runs
-//! with the wall clock set back to that day, so the certificates never expire.
+//! `cargo xtask fixture N` writes both to `tests/fixtures/setups/N`. Their keys and tokens are valid nowhere
+//! else. Every process runs with the wall clock set back to that day, so the certificates never expire.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};

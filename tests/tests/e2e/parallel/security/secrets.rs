@@ -1,4 +1,5 @@
-//! Secrets of users and accounts: they appear in no log, metric, core file, snapshot, backup or process argument.
+//! Secrets of users and accounts: they appear in no log, metric, core file, snapshot, backup or process
+//! argument.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +15,8 @@ use super::access::{add_roles_with, enforce, json_as, run_as};
 
 const PASSWORD: &str = "planted-7Qx2mVt9LcR4";
 
-/// Value of an ordinary key. Whatever is searched for secrets must have it, or the search would prove nothing.
+/// Value of an ordinary key. Whatever is searched for secrets must have it, or the search would prove
+/// nothing.
 const KNOWN: &str = "known-3Hn8sWd5JzK1";
 
 /// Ending of the files with decompressed snapshots.
@@ -133,7 +135,8 @@ fn secrets(cluster: &Cluster, tokens: &[String]) -> Result<Vec<String>> {
     Ok(secrets)
 }
 
-/// Returns the names of all files that contain a text, except those that exist to hold a secret and those of the simulated exchange.
+/// Returns the names of all files that contain a text, except those that exist to hold a secret and those of
+/// the simulated exchange.
 fn files_with(text: &str, directory: &Path) -> Result<String> {
     let mut grep = Command::new("grep");
     grep.args(["--recursive", "--text", "--fixed-strings", "--files-with-matches", "--exclude=exchange.*"]);

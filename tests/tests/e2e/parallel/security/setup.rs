@@ -1,4 +1,5 @@
-//! The folders of `tenure setup create`, with their nodes running in place: closed from the start, backed up, and repaired.
+//! The folders of `tenure setup create`, with their nodes running in place: closed from the start, backed up,
+//! and repaired.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,5 @@
-//! TLS of a running cluster: every kind of client, refused connections, and a CA that replaces another under load.
+//! TLS of a running cluster: every kind of client, refused connections, and a CA that replaces another under
+//! load.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -108,7 +109,8 @@ fn authority_is_replaced_under_load() {
             });
         }
 
-        // As an operator does it: trust both CAs everywhere, then renew every certificate, then forget the old CA.
+        // As an operator does it: trust both CAs everywhere, then renew every certificate, then forget the
+        // old CA.
         let (directory, other) = (cluster.authority(), cluster.data().join("other"));
         let cli = cluster.cli();
         let other_directory = other.to_str().context("a path in UTF-8")?;
@@ -224,7 +226,8 @@ impl Nodes {
     }
 }
 
-/// Writes through one node after the other until `stopped`. A connection may break, but every answer must be a success.
+/// Writes through one node after the other until `stopped`. A connection may break, but every answer must be
+/// a success.
 async fn write(ports: Vec<u16>, client: Option<tls::Client>, stopped: watch::Receiver<bool>) -> Result<u64> {
     let mut written = 0;
     for port in ports.into_iter().cycle() {

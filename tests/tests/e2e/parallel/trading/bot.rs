@@ -1,9 +1,11 @@
-//! Three bots of `docs/bot.py` trade at the simulated exchange while bots are frozen and killed, leaders are killed and the
-//! exchange fails. None trades without the lease, and the exchange rejects orders that are sent too late.
+//! Three bots of `docs/bot.py` trade at the simulated exchange while bots are frozen and killed, leaders are
+//! killed and the exchange fails. None trades without the lease, and the exchange rejects orders that are
+//! sent too late.
 //!
-//! A bot can be frozen at two dangerous moments. After it renewed the lease and before its next order is authorised, the log must
-//! refuse the order. After the authorisation and before the order is sent, the exchange must. The second moment lasts only a few
-//! milliseconds, so the test freezes the holder again and again until it hits it.
+//! A bot can be frozen at two dangerous moments. After it renewed the lease and before its next order is
+//! authorised, the log must refuse the order. After the authorisation and before the order is sent, the
+//! exchange must. The second moment lasts only a few milliseconds, so the test freezes the holder again and
+//! again until it hits it.
 //!
 //! The window of an order is the time after its timestamp in which the exchange accepts it.
 
@@ -25,11 +27,13 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use wire::v1::{self, OrderStatus};
 
-/// Variable with the seed of the random choices, which each run prints. A seed does not repeat the timing of the bots.
+/// Variable with the seed of the random choices, which each run prints. A seed does not repeat the timing of
+/// the bots.
 const SEED: &str = "TENURE_BOT_SEED";
 
-/// Variable with the number of cycles; each cycle has every round once. A long run sets more than the default, but not without
-/// end: orders with an unknown outcome stay open, and the desk allows at most 50 open orders.
+/// Variable with the number of cycles; each cycle has every round once. A long run sets more than the
+/// default, but not without end: orders with an unknown outcome stay open, and the desk allows at most 50
+/// open orders.
 const CYCLES: &str = "TENURE_BOT_CYCLES";
 const CYCLES_DEFAULT: usize = 2;
 
@@ -46,7 +50,8 @@ const ORDERS_PER_ROUND_MIN: usize = 1;
 /// Response timeout of a node, which may be down or frozen. Then the next node is asked.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(2);
 
-/// Maximum time until the next bot holds the lease: its expiry, a failover, and the start of Python on few processors.
+/// Maximum time until the next bot holds the lease: its expiry, a failover, and the start of Python on few
+/// processors.
 const TAKES_OVER_WITHIN: Duration = Duration::from_secs(40);
 
 /// Maximum time to freeze a bot before the wanted action, which takes about two attempts.
@@ -55,8 +60,8 @@ const CAUGHT_WITHIN: Duration = Duration::from_secs(60);
 /// Random delay before a bot is frozen: up to the duration of one iteration of its loop.
 const UNTIL_FROZEN_MS: [u64; 2] = [0, 600];
 
-/// Random delay before a bot is frozen while the leader is frozen too: long enough that the bot often waits for an answer, and
-/// too short for an election.
+/// Random delay before a bot is frozen while the leader is frozen too: long enough that the bot often waits
+/// for an answer, and too short for an election.
 const LEADER_FROZEN_MS: [u64; 2] = [80, 120];
 
 /// Maximum time until the log has executed the last request of a frozen bot.
@@ -71,8 +76,8 @@ const HELD_UP_MS: u64 = 2500;
 /// Fault after which the bots must trade again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Round {
-    /// The holder is frozen after its order is authorised and before it is sent, until another bot holds the lease and the
-    /// order's window is over.
+    /// The holder is frozen after its order is authorised and before it is sent, until another bot holds the
+    /// lease and the order's window is over.
     FrozenBeforeSending,
     /// The holder is frozen for as long after it renewed the lease and before it asks for its next order.
     FrozenBeforeAsking,
@@ -109,7 +114,8 @@ enum Next {
 struct Holder {
     pid: u32,
     token: u64,
-    /// Time at which it renewed or took the lease last, in milliseconds since 1970. Slightly too late, by the time of the query.
+    /// Time at which it renewed or took the lease last, in milliseconds since 1970. Slightly too late, by the
+    /// time of the query.
     renewed_ms: i64,
 }
 
@@ -312,8 +318,9 @@ impl Floor {
         let deadline = Instant::now() + CAUGHT_WITHIN;
         loop {
             let holder = self.holder().await?;
-            // While the leader is frozen, the bot soon waits for the answer to one of its calls. If that call asks for an order,
-            // the order is authorised when the leader continues, and the frozen bot has not sent it.
+            // While the leader is frozen, the bot soon waits for the answer to one of its calls. If that call
+            // asks for an order, the order is authorised when the leader continues, and the frozen bot has
+            // not sent it.
             let (leader, [from, to]) = match wanted {
                 Next::Send => (Some(self.freeze_leader().await?), LEADER_FROZEN_MS),
                 _ => (None, UNTIL_FROZEN_MS),
@@ -340,8 +347,8 @@ impl Floor {
         process::freeze(self.cluster.pid(leader).await?)
     }
 
-    /// Returns the next action of a frozen holder and its last order, after the log has executed its last request. Returns `None`
-    /// if the bot has lost the lease, has no order yet, or is not frozen.
+    /// Returns the next action of a frozen holder and its last order, after the log has executed its last
+    /// request. Returns `None` if the bot has lost the lease, has no order yet, or is not frozen.
     async fn next_action_of(&self, last: Holder) -> Result<Option<(Next, v1::Order)>> {
         let deadline = Instant::now() + ANSWERED_WITHIN;
         loop {
@@ -514,7 +521,8 @@ async fn at_any_node<T>(cluster: &Cluster, ask: impl AsyncFn(u16) -> Result<T>) 
     .await
 }
 
-/// Records every change of the lease that the node at `port` reports. Watches again when the node has restarted.
+/// Records every change of the lease that the node at `port` reports. Watches again when the node has
+/// restarted.
 async fn watch(port: u16, reigns: Arc<Mutex<Reigns>>) {
     loop {
         // The node may be down. Then the watches of the other nodes record the changes.

@@ -1,5 +1,6 @@
-//! Circuit breaker of an exchange, as an operator and a bot see it: it opens by itself, survives a failover, and closes
-//! again. The tests of `controller` wait out its pauses, and the proof that a failed order was never placed, under paused time.
+//! Circuit breaker of an exchange, as an operator and a bot see it: it opens by itself, survives a failover,
+//! and closes again. The tests of `controller` wait out its pauses, and the proof that a failed order was
+//! never placed, under paused time.
 
 use std::time::Duration;
 

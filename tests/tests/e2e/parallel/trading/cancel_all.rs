@@ -1,5 +1,5 @@
-//! `tenure order cancel --all` cancels the orders of one strategy; a kill switch and `venue cancel-all` those of the cluster. Each
-//! spares orders that a person placed at the exchange.
+//! `tenure order cancel --all` cancels the orders of one strategy; a kill switch and `venue cancel-all` those
+//! of the cluster. Each spares orders that a person placed at the exchange.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};

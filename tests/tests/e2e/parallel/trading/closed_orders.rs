@@ -1,5 +1,5 @@
-//! Closed orders move to the history a day after they were settled, and every node still returns them: also after a restart,
-//! and after a return by snapshot.
+//! Closed orders move to the history a day after they were settled, and every node still returns them: also
+//! after a restart, and after a return by snapshot.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -13,7 +13,8 @@ use tests::{figures, grpc, http, process, suite, wait};
 use tokio::time::timeout;
 use wire::v1;
 
-/// Number of orders in the version that runs with all tests: enough to seal a history file. `cargo xtask orders` uses more.
+/// Number of orders in the version that runs with all tests: enough to seal a history file.
+/// `cargo xtask orders` uses more.
 const ORDERS: usize = 4200;
 
 /// Longest time of a query when the test runs alone.
@@ -36,8 +37,8 @@ fn every_node_returns_archived_orders() {
     });
 }
 
-/// Runs the test with `count` orders, and times each query `rounds` times at each node. Returns the figures and the
-/// time of the slowest query.
+/// Runs the test with `count` orders, and times each query `rounds` times at each node. Returns the figures
+/// and the time of the slowest query.
 pub(crate) async fn run(count: usize, rounds: usize) -> Result<(Value, Duration)> {
     let directory = tempfile::Builder::new().prefix("tenure-days-").tempdir()?;
     let log_clock = LogClock::new(directory.path())?;
@@ -153,7 +154,8 @@ pub(crate) async fn run(count: usize, rounds: usize) -> Result<(Value, Duration)
     Ok((figure, slowest))
 }
 
-/// Fails unless both lists have the same orders, apart from the flag `archived` and the time of the last update.
+/// Fails unless both lists have the same orders, apart from the flag `archived` and the time of the last
+/// update.
 fn ensure_same_orders(memory: &[v1::Order], history: &[v1::Order]) -> Result<()> {
     let comparable = |order: &v1::Order| {
         let flags = order.flags.iter().filter(|flag| *flag != "archived").cloned().collect();
@@ -166,7 +168,8 @@ fn ensure_same_orders(memory: &[v1::Order], history: &[v1::Order]) -> Result<()>
     Ok(())
 }
 
-/// Writes through the leader until the condition holds: due orders move to the history with new entries, and the log grows.
+/// Writes through the leader until the condition holds: due orders move to the history with new entries, and
+/// the log grows.
 async fn fill_until(
     desk: &Desk,
     leader: usize,

@@ -1,4 +1,5 @@
-//! `tenure desk apply` and `show`: a file configures who may trade. Invalid files and stale revisions are refused.
+//! `tenure desk apply` and `show`: a file configures who may trade. Invalid files and stale revisions are
+//! refused.
 
 use std::path::{Path, PathBuf};
 
@@ -11,7 +12,8 @@ use tests::{http, suite};
 
 const EXAMPLE: &str = include_str!("../../../../../cluster/desk.toml");
 
-/// Changes that make the example invalid: the old text, the new text, the line that the error must name, and its words.
+/// Changes that make the example invalid: the old text, the new text, the line that the error must name, and
+/// its words.
 const BAD: [(&str, &str, &str, &str); 14] = [
     ("step = \"0.00001\"", "stepp = \"0.00001\"", "stepp", "unknown field `stepp`"),
     ("[accounts.sim]", "[account.sim]", "[account.sim]", "unknown field `account`"),
@@ -122,7 +124,8 @@ fn desk_file_round_trips() {
         let over_http = http::get(cluster.http(3), "/api/v1/config").await?;
         ensure!(serde_json::from_str::<Value>(&over_http.body)? == desk.shown().await?, "{}", over_http.body);
 
-        // The revision is part of the format of the log. A file without the keys of level 7 has the one that 0.4.0 gives it.
+        // The revision is part of the format of the log. A file without the keys of level 7 has the one that
+        // 0.4.0 gives it.
         let older = EXAMPLE.replace("protect_positions = true", "");
         let released = desk.apply(&older, &[]).await?.expect(0, "")?.json()?;
         ensure!(released["revision"] == "e772fbaf232961c76ea8d449e9068da4", "{released}");

@@ -28,7 +28,8 @@ fn binance_clients_trade_at_simulated_exchange() {
     });
 }
 
-/// Runs one client at its own exchange and returns its report. Fails unless it has completed `step_count` steps.
+/// Runs one client at its own exchange and returns its report. Fails unless it has completed `step_count`
+/// steps.
 async fn trade(python: &OsStr, client: &str, step_count: usize) -> Result<Value> {
     let exchange = Exchange::start().await?;
     let program = format!("clients/venue/with_{client}.py");

@@ -1,4 +1,5 @@
-//! `tenure drill exchange`: it passes on the simulator, finds each planted deviation, cleans up, and refuses a live venue.
+//! `tenure drill exchange`: it passes on the simulator, finds each planted deviation, cleans up, and refuses
+//! a live venue.
 //!
 //! The drill sends real orders to check how an exchange behaves. A deviation is a setting with which the
 //! simulator breaks one rule of Binance.
@@ -37,7 +38,8 @@ fn drill_passes_and_leaves_nothing() {
         }
         ensure!(report.contains("-1021") && !report.contains("signature"), "{report}");
 
-        // As on the test network: no wallet, a thin book in a symbol whose amounts are rounded, and a lost answer.
+        // As on the test network: no wallet, a thin book in a symbol whose amounts are rounded, and a lost
+        // answer.
         let symbol = desk.cli().run(&["desk", "symbols", "sim", "ETHBTC"]).await?.expect(0, "")?.stdout;
         desk.apply(&format!("{EXAMPLE}\n{symbol}")).await?;
         desk.wait_open().await?;

@@ -1,4 +1,5 @@
-//! `tenure experiment run`: its verdicts on a good and a faulty bot, its abort, and that nothing gets in or survives.
+//! `tenure experiment run`: its verdicts on a good and a faulty bot, its abort, and that nothing gets in or
+//! survives.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -88,7 +89,8 @@ impl Experiment {
     }
 }
 
-/// Returns the command lines of the processes that have the directory in their arguments or their environment.
+/// Returns the command lines of the processes that have the directory in their arguments or their
+/// environment.
 fn processes(directory: &Path) -> Result<Vec<String>> {
     let directory = directory.to_str().context("not UTF-8")?;
     let of_run = std::fs::read_dir("/proc")?.flatten().filter_map(|process| {
@@ -101,7 +103,8 @@ fn processes(directory: &Path) -> Result<Vec<String>> {
     Ok(of_run.collect())
 }
 
-/// Returns the example without the limits that depend on speed. The freeze is longer, because an election extends the lease.
+/// Returns the example without the limits that depend on speed. The freeze is longer, because an election
+/// extends the lease.
 fn frozen_bot() -> Result<String> {
     let example = std::fs::read_to_string(FROZEN)?.replace("for = \"8s\"", "for = \"12s\"");
     let example = example.replace("within = \"30s\"", "within = \"60s\"");

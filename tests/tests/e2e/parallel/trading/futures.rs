@@ -1,4 +1,5 @@
-//! Futures through the whole program: `dev --futures`, both position sides, a failover, and the commands of an operator.
+//! Futures through the whole program: `dev --futures`, both position sides, a failover, and the commands of
+//! an operator.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Orders of a gateway account, while nodes crash at every step of sending them. Each order must reach the exchange at most
-//! once.
+//! Orders of a gateway account, while nodes crash at every step of sending them. Each order must reach the
+//! exchange at most once.
 
 use std::process::Stdio;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -52,7 +52,8 @@ fn dev_prints_a_working_order_command() {
 
 #[test]
 fn orders_are_sent_once_despite_crashes() {
-    // Every run crashes a node at each step. A crash can lose orders, and at most 5 % may be lost, so a short run still needs many orders.
+    // Every run crashes a node at each step. A crash can lose orders, and at most 5 % may be lost, so a short
+    // run still needs many orders.
     let kills = suite::rounds(KILLS).max(STEPS.len());
     let orders = suite::rounds(ORDERS).max(ORDERS_MIN);
     suite::parallel(run(orders, kills));
@@ -100,7 +101,8 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
 
     control.disarm().await?;
     cluster.wait_ready().await?;
-    // An order or a cancel in flight does not count as unresolved. An order that was sent twice stays in the ledger.
+    // An order or a cancel in flight does not count as unresolved. An order that was sent twice stays in the
+    // ledger.
     let verdict = wait::until(RESOLVED_WITHIN, "a log that agrees with the exchange", || async {
         let unresolved = list(&cluster, "unresolved").await?;
         ensure!(unresolved.is_empty(), "{unresolved:?}");

@@ -1,4 +1,5 @@
-//! A client of Binance reads the account on which the cluster trades. It must see the orders and fills that the log shows.
+//! A client of Binance reads the account on which the cluster trades. It must see the orders and fills that
+//! the log shows.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -26,8 +27,8 @@ const SEEDS: usize = 10;
 /// Number of orders. A third is filled, a third is cancelled, and a third stays open.
 const ORDERS: usize = 24;
 
-/// Time until log and exchange agree. If the exchange refuses a cancel because the lost first one succeeded, the leader must
-/// query the order, which the log shows as open until then.
+/// Time until log and exchange agree. If the exchange refuses a cancel because the lost first one succeeded,
+/// the leader must query the order, which the log shows as open until then.
 const AGREES_WITHIN: Duration = Duration::from_secs(10);
 
 /// Time for a read, with the start of the client.

@@ -1,4 +1,5 @@
-//! Time until a gateway account takes orders again after `kill -9` of the leader, if every order had a known outcome.
+//! Time until a gateway account takes orders again after `kill -9` of the leader, if every order had a known
+//! outcome.
 
 use std::time::{Duration, Instant};
 

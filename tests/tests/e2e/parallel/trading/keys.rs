@@ -1,4 +1,5 @@
-//! `tenure status` names the nodes that have no API key for an account, and SIGHUP loads a key, an account and a venue.
+//! `tenure status` names the nodes that have no API key for an account, and SIGHUP loads a key, an account
+//! and a venue.
 
 use std::time::Duration;
 

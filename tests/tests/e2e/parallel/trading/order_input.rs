@@ -1,5 +1,5 @@
-//! Invalid orders: each is refused with all its reasons, which are the same over the command line and HTTP, and nothing is
-//! recorded.
+//! Invalid orders: each is refused with all its reasons, which are the same over the command line and HTTP,
+//! and nothing is recorded.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};

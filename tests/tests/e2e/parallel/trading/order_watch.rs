@@ -1,4 +1,5 @@
-//! `tenure order tail`, and submissions that wait for the outcome at the venue, also while the node that answers is killed.
+//! `tenure order tail`, and submissions that wait for the outcome at the venue, also while the node that
+//! answers is killed.
 
 use std::process::Stdio;
 use std::time::Duration;

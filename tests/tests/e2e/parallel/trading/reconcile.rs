@@ -1,4 +1,5 @@
-//! `tenure reconcile`: shows the differences between the cluster and an exchange, and lets a person resolve them.
+//! `tenure reconcile`: shows the differences between the cluster and an exchange, and lets a person resolve
+//! them.
 
 use std::time::Duration;
 

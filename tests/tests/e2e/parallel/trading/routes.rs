@@ -1,4 +1,5 @@
-//! A desk is reconciled through a proxy and a fallback URL. When the proxy stops, `status` and `breaker reset` report the outage.
+//! A desk is reconciled through a proxy and a fallback URL. When the proxy stops, `status` and
+//! `breaker reset` report the outage.
 
 use std::net::SocketAddr;
 use std::time::Duration;

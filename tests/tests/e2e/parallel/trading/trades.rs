@@ -1,11 +1,13 @@
-//! Tests the judge of bots' trades: it accepts a good run, and detects each single change that makes the run wrong.
+//! Tests the judge of bots' trades: it accepts a good run, and detects each single change that makes the run
+//! wrong.
 
 use serde_json::{Value, json};
 use tests::exchange::ledger::Ledger;
 use tests::trades::{Reigns, judge};
 use wire::v1::{self, OrderStatus};
 
-/// Tokens, which are the serials of grants. The lease was free again by serial 20, and the second grant is still held.
+/// Tokens, which are the serials of grants. The lease was free again by serial 20, and the second grant is
+/// still held.
 const FIRST: u64 = 10;
 const FREE: u64 = 20;
 const SECOND: u64 = 30;
@@ -47,7 +49,8 @@ fn request(name: &str, arrived_ms: i64, status: u16, code: Option<i64>) -> Value
     })
 }
 
-/// Returns a good run: one order is filled, one was refused as late, one was never sent, and the answer for one was lost.
+/// Returns a good run: one order is filled, one was refused as late, one was never sent, and the answer for
+/// one was lost.
 fn good_run() -> (Vec<v1::Order>, Value) {
     let orders = vec![
         order("a", FIRST, 12, OrderStatus::Filled),

@@ -188,7 +188,8 @@ impl SingleNode {
     }
 }
 
-/// Fails unless the checks have these results and the exit code that follows, each fault has a remedy, and the cause is named.
+/// Fails unless the checks have these results and the exit code that follows, each fault has a remedy, and
+/// the cause is named.
 fn ensure_findings(checked: &CommandResult, expected: &str, cause: &str) -> Result<()> {
     let findings: Vec<Value> = serde_json::from_value(checked.json()?)?;
     let results: Vec<_> =

@@ -1,12 +1,16 @@
-//! Failure counter of a circuit breaker: counts the answers of a venue and decides when the breaker changes its phase.
+//! Failure counter of a circuit breaker: counts the answers of a venue and decides when the breaker changes
+//! its phase.
 //!
-//! Example: five failures in a row open the breaker, and so does a failure rate of 50 % over at least ten calls of one kind in 30 s.
+//! Example: five failures in a row open the breaker, and so does a failure rate of 50 % over at least ten
+//! calls of one kind in 30 s.
 //!
-//! Only an order can prove that orders work again, and each failed one has an unknown outcome, so their pauses grow. Cancels and queries
-//! are still sent while the breaker is open. Their failures are an *outage*, which ends soon after they are answered again.
+//! Only an order can prove that orders work again, and each failed one has an unknown outcome, so their
+//! pauses grow. Cancels and queries are still sent while the breaker is open. Their failures are an *outage*,
+//! which ends soon after they are answered again.
 //!
-//! The counter never changes the breaker itself. Each method takes the breaker's state in the log, where `None` is a closed breaker
-//! without a record, and returns the transition that the caller must log. The counts are not in the log: a new leader begins at zero.
+//! The counter never changes the breaker itself. Each method takes the breaker's state in the log, where
+//! `None` is a closed breaker without a record, and returns the transition that the caller must log. The
+//! counts are not in the log: a new leader begins at zero.
 //!
 //! A *probe* is a request that only tests whether the venue answers. *Trial orders* are the few that a
 //! half-open breaker lets pass.
@@ -21,11 +25,13 @@ use crate::limits::{
 };
 use crate::trading::breaker::{Breaker, BreakerTransition, Phase};
 
-/// Opens the breaker for an outage. Its pause is the minimum length of an outage, and gives clients their retry time.
+/// Opens the breaker for an outage. Its pause is the minimum length of an outage, and gives clients their
+/// retry time.
 const OUTAGE: BreakerTransition =
     BreakerTransition { phase: Phase::Open, pause_ms: BREAKER_STABLE_MS, openings: 0 };
 
-/// Kind of a request to the venue. Each kind is counted by itself: a venue may reject orders and still answer queries.
+/// Kind of a request to the venue. Each kind is counted by itself: a venue may reject orders and still answer
+/// queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Call {
     Order,
@@ -97,7 +103,8 @@ impl VenueFailures {
         self.reset_for(transition?)
     }
 
-    /// Starts the pause that the venue demands, as [`Phase::Throttled`] or [`Phase::Banned`], unless a stricter one holds.
+    /// Starts the pause that the venue demands, as [`Phase::Throttled`] or [`Phase::Banned`], unless a
+    /// stricter one holds.
     pub fn pause(
         &mut self,
         now: LogTime,
@@ -138,7 +145,8 @@ impl VenueFailures {
         self.reset_for(transition_to(Phase::Closed, breaker))
     }
 
-    /// Allows new trial orders if the last ones have left the breaker half-open. It would refuse every order otherwise.
+    /// Allows new trial orders if the last ones have left the breaker half-open. It would refuse every order
+    /// otherwise.
     pub fn repeat_trials(&mut self, now: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
         let are_trials_spent =
             breaker.is_some_and(|breaker| breaker.phase == Phase::HalfOpen && breaker.trials == 0);
@@ -157,7 +165,8 @@ impl VenueFailures {
         self.reset_for(transition_to(Phase::HalfOpen, breaker))
     }
 
-    /// Opens the breaker without a pause, because probes fail. That explains earlier failures too, and replaces their pause.
+    /// Opens the breaker without a pause, because probes fail. That explains earlier failures too, and
+    /// replaces their pause.
     pub fn unreachable(&mut self, now: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
         let opens = breaker.is_none_or(|breaker| match breaker.phase {
             Phase::Closed | Phase::HalfOpen => true,
@@ -173,7 +182,8 @@ impl VenueFailures {
         self.reset_for(transition_to(Phase::Open, breaker))
     }
 
-    /// Handles an answered probe. It proves that the venue is reachable, but only trial orders prove that orders work again.
+    /// Handles an answered probe. It proves that the venue is reachable, but only trial orders prove that
+    /// orders work again.
     pub fn answered(&mut self, now: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
         let current = breaker?;
         if !current.awaits_probe(now) {
@@ -236,7 +246,8 @@ impl VenueFailures {
         }
     }
 
-    /// Resets the counts, because those of one phase mean nothing in the next. Returns the transition for the caller to pass on.
+    /// Resets the counts, because those of one phase mean nothing in the next. Returns the transition for the
+    /// caller to pass on.
     fn reset_for(&mut self, transition: BreakerTransition) -> Option<BreakerTransition> {
         *self = Self::default();
         Some(transition)
@@ -284,7 +295,8 @@ fn transition_to(phase: Phase, last: Option<&Breaker>) -> BreakerTransition {
     BreakerTransition { phase, pause_ms: 0, openings: last.map_or(0, |last| last.openings) }
 }
 
-/// Opens the breaker for twice as long as the last time, unless it has been closed for [`BREAKER_RECOVERY_MS`] since.
+/// Opens the breaker for twice as long as the last time, unless it has been closed for
+/// [`BREAKER_RECOVERY_MS`] since.
 fn open(now: LogTime, last: Option<&Breaker>) -> BreakerTransition {
     let openings = match last {
         Some(last) if last.phase == Phase::Closed && last.since.plus_ms(BREAKER_RECOVERY_MS) <= now => 0,
@@ -295,7 +307,8 @@ fn open(now: LogTime, last: Option<&Breaker>) -> BreakerTransition {
     // The bound on the shift only prevents an overflow: the pause reaches its maximum earlier.
     let pause_ms = BREAKER_PAUSE_MS.saturating_mul(1 << openings.min(8)).min(BREAKER_PAUSE_MS_MAX);
 
-    // Jitter: 90 to 110 %, derived from the time, so that several desks do not return to a venue at the same moment.
+    // Jitter: 90 to 110 %, derived from the time, so that several desks do not return to a venue at the same
+    // moment.
     let percent = 90 + now.as_ns() / 1_000 % 21;
     BreakerTransition { phase: Phase::Open, pause_ms: pause_ms * percent / 100, openings: openings + 1 }
 }

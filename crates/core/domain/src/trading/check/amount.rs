@@ -1,7 +1,8 @@
-//! Orders by amount: the quantity with which a market buy counts when it names only the amount that it spends.
+//! Orders by amount: the quantity with which a market buy counts when it names only the amount that it
+//! spends.
 //!
-//! Only the venue knows the quantity, once the order is filled. A bot's estimate can raise the one that counts, but must never
-//! lower it: the bot would choose its own limit.
+//! Only the venue knows the quantity, once the order is filled. A bot's estimate can raise the one that
+//! counts, but must never lower it: the bot would choose its own limit.
 //!
 //! The *price collar* is a limit on the distance of an order's price from the market price, in basis points.
 
@@ -10,8 +11,8 @@ use crate::orders::intent::Intent;
 use crate::trading::desk::DeskView;
 
 impl DeskView<'_> {
-    /// Returns the intent with the quantity that counts. Only that of an order by amount changes. It stays zero if there is
-    /// neither a price nor an estimate, and the check refuses the order for that.
+    /// Returns the intent with the quantity that counts. Only that of an order by amount changes. It stays
+    /// zero if there is neither a price nor an estimate, and the check refuses the order for that.
     pub fn sized(&self, intent: Intent, wall_ms: i64) -> Intent {
         let quantity = self.estimated_quantity(&intent, wall_ms).unwrap_or(intent.quantity);
         Intent { quantity, ..intent }
@@ -25,7 +26,8 @@ impl DeskView<'_> {
         let amount = intent.options.quote_quantity.filter(|_| intent.quantity >= Decimal::ZERO)?;
         let instrument = self.trading.configuration.instrument_of(&intent.account, &intent.symbol)?;
 
-        // The price can fall before the order arrives. The tightest collar says how far the desk expects it to move.
+        // The price can fall before the order arrives. The tightest collar says how far the desk expects it
+        // to move.
         let collar_bps = self.limits(intent).filter_map(|(_, limits)| limits.price_collar_bps).min();
         let with_collar = |number: Decimal| number.basis_points(10_000 + u64::from(collar_bps.unwrap_or(0)));
 

@@ -1,14 +1,17 @@
-//! Limits part of the pre-trade check: message rate, open orders, duplicates, sizes, positions, notionals and the price collar.
+//! Limits part of the pre-trade check: message rate, open orders, duplicates, sizes, positions, notionals and
+//! the price collar.
 //!
-//! Up to four sets of limits cover an order: those of its account and of its strategy, each for all symbols and for the order's.
-//! Each limit that the order exceeds gives a reason. If a limit needs a price and none is known, that is a reason, too.
+//! Up to four sets of limits cover an order: those of its account and of its strategy, each for all symbols
+//! and for the order's. Each limit that the order exceeds gives a reason. If a limit needs a price and none
+//! is known, that is a reason, too.
 //!
-//! [`Objections`] drops the reasons of the limits that an *exit* passes: an order that makes its strategy's position smaller. The
-//! order of the reasons is replicated state, and must never change.
+//! [`Objections`] drops the reasons of the limits that an *exit* passes: an order that makes its strategy's
+//! position smaller. The order of the reasons is replicated state, and must never change.
 //!
-//! An [`Intent`] is the requested order. Its [`Overlap`] is its relation to an order that it replaces or amends, or to the other leg
-//! of its OCO list: limits must not count twice what cannot be filled twice. A *waiver* is a control that an exit passes as an
-//! exception. An order *by amount* spends a sum of the quote asset, and a *reducing* one is kept within the position by the venue.
+//! An [`Intent`] is the requested order. Its [`Overlap`] is its relation to an order that it replaces or
+//! amends, or to the other leg of its OCO list: limits must not count twice what cannot be filled twice. A
+//! *waiver* is a control that an exit passes as an exception. An order *by amount* spends a sum of the quote
+//! asset, and a *reducing* one is kept within the position by the venue.
 
 use super::objections::Objections;
 use super::request::Overlap;
@@ -50,7 +53,8 @@ impl DeskView<'_> {
         objections.add(Control::DuplicateWindow, self.check_duplicate(intent, overlap, now));
     }
 
-    /// Returns a reason for each rate limit that has no room for `messages` more, with the time after which it has.
+    /// Returns a reason for each rate limit that has no room for `messages` more, with the time after which
+    /// it has.
     pub(crate) fn check_message_rate(&self, intent: &Intent, messages: u64, now: LogTime) -> Vec<Reason> {
         let mut reasons = Vec::new();
         for (key, limits) in self.limits(intent) {
@@ -69,15 +73,17 @@ impl DeskView<'_> {
 
     /// Returns a reason for each duplicate window within which an identical order was authorised.
     fn check_duplicate(&self, intent: &Intent, overlap: Overlap, now: LogTime) -> Vec<Reason> {
-        // An amendment adds no order. One that returns to the first size would be a duplicate of its own order.
+        // An amendment adds no order. One that returns to the first size would be a duplicate of its own
+        // order.
         if let Overlap::Amendment { .. } = overlap {
             return Vec::new();
         }
 
         let mut last_authorised = self.exposures.last_authorised(intent.terms());
 
-        // An OCO list is a duplicate only with both legs: a position is often sold at several targets, with one stop price. So
-        // the older of the two times counts, and `None`, a leg without an identical order, is less than any time.
+        // An OCO list is a duplicate only with both legs: a position is often sold at several targets, with
+        // one stop price. So the older of the two times counts, and `None`, a leg without an identical order,
+        // is less than any time.
         if let Overlap::Leg { other_terms } = overlap {
             last_authorised = last_authorised.min(self.exposures.last_authorised(other_terms));
         }
@@ -96,8 +102,8 @@ impl DeskView<'_> {
         reasons
     }
 
-    /// Checks quantity, position, loss, price collar and notionals. Returns the order's valuation, or `None` if no price is known
-    /// for it. The intent must have no faults, because its numbers are used.
+    /// Checks quantity, position, loss, price collar and notionals. Returns the order's valuation, or `None`
+    /// if no price is known for it. The intent must have no faults, because its numbers are used.
     pub(super) fn check_amounts(
         &self,
         intent: &Intent,
@@ -110,8 +116,8 @@ impl DeskView<'_> {
         let valuation = valuation(intent, instrument, market.map(|market| market.price));
         let reference = collar_reference(intent, market);
 
-        // Several limits can need a price that is not known, and that gives one reason at the end. An order by amount gets its
-        // quantity from a price, so it lacks one if it has no quantity.
+        // Several limits can need a price that is not known, and that gives one reason at the end. An order
+        // by amount gets its quantity from a price, so it lacks one if it has no quantity.
         let mut lacks_price = intent.is_by_amount() && !intent.quantity.is_positive();
         let is_reducing = intent.is_reducing(self.trading.configuration.market_of(&intent.account));
 
@@ -212,8 +218,9 @@ impl DeskView<'_> {
             return;
         }
 
-        // An exit passes `Control::Position`, but not `Control::SharedPosition`: the exit of one strategy can take away the hedge
-        // of another. If one is long 5 and another short 5, the first one's exit makes their account short 5.
+        // An exit passes `Control::Position`, but not `Control::SharedPosition`: the exit of one strategy can
+        // take away the hedge of another. If one is long 5 and another short 5, the first one's exit makes
+        // their account short 5.
         let is_further_from_zero = after > before.max(before.negated());
         let control = if self.is_shared(&key.owner) && is_further_from_zero {
             Control::SharedPosition
@@ -223,12 +230,12 @@ impl DeskView<'_> {
         objections.add(control, reason(after));
     }
 
-    /// Returns the part of an opposite futures position that must not be set against an entry: that beyond `position_max`. The
-    /// caller adds it to the position after the order.
+    /// Returns the part of an opposite futures position that must not be set against an entry: that beyond
+    /// `position_max`. The caller adds it to the position after the order.
     ///
-    /// A reducing order can close the opposite position first, so that the entry is filled from zero. Without this bound each
-    /// reversal could be greater than the last. Example: with a limit of 10 and a short position of 15, the result for a buy is 5,
-    /// so a buy of 20 passes, and not one of 25.
+    /// A reducing order can close the opposite position first, so that the entry is filled from zero. Without
+    /// this bound each reversal could be greater than the last. Example: with a limit of 10 and a short
+    /// position of 15, the result for a buy is 5, so a buy of 20 passes, and not one of 25.
     fn unreliable_offset(&self, intent: &Intent, position_max: Decimal) -> Total {
         let market = self.trading.configuration.market_of(&intent.account);
         if market == Market::Spot || intent.is_reducing(market) {
@@ -256,9 +263,10 @@ impl DeskView<'_> {
     }
 }
 
-/// Returns the valuation of an order: the most that it may cost. A buy costs at most its own price, and a post-only order is
-/// filled at its own price. Any other order may be filled for more, and is valued at the greatest of its price, its stop price,
-/// its trigger price and the market price. Returns `None` if there is no price to value it by.
+/// Returns the valuation of an order: the most that it may cost. A buy costs at most its own price, and a
+/// post-only order is filled at its own price. Any other order may be filled for more, and is valued at the
+/// greatest of its price, its stop price, its trigger price and the market price. Returns `None` if there is
+/// no price to value it by.
 fn valuation(intent: &Intent, instrument: &Instrument, market: Option<Decimal>) -> Option<Valuation> {
     let Intent { side, order_type, price, stop_price, .. } = intent;
 
@@ -270,7 +278,8 @@ fn valuation(intent: &Intent, instrument: &Instrument, market: Option<Decimal>) 
 
     let is_capped = *side == Side::Buy || *order_type == OrderType::LimitMaker;
 
-    // A stop order needs its trigger price, and any other the market price. The remaining prices count if they are known.
+    // A stop order needs its trigger price, and any other the market price. The remaining prices count if
+    // they are known.
     let price = match *price {
         Some(price) if is_capped => price,
         _ if order_type.has_stop() => {
@@ -281,8 +290,8 @@ fn valuation(intent: &Intent, instrument: &Instrument, market: Option<Decimal>) 
     Some(instrument.valuation(price))
 }
 
-/// Returns the price that the collar is measured from: the trigger price of a stop order, because the market will be there when it
-/// triggers, or else the market price.
+/// Returns the price that the collar is measured from: the trigger price of a stop order, because the market
+/// will be there when it triggers, or else the market price.
 fn collar_reference(intent: &Intent, market: Option<ReferencePrice>) -> Option<ReferencePrice> {
     if !intent.order_type.has_stop() {
         return market;
@@ -292,13 +301,15 @@ fn collar_reference(intent: &Intent, market: Option<ReferencePrice>) -> Option<R
     Some(ReferencePrice { price, source: PriceSource::Stop, age_ms: None })
 }
 
-/// Returns whether a limit order asks for a better price than the market's. It can only rest, so a wrong price costs nothing.
+/// Returns whether a limit order asks for a better price than the market's. It can only rest, so a wrong
+/// price costs nothing.
 fn is_better_than_market(intent: &Intent, market: Decimal) -> bool {
     let price = intent.price.filter(|_| !intent.order_type.has_stop());
     price.is_some_and(|price| if intent.side == Side::Sell { price > market } else { price < market })
 }
 
-/// Returns a reason if the price is outside the collar. A bound that is too large for a decimal rejects nothing.
+/// Returns a reason if the price is outside the collar. A bound that is too large for a decimal rejects
+/// nothing.
 fn outside_collar(
     intent: &Intent,
     limits: &Limits,

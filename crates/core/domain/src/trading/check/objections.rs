@@ -1,7 +1,8 @@
 //! Objections: the reasons against one order, filtered by the table of controls.
 //!
-//! An order's [`Class`] is *exit* if it makes its strategy's position smaller, *protective stop* if such an order waits for a
-//! stop price, and otherwise *entry*. A [`Control`] that does not apply to the class must never refuse the order.
+//! An order's [`Class`] is *exit* if it makes its strategy's position smaller, *protective stop* if such an
+//! order waits for a stop price, and otherwise *entry*. A [`Control`] that does not apply to the class must
+//! never refuse the order.
 
 use super::request::Waivers;
 use crate::orders::reason::Reason;
@@ -42,7 +43,8 @@ impl Objections {
         }
     }
 
-    /// Returns whether the limits on size in a table apply to the order. An exit passes them with `limit_exits = false`.
+    /// Returns whether the limits on size in a table apply to the order. An exit passes them with
+    /// `limit_exits = false`.
     pub(super) fn is_sized_by(&self, limits: &Limits) -> bool {
         let choices = Choices { limit_exits: limits.limits_exits(), ..Choices::default() };
         Control::Size.applies_to(self.class, choices)

@@ -1,4 +1,5 @@
-//! Inputs of the pre-trade check besides the order: who asks and when, and what the request adds to the counters.
+//! Inputs of the pre-trade check besides the order: who asks and when, and what the request adds to the
+//! counters.
 
 use crate::orders::intent::Intent;
 use crate::trading::account::{Account, AccountMode};
@@ -10,7 +11,8 @@ use crate::{Lease, LeaseName, LogTime, Token};
 /// Context of a check: the sender, the lease and the time.
 #[derive(Clone, Copy, Debug)]
 pub struct CheckContext<'a> {
-    /// `Gateway`: the cluster is to send the order. `Direct`: the cluster authorises an order that a bot sends.
+    /// `Gateway`: the cluster is to send the order. `Direct`: the cluster authorises an order that a bot
+    /// sends.
     pub mode: AccountMode,
     /// Lease that the order or the cancel names, as it is held at `now`. `None`: it is free.
     pub lease: Option<&'a Lease>,
@@ -44,19 +46,22 @@ pub struct CheckedCancel<'a> {
     pub token: Token,
 }
 
-/// Rule by which an order counts towards limits beside the one that it replaces, or beside the other leg of its list.
+/// Rule by which an order counts towards limits beside the one that it replaces, or beside the other leg of
+/// its list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Overlap {
     /// No other order is at the exchange: this one is new, or replaces a held one.
     None,
-    /// The order is a leg of a new OCO list. Each leg is checked without the other, so the greater one counts.
+    /// The order is a leg of a new OCO list. Each leg is checked without the other, so the greater one
+    /// counts.
     Leg { other_terms: u128 },
     /// Both can be filled, so both count.
     Both,
-    /// The exchange places the new order only if the old one has no fills, so the greater one counts. The fields are those of
-    /// the greatest among the old order and its alternatives.
+    /// The exchange places the new order only if the old one has no fills, so the greater one counts. The
+    /// fields are those of the greatest among the old order and its alternatives.
     Greater { quantity: Total, notional: Total },
-    /// The order is a new size of a resting one, and the greater size counts. The fields are those of the present size.
+    /// The order is a new size of a resting one, and the greater size counts. The fields are those of the
+    /// present size.
     Amendment { quantity: Total, notional: Total },
 }
 
@@ -96,7 +101,8 @@ impl Overlap {
         if matches!(self, Self::Leg { .. }) { 2 } else { 1 }
     }
 
-    /// Returns the number of messages to the exchange: a replacement is a cancel and an order, and a list counts as two orders.
+    /// Returns the number of messages to the exchange: a replacement is a cancel and an order, and a list
+    /// counts as two orders.
     pub(super) fn messages(self) -> u64 {
         if matches!(self, Self::None | Self::Amendment { .. }) { 1 } else { 2 }
     }

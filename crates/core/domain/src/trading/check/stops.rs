@@ -1,7 +1,8 @@
-//! Part of the pre-trade check that stops trading: kill switches, modes, circuit breakers, and trading blocks.
+//! Part of the pre-trade check that stops trading: kill switches, modes, circuit breakers, and trading
+//! blocks.
 //!
-//! [`Objections`] drops the reasons of the controls that an *exit* passes: an order that makes its strategy's position smaller.
-//! The order of the reasons is replicated state, and must never change.
+//! [`Objections`] drops the reasons of the controls that an *exit* passes: an order that makes its strategy's
+//! position smaller. The order of the reasons is replicated state, and must never change.
 //!
 //! A *block* closes an account or one of its symbols for a cause that the leader has found. A *waiver* lets
 //! an exit of a strategy with `protect_positions` pass a control. A *restored* order is one that the log has
@@ -20,8 +21,9 @@ use crate::trading::scope::{Holder, PositionKey, Subject};
 use crate::{Symbol, TraderId, level};
 
 impl DeskView<'_> {
-    /// Adds the reasons of everything that stops trading, and rejects a reduce-only order that is no exit. `breaker_stops` decides
-    /// about the venue's circuit breaker, whose rule differs between new and authorised orders.
+    /// Adds the reasons of everything that stops trading, and rejects a reduce-only order that is no exit.
+    /// `breaker_stops` decides about the venue's circuit breaker, whose rule differs between new and
+    /// authorised orders.
     pub(super) fn check_stops(
         &self,
         intent: &Intent,
@@ -39,8 +41,8 @@ impl DeskView<'_> {
         objections.add(Control::ReduceOnly, intent.reduce_only.then_some(not_reducing));
     }
 
-    /// Returns the switches, modes, blocks and missing names that would refuse a market exit from a position, and a circuit breaker that is not
-    /// closed: an exit that passes it can still fail at the exchange.
+    /// Returns the switches, modes, blocks and missing names that would refuse a market exit from a position,
+    /// and a circuit breaker that is not closed: an exit that passes it can still fail at the exchange.
     pub(crate) fn obstacles_to_exit(
         &self,
         key: &PositionKey,
@@ -59,8 +61,9 @@ impl DeskView<'_> {
         objections.reasons
     }
 
-    /// Returns the switches and modes that may refuse the exits of a restored order's bot. The log knows neither its trader nor its
-    /// strategy, so those of every trader count, and those of every strategy with a position beside it.
+    /// Returns the switches and modes that may refuse the exits of a restored order's bot. The log knows
+    /// neither its trader nor its strategy, so those of every trader count, and those of every strategy with
+    /// a position beside it.
     pub(crate) fn switches_against_unknown_bot(&self, key: &PositionKey) -> Vec<Reason> {
         let may_cover = |subject: &Subject| match subject {
             Subject::Trader(_) => true,
@@ -129,7 +132,8 @@ impl DeskView<'_> {
         objections.add(Control::ReduceOnly, restriction.map(Reason::Closed));
     }
 
-    /// Returns the first reason why the account, or else the order's symbol, is blocked, and the control that it belongs to.
+    /// Returns the first reason why the account, or else the order's symbol, is blocked, and the control that
+    /// it belongs to.
     fn block(
         &self,
         account: &Account,
@@ -148,7 +152,8 @@ impl DeskView<'_> {
             return Some((Control::TradingBlock, Reason::Unreconciled));
         }
 
-        // A difference in a balance can restrict the account to exits. An exit that passes it must still meet the block of its symbol.
+        // A difference in a balance can restrict the account to exits. An exit that passes it must still meet
+        // the block of its symbol.
         if let Some((mode, block)) = self.trading.difference_stop(&account.id, self.level)
             && refuses(mode, objections)
         {
@@ -174,7 +179,8 @@ impl DeskView<'_> {
         modes
     }
 
-    /// Returns every scope whose kill switch or mode covers the orders of a position. A restored order has no trader.
+    /// Returns every scope whose kill switch or mode covers the orders of a position. A restored order has no
+    /// trader.
     pub(crate) fn subjects_of(
         &self,
         key: &PositionKey,

@@ -1,8 +1,9 @@
 //! Use of the limits that add up: positions, open orders, and the notional and the loss of the day.
 //!
-//! The *owner* of a limit is an account or a strategy. *Restored* orders are those that the log has lost in a restore, and that
-//! were found at the venue. Their strategy is unknown, so they count for every strategy of their account, but must never loosen a
-//! limit. *Holdings* are the coins of an account that are in no position.
+//! The *owner* of a limit is an account or a strategy. *Restored* orders are those that the log has lost in a
+//! restore, and that were found at the venue. Their strategy is unknown, so they count for every strategy of
+//! their account, but must never loosen a limit. *Holdings* are the coins of an account that are in no
+//! position.
 
 use crate::orders::intent::{PositionSide, Side};
 use crate::orders::reason::{Limit, LimitScope};
@@ -60,7 +61,8 @@ impl DeskView<'_> {
         usages
     }
 
-    /// Returns the position after fees if every open order on a side is filled. Above zero it is long for `Buy`, and short for `Sell`.
+    /// Returns the position after fees if every open order on a side is filled. Above zero it is long for
+    /// `Buy`, and short for `Sell`.
     pub(super) fn worst_position(
         &self,
         owner: &Owner,
@@ -76,7 +78,8 @@ impl DeskView<'_> {
         let base_fees = trading.fee_of(owner, name, &instrument.base);
         let own = signed(traded.minus(base_fees));
 
-        // A restored position may be the strategy's own. It counts only if it is on this side, where it tightens the limit.
+        // A restored position may be the strategy's own. It counts only if it is on this side, where it
+        // tightens the limit.
         let mut restored = Total::ZERO;
         for account in self.accounts_of(owner) {
             let key = PositionKey {
@@ -137,7 +140,8 @@ impl DeskView<'_> {
         self.trading.counters.notional(key, quote).plus(self.exposures.notional(key, quote))
     }
 
-    /// Returns the accounts of a strategy; none for an account, whose own figures contain its restored orders.
+    /// Returns the accounts of a strategy; none for an account, whose own figures contain its restored
+    /// orders.
     fn accounts_of(&self, owner: &Owner) -> impl Iterator<Item = &AccountId> {
         let strategy = match owner {
             Owner::Strategy(id) => self.trading.configuration.strategy(id),

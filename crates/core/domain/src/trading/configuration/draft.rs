@@ -1,9 +1,10 @@
-//! Validation of a configuration. It reports every problem at once, so that an operator can fix them all in one
-//! pass. Each problem has a path, such as `accounts.main.venue`; the parameters named `at` are such paths.
+//! Validation of a configuration. It reports every problem at once, so that an operator can fix them all in
+//! one pass. Each problem has a path, such as `accounts.main.venue`; the parameters named `at` are such
+//! paths.
 //!
-//! A draft is validated before it is proposed, and again when it is applied. The problems that are found then are part of the
-//! replicated state, which is hashed: their words and their order must never change. A better message goes beside the old words,
-//! with [`Problems::require_reworded`].
+//! A draft is validated before it is proposed, and again when it is applied. The problems that are found then
+//! are part of the replicated state, which is hashed: their words and their order must never change. A better
+//! message goes beside the old words, with [`Problems::require_reworded`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -25,7 +26,8 @@ use crate::trading::venue::{Instrument, Venue};
 use crate::{AccountId, Decimal, Symbol, VenueId};
 
 impl Draft {
-    /// Returns all problems, in the order of the draft. Beyond [`PROBLEMS_MAX`], the last one reports how many more there are.
+    /// Returns all problems, in the order of the draft. Beyond [`PROBLEMS_MAX`], the last one reports how
+    /// many more there are.
     pub fn check(&self) -> Vec<Problem> {
         self.problems(Problems::default())
     }
@@ -180,7 +182,8 @@ impl DraftIndex<'_> {
         self.check_same_at_every_venue(strategy, problems);
     }
 
-    /// Checks that a strategy has accounts, that they exist, and that it uses the lease of each account that has one.
+    /// Checks that a strategy has accounts, that they exist, and that it uses the lease of each account that
+    /// has one.
     fn check_strategy_accounts(&self, strategy: &Strategy, at: &str, problems: &mut Problems) {
         let accounts_at = format!("{at}.accounts");
         problems.require_reworded(
@@ -247,8 +250,8 @@ impl DraftIndex<'_> {
         }
     }
 
-    /// Rejects a symbol that is another instrument at another venue of the strategy, because positions in a symbol are summed
-    /// over its accounts.
+    /// Rejects a symbol that is another instrument at another venue of the strategy, because positions in a
+    /// symbol are summed over its accounts.
     fn check_same_at_every_venue(&self, strategy: &Strategy, problems: &mut Problems) {
         let venues: BTreeMap<&VenueId, &Venue> =
             self.venues_of(strategy).map(|venue| (&venue.id, venue)).collect();

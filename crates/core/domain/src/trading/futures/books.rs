@@ -1,10 +1,11 @@
 //! Books of a futures account: what the elected node has learned at the venue, beside the wallet.
 //!
-//! A *finding* is a fact about a symbol that needs an operator: its position differs from the venue's, the venue has closed it by
-//! force, or trades may be lost. Each limits its symbol to reducing orders, as a setting does that differs from the desk file.
+//! A *finding* is a fact about a symbol that needs an operator: its position differs from the venue's, the
+//! venue has closed it by force, or trades may be lost. Each limits its symbol to reducing orders, as a
+//! setting does that differs from the desk file.
 //!
-//! The venue's positions decide whether the log is right, but must never book a fill. They change the log only at its opening,
-//! and when an operator accepts a finding.
+//! The venue's positions decide whether the log is right, but must never book a fill. They change the log
+//! only at its opening, and when an operator accepts a finding.
 //!
 //! The *elected node* is the Raft leader. The *owner* of a symbol is the one strategy that may trade it on
 //! the account. A *reducing* order is one that the venue keeps from opening or enlarging a position.
@@ -34,7 +35,8 @@ const ROW_BYTES: usize = NAME_BYTES_MAX + 5 * 48;
 /// Books of one futures account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FuturesBooks {
-    /// Findings by their ids. A symbol of the desk has at most one for each position, and one of each other kind.
+    /// Findings by their ids. A symbol of the desk has at most one for each position, and one of each other
+    /// kind.
     pub findings: BTreeMap<Serial, SymbolFinding>,
     /// Settings at the venue that differ from the desk file, in words. `None`: those of the whole account.
     pub setting_differences: BTreeMap<Option<Symbol>, Text>,
@@ -80,12 +82,14 @@ pub struct ShownPosition {
 /// Fact that the elected node has learned about a futures account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FuturesEntry {
-    /// The first positions; a missing one is zero. Counts only until the balances are opened, and no other entry counts before.
+    /// The first positions; a missing one is zero. Counts only until the balances are opened, and no other
+    /// entry counts before.
     Opening {
         venue_ms: i64,
         positions: BTreeMap<PositionName, ShownPosition>,
     },
-    /// Opens, replaces or ends the finding of a position. While the opening is provisional, it corrects that instead.
+    /// Opens, replaces or ends the finding of a position. While the opening is provisional, it corrects that
+    /// instead.
     PositionDifference(PositionName, Option<PositionDifference>),
     TradesLost {
         symbol: Symbol,
@@ -114,7 +118,8 @@ impl Trading {
         self.restrictions(account).find(|(restricted, _)| covers(*restricted)).map(|(_, block)| block)
     }
 
-    /// Returns every reason why a symbol of an account, or without one the whole account, takes only reducing orders.
+    /// Returns every reason why a symbol of an account, or without one the whole account, takes only reducing
+    /// orders.
     pub fn restrictions(
         &self,
         account: &AccountId,
@@ -125,8 +130,9 @@ impl Trading {
 
 // Changes.
 impl Trading {
-    /// Gives each futures position to the owner of its symbol, after a change of the desk. The owner's orders act on the venue's one
-    /// position, so its limits must count all of it. The profit so far stays with the former holder.
+    /// Gives each futures position to the owner of its symbol, after a change of the desk. The owner's orders
+    /// act on the venue's one position, so its limits must count all of it. The profit so far stays with the
+    /// former holder.
     pub(crate) fn move_positions_to_owners(&mut self) {
         for (former, quantity) in self.counters.positions.clone() {
             let Some(owner) = self.configuration.owner_of(&former.account, &former.symbol) else { continue };
@@ -134,7 +140,8 @@ impl Trading {
                 continue;
             }
 
-            // The quantity moves at the price at which it was last valued, so the move itself is no profit or loss.
+            // The quantity moves at the price at which it was last valued, so the move itself is no profit or
+            // loss.
             let of_owner = former.held_by(Holder::Strategy(owner.clone()));
             let price = self.valued_at(&former);
             self.change_position(former, quantity.negated(), price, price);
@@ -183,8 +190,8 @@ impl Trading {
         true
     }
 
-    /// Adds a finding in the place of an earlier one about the same matter, so that an operator accepts only what was shown. A
-    /// symbol outside the desk takes no orders, and so gets none.
+    /// Adds a finding in the place of an earlier one about the same matter, so that an operator accepts only
+    /// what was shown. A symbol outside the desk takes no orders, and so gets none.
     pub(crate) fn add_finding(&mut self, account: &AccountId, finding: SymbolFinding, id: Serial) {
         if self.configuration.instrument_of(account, &finding.symbol).is_none() {
             return;
@@ -266,7 +273,8 @@ impl SymbolFinding {
     }
 }
 
-/// Writes the finding for refusals and for the audit history. Digests contain both, so the words must never change.
+/// Writes the finding for refusals and for the audit history. Digests contain both, so the words must never
+/// change.
 impl fmt::Display for SymbolFinding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let symbol = &self.symbol;

@@ -1,7 +1,8 @@
 //! Income: each change of a futures wallet that is no fill and no fee of one, such as funding or a transfer.
 //!
-//! The venue lists income by time, and the leader reads overlapping spans, so the same row is reported again and again. It must
-//! count once: the log remembers the id of each row until it has all income up to a later time.
+//! The venue lists income by time, and the leader reads overlapping spans, so the same row is reported again
+//! and again. It must count once: the log remembers the id of each row until it has all income up to a later
+//! time.
 //!
 //! The code under `planted::is_active` is a deliberate bug that the checkers must find. It is absent from the
 //! product.
@@ -64,7 +65,8 @@ impl IncomeLog {
         income.venue_ms >= self.read_to_ms && !is_known
     }
 
-    /// Records that the log has all income before a time, and drops those rows. An earlier time changes nothing.
+    /// Records that the log has all income before a time, and drops those rows. An earlier time changes
+    /// nothing.
     pub(super) fn advance(&mut self, read_to_ms: i64) {
         self.read_to_ms = self.read_to_ms.max(read_to_ms);
         self.recent.retain(|_, income| income.venue_ms >= self.read_to_ms);
@@ -75,8 +77,8 @@ impl IncomeLog {
     fn insert(&mut self, income: Income) {
         self.recent.insert(income.id.clone(), income);
 
-        // A row of that time that arrives later is ignored, and shows up as a difference of the wallet. One that
-        // counted twice would move limits.
+        // A row of that time that arrives later is ignored, and shows up as a difference of the wallet. One
+        // that counted twice would move limits.
         if self.recent.len() > INCOME_KEPT
             && let Some(oldest_ms) = self.recent.values().map(|income| income.venue_ms).min()
         {
@@ -98,7 +100,8 @@ impl IncomeLog {
 }
 
 impl Trading {
-    /// Counts a row of income into the wallet, and into the profit of its position. Returns whether it was new.
+    /// Counts a row of income into the wallet, and into the profit of its position. Returns whether it was
+    /// new.
     pub(super) fn count_income(&mut self, account: &AccountId, income: Income) -> bool {
         let Some(balances) = self.balances.get_mut(account) else { return false };
         let log = &mut self.futures.entry(account.clone()).or_default().income;
@@ -116,7 +119,8 @@ impl Trading {
         true
     }
 
-    /// Counts income into the profit of its position and of the day. That of a symbol outside the desk has no profit to count in.
+    /// Counts income into the profit of its position and of the day. That of a symbol outside the desk has no
+    /// profit to count in.
     fn count_into_profit(&mut self, account: &AccountId, income: &Income) {
         let Some(symbol) = &income.symbol else { return };
         let instrument = self.configuration.instrument_of(account, symbol);
@@ -126,7 +130,8 @@ impl Trading {
 
         let key = self.paying_position(account, symbol);
 
-        // The sums may begin here. Without the mark price, an adjustment would leave the position unvalued until its first fill.
+        // The sums may begin here. Without the mark price, an adjustment would leave the position unvalued
+        // until its first fill.
         let mark_price = self.market_price(account, symbol, income.venue_ms).unwrap_or_default();
         let first_sums = PositionSums::at(mark_price, self.counters.position(&key));
         let sums = self.profits.sums.entry(key.clone()).or_insert(first_sums);
@@ -136,13 +141,15 @@ impl Trading {
         self.profits.keep_lowest(day_keys);
     }
 
-    /// Returns the position for which income in a symbol counts. The venue names no side, so in hedge mode it is the greater one.
+    /// Returns the position for which income in a symbol counts. The venue names no side, so in hedge mode it
+    /// is the greater one.
     fn paying_position(&self, account: &AccountId, symbol: &Symbol) -> PositionKey {
         let futures = self.configuration.account(account).and_then(|account| account.futures.as_ref());
         let sides = futures.map_or(&[][..], |futures| futures.position_mode.sides());
         let key_of = |side: PositionSide| self.configuration.position_of_owner(account, symbol, side);
 
-        // After a liquidation both sides can be zero. Its fee then goes to one that was traded, and so has sums.
+        // After a liquidation both sides can be zero. Its fee then goes to one that was traded, and so has
+        // sums.
         let size_then_traded =
             |key: &PositionKey| (self.quantity(key).absolute(), self.profits.sums.contains_key(key));
 

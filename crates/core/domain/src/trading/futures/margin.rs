@@ -1,7 +1,8 @@
 //! Margin figures of a futures account, and the distance of its positions to liquidation.
 //!
-//! The figures are the venue's own, from its last comparison with the log. They are shown, and never compared or computed: they
-//! depend on rules of the venue that change without notice. No order is checked against them.
+//! The figures are the venue's own, from its last comparison with the log. They are shown, and never compared
+//! or computed: they depend on rules of the venue that change without notice. No order is checked against
+//! them.
 //!
 //! The *mark price* is the price at which the venue values and liquidates positions.
 
@@ -90,7 +91,8 @@ impl PositionMargin {
     fn distance_bps(self, mark_price: Decimal) -> Option<u32> {
         let liquidation_price = self.liquidation_price?;
 
-        // The position's side does not show the direction: in hedge mode both sides can share one liquidation price.
+        // The position's side does not show the direction: in hedge mode both sides can share one liquidation
+        // price.
         let has_passed = (self.mark_price > liquidation_price) != (mark_price > liquidation_price);
         if has_passed {
             return Some(0);

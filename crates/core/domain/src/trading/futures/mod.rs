@@ -1,12 +1,14 @@
 //! Futures accounts: the records that a spot account does not have.
 //!
-//! * [`settings`] has the position mode, leverage and margin type that the desk file names, and the check of an order against them.
-//! * [`books`] has what the elected node has learned at the venue, and the findings that limit a symbol to reducing orders.
+//! * [`settings`] has the position mode, leverage and margin type that the desk file names, and the check of
+//!   an order against them.
+//! * [`books`] has what the elected node has learned at the venue, and the findings that limit a symbol to
+//!   reducing orders.
 //! * [`income`] counts funding and every other change of the wallet that is no fill.
 //! * [`margin`] has the venue's margin figures, and the distance to liquidation.
 //!
-//! The venue has one position for each symbol and position side, so one strategy *owns* each symbol of an account. A *reducing*
-//! order is one that the venue itself keeps from opening or enlarging a position.
+//! The venue has one position for each symbol and position side, so one strategy *owns* each symbol of an
+//! account. A *reducing* order is one that the venue itself keeps from opening or enlarging a position.
 
 pub mod books;
 pub mod income;

@@ -1,4 +1,5 @@
-//! Settings of a futures account, as the desk file names them. The venue must have the same, and no bot can change them there.
+//! Settings of a futures account, as the desk file names them. The venue must have the same, and no bot can
+//! change them there.
 
 use std::collections::BTreeMap;
 
@@ -16,9 +17,11 @@ pub struct FuturesSettings {
     /// Leverage and margin type of every symbol that has none of its own.
     pub margin: MarginSettings,
     pub symbols: BTreeMap<Symbol, MarginSettings>,
-    /// Time without a leader after which the venue cancels all orders in the account's symbols. `None`: it never does.
+    /// Time without a leader after which the venue cancels all orders in the account's symbols. `None`: it
+    /// never does.
     pub countdown_ms: Option<u64>,
-    /// Distance between the mark price and the liquidation price below which a position is a problem in `status`.
+    /// Distance between the mark price and the liquidation price below which a position is a problem in
+    /// `status`.
     pub liquidation_distance_min_bps: u32,
 }
 

@@ -1,7 +1,7 @@
 //! Cost of queries on 100,000 records, in index entries read.
 //!
-//! `cargo test -p store` runs it. A failure means that a query of closed orders reads more of the index than its hits justify,
-//! and would be slow on a large history.
+//! `cargo test -p store` runs it. A failure means that a query of closed orders reads more of the index than
+//! its hits justify, and would be slow on a large history.
 
 use super::*;
 
@@ -10,8 +10,8 @@ const PER_FILE: u64 = 4096;
 /// Distance between the ids of two orders: other commands use the serials in between.
 const IDS_APART: u64 = 30;
 
-/// Returns one of the test records: one a second, on 7 accounts, of 100 strategies. Strategies with odd numbers never cancel an
-/// order.
+/// Returns one of the test records: one a second, on 7 accounts, of 100 strategies. Strategies with odd
+/// numbers never cancel an order.
 fn record(number: u64) -> RecordKeys {
     let status = if number.is_multiple_of(2) { "canceled" } else { "filled" };
     let terms = vec![
@@ -44,7 +44,8 @@ fn query_cost_follows_its_hits() {
         // For each hit: one step that finds it, and one that confirms it.
         (page(&[], always.clone()), 100, 210),
         (page(&[(1, "account-3")], always.clone()), 100, 310),
-        // The shorter list leads: for each of its entries, one of the other list is read. One in seven is a hit.
+        // The shorter list leads: for each of its entries, one of the other list is read. One in seven is a
+        // hit.
         (page(&[(1, "account-3"), (2, "strategy-33")], always.clone()), 100, 2_600),
         (page(&[(2, "strategy-33"), (3, "filled")], always.clone()), 100, 610),
         // A minute long ago: zones skip everything newer.
@@ -66,7 +67,8 @@ fn query_cost_follows_its_hits() {
 fn entry_limit_ends_long_pages() {
     let index = index();
 
-    // Two long lists without a common id: the limit on entries ends the page, and the next one continues there.
+    // Two long lists without a common id: the limit on entries ends the page, and the next one continues
+    // there.
     let alternating = with_terms(&[(3, "filled"), (3, "canceled")]);
     let answer = index.query(&alternating).unwrap();
     assert_eq!(answer.hits, []);

@@ -1,7 +1,7 @@
 //! Tests of the index after crashes and failed changes.
 //!
-//! `cargo test -p store` runs them. A failure means that a node could answer queries of closed orders from an index that is
-//! damaged or incomplete.
+//! `cargo test -p store` runs them. A failure means that a node could answer queries of closed orders from an
+//! index that is damaged or incomplete.
 
 use super::*;
 use crate::disk::OpenMode;
@@ -18,7 +18,8 @@ fn try_add(index: &FileIndex, number: u64) -> Result<(), Error> {
     index.add(&file(number), &IndexedRecord::of(number, &records, describe))
 }
 
-/// Starts with a state that has `files`, and adds those that the index lacks. Returns the index and how many it held.
+/// Starts with a state that has `files`, and adds those that the index lacks. Returns the index and how many
+/// it held.
 fn start(disk: &FaultyDisk, files: u64) -> Result<(FileIndex, u64), Error> {
     let index = FileIndex::new(disk.mount());
     let held = index.verify_after_start(&[file(files)])?;

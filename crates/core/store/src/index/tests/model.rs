@@ -1,7 +1,7 @@
 //! Property tests: with random files, the index answers random queries like a full scan.
 //!
-//! `cargo test -p store` runs them. A failure means that a query of closed orders can miss an order or return a wrong one; the
-//! test prints the smallest example.
+//! `cargo test -p store` runs them. A failure means that a query of closed orders can miss an order or return
+//! a wrong one; the test prints the smallest example.
 
 use super::*;
 use proptest::prelude::*;

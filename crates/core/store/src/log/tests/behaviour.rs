@@ -1,7 +1,7 @@
 //! Tests of each call of the log: order, durability and limits.
 //!
-//! `cargo test -p store` runs them. A failure means that the log breaks a promise on which Raft relies, for example that a vote
-//! is durable when the call returns.
+//! `cargo test -p store` runs them. A failure means that the log breaks a promise on which Raft relies, for
+//! example that a vote is durable when the call returns.
 
 use super::*;
 use crate::faulty_disk::Operation;
@@ -160,7 +160,8 @@ fn requests_during_sync_join_next_one() {
     assert!(bench.writer.turn());
     assert_eq!(bench.entries(), [entry(1, 40, 900), entry(1, 41, 10), entry(2, 42, 30)]);
 
-    // Power fails before the next sync: neither change is durable, and no file that the old state needs is gone.
+    // Power fails before the next sync: neither change is durable, and no file that the old state needs is
+    // gone.
     let before = bench.disk.fork(3);
     before.crash();
     let found = Bench::on(before, options.clone()).unwrap();
@@ -272,7 +273,8 @@ fn next_segment_is_zeroed_ahead() {
     for index in 1..=100 {
         let before = bench.disk.operations().durable_writes;
         bench.append(vec![entry(1, index, 20_000)]);
-        // The write itself, at most one step of zeroing, and a second write where it crosses into the next segment.
+        // The write itself, at most one step of zeroing, and a second write where it crosses into the next
+        // segment.
         assert!(bench.disk.operations().durable_writes - before <= 3);
     }
     assert_eq!(bench.wal.metrics().stalls.load(Ordering::Relaxed), 0);

@@ -1,7 +1,8 @@
-//! Tests of damaged log files: the log either opens with all acknowledged records, or is refused with file and offset.
+//! Tests of damaged log files: the log either opens with all acknowledged records, or is refused with file
+//! and offset.
 //!
-//! `cargo test -p store` runs them. A failure means that a node would start on a damaged log, or refuse a log that only a power
-//! cut has interrupted.
+//! `cargo test -p store` runs them. A failure means that a node would start on a damaged log, or refuse a log
+//! that only a power cut has interrupted.
 
 use super::*;
 use crate::log::LogState;

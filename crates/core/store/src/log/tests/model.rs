@@ -1,10 +1,10 @@
 //! Property test of the log against a model, with random calls and random power losses.
 //!
-//! Every change is a step. After a crash the log must be exactly as it was after one of the steps, and not before the last
-//! acknowledged one.
+//! Every change is a step. After a crash the log must be exactly as it was after one of the steps, and not
+//! before the last acknowledged one.
 //!
-//! `cargo test -p store` runs it with 300 random sequences. A failure means that a crash can lose or change an acknowledged entry
-//! or vote; the test prints the shortest sequence of calls that shows it.
+//! `cargo test -p store` runs it with 300 random sequences. A failure means that a crash can lose or change
+//! an acknowledged entry or vote; the test prints the shortest sequence of calls that shows it.
 
 use super::*;
 use proptest::prelude::*;

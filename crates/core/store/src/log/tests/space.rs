@@ -1,7 +1,7 @@
 //! Tests of the log on a full disk.
 //!
-//! `cargo test -p store` runs them. A failure means that a node could lose entries on a full disk, or could not go on after space
-//! was freed.
+//! `cargo test -p store` runs them. A failure means that a node could lose entries on a full disk, or could
+//! not go on after space was freed.
 
 use std::time::Duration;
 

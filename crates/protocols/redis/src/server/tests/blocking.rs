@@ -1,6 +1,7 @@
 //! Tests of blocking pops.
 //!
-//! A failure means that an element is lost or popped twice, that a wait does not end, or that it delays other clients.
+//! A failure means that an element is lost or popped twice, that a wait does not end, or that it delays other
+//! clients.
 
 use super::*;
 

@@ -13,8 +13,8 @@ use crate::options::Options;
 
 const RANDOM: &str = "f3a0c2e5b7d91846a0b2";
 
-/// Requests a lock with the value `asked` that is already held with the value `granted`, and renewed if `is_renewed`.
-/// Returns whether that counts as a sign of a Redlock client.
+/// Requests a lock with the value `asked` that is already held with the value `granted`, and renewed if
+/// `is_renewed`. Returns whether that counts as a sign of a Redlock client.
 async fn is_seen(granted: &str, asked: &str, is_renewed: bool) -> bool {
     let host = Host::new(Options::default());
     let (key, expiry) = (Key::new(0, *b"lock"), Expiry::InMs(10_000));

@@ -1,6 +1,7 @@
 //! Tests of subscriptions: messages between replies, their order, and disconnects.
 //!
-//! A failure means that a subscriber misses a message without notice, gets a wrong one, or is not disconnected when it must be.
+//! A failure means that a subscriber misses a message without notice, gets a wrong one, or is not
+//! disconnected when it must be.
 
 use std::sync::atomic::Ordering;
 
@@ -64,8 +65,8 @@ async fn unsubscribed_client_gets_only_replies() {
     }
 }
 
-/// A message published right after the acknowledgement is never missed, and one published before the request is never
-/// delivered.
+/// A message published right after the acknowledgement is never missed, and one published before the request
+/// is never delivered.
 #[tokio::test]
 async fn subscription_starts_at_acknowledgement() {
     for round in 0..50 {

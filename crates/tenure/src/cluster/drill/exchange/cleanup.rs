@@ -1,4 +1,5 @@
-//! The end of every exchange drill, also of one that failed or was interrupted: no open order, no position, the first leader.
+//! The end of every exchange drill, also of one that failed or was interrupted: no open order, no position,
+//! the first leader.
 //!
 //! It must never call an order closed without the word of the exchange, from the log or from a query.
 
@@ -76,13 +77,15 @@ impl Trial {
         }
     }
 
-    /// Cancels the orders through the cluster. Every leader repeats such a cancel, also after the drill has ended.
+    /// Cancels the orders through the cluster. Every leader repeats such a cancel, also after the drill has
+    /// ended.
     async fn cancel_in_log(&mut self) {
         self.hand_over.settle().await;
         let _ = timeout(CLUSTER_CANCELS_WITHIN, self.trader.cancel_all()).await;
     }
 
-    /// Returns whether an order is certainly not open. Otherwise cancels it at the exchange, which needs no lease and no quorum.
+    /// Returns whether an order is certainly not open. Otherwise cancels it at the exchange, which needs no
+    /// lease and no quorum.
     async fn close(&mut self, key: &str, is_fenced: bool) -> bool {
         // An order that was last seen closed needs no new read, which could fail without a quorum.
         let known = self.trader.orders().find(|order| order.key == key).cloned().unwrap_or_default();
@@ -107,7 +110,8 @@ impl Trial {
         match answer.ok().and_then(|mut answer| answer.orders.pop()) {
             Some(shown) if is_closed(shown.status()) => true,
             None if is_closed(order.status()) => true,
-            // That includes an order whose cancel the exchange has confirmed, and which it still shows as open.
+            // That includes an order whose cancel the exchange has confirmed, and which it still shows as
+            // open.
             _ => {
                 let _ = self.witness.ask(Probe::Cancel(ids(&order))).await;
                 false
@@ -132,7 +136,8 @@ impl Trial {
         Err(failed(format!("may still be open: {}", names.join(", ")), &next))
     }
 
-    /// Moves what the drill could not sell, usually less than a step, from the strategy to the account's holdings.
+    /// Moves what the drill could not sell, usually less than a step, from the strategy to the account's
+    /// holdings.
     async fn return_position(&self) -> Result<String, Failure> {
         let v1::NewOrder { account, strategy, symbol, .. } = self.trader.template.clone();
         let position = self.position();

@@ -1,6 +1,7 @@
 //! The check that an open order survives a change of leader, and the return of leadership.
 //!
-//! A transfer that a signal interrupts is finished first. Otherwise it could take effect after leadership has returned.
+//! A transfer that a signal interrupts is finished first. Otherwise it could take effect after leadership has
+//! returned.
 
 use std::time::Instant;
 

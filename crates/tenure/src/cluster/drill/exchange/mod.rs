@@ -2,13 +2,16 @@
 //!
 //! Invariants:
 //! - Nothing is sent to an account unless every voter has proof that its venue is not live.
-//! - Every order that can rest goes through the log, under the lease of a strategy. So the desk books its fills, and knows it if
-//!   the drill dies.
-//! - A node asks the exchange itself for what the cluster never sends, and for the exchange's own view. The API key stays there.
-//! - A drill that has begun always cleans up, and names each order that it cannot prove closed, and a futures position that is left.
+//! - Every order that can rest goes through the log, under the lease of a strategy. So the desk books its
+//!   fills, and knows it if the drill dies.
+//! - A node asks the exchange itself for what the cluster never sends, and for the exchange's own view. The
+//!   API key stays there.
+//! - A drill that has begun always cleans up, and names each order that it cannot prove closed, and a futures
+//!   position that is left.
 //!
-//! In reading order: `plan` (strategy and rules), `prices`, `trader` (orders through the cluster), `witness` (questions to the
-//! exchange); the checks in `orders`, `hand_over`, `trades`, `stops` and `positions`; then `cleanup` and `report`.
+//! In reading order: `plan` (strategy and rules), `prices`, `trader` (orders through the cluster), `witness`
+//! (questions to the exchange); the checks in `orders`, `hand_over`, `trades`, `stops` and `positions`; then
+//! `cleanup` and `report`.
 
 mod cleanup;
 mod hand_over;
@@ -58,7 +61,8 @@ pub struct Exchange {
     /// A symbol of the desk, with orders in its book.
     #[arg(long)]
     symbol: Symbol,
-    /// The strategy of the orders. Default: the first that trades only at this venue, and whose lease is free.
+    /// The strategy of the orders. Default: the first that trades only at this venue, and whose lease is
+    /// free.
     #[arg(long)]
     strategy: Option<StrategyId>,
     /// The file for the report, which has no secrets. Default: tenure-drill-exchange-TIME.json.
@@ -90,7 +94,8 @@ enum Verdict {
     Holds(String),
     /// The desk or the symbol does not allow the check.
     NotTried(String),
-    /// The exchange behaves in a way that Tenure can live with, but that the operator must know: the finding and the advice.
+    /// The exchange behaves in a way that Tenure can live with, but that the operator must know: the finding
+    /// and the advice.
     Caution(String, &'static str),
 }
 
@@ -157,7 +162,8 @@ const FUTURES_CHECKS: &[(Check, &str)] = &[
     (Check::ReadLag, "read_lag"),
 ];
 
-/// The uncertain facts of futures that no drill can try: it would need a delay inside the exchange, a liquidation, and a ban.
+/// The uncertain facts of futures that no drill can try: it would need a delay inside the exchange, a
+/// liquidation, and a ban.
 const UNSETTLED: &str = "not tried: whether the matching engine checks the window of a stop again, whether each liquidation and ADL \
     is listed among the trades, and whether a rate limit comes with Retry-After";
 
@@ -243,7 +249,8 @@ impl Trial {
         }
     }
 
-    /// Runs a check and cancels its orders. Repeats it if it has failed after the market reached an order that was meant to rest.
+    /// Runs a check and cancels its orders. Repeats it if it has failed after the market reached an order
+    /// that was meant to rest.
     async fn check_undisturbed(&mut self, check: Check) -> Result<Verdict, Failure> {
         for _ in 0..CHECK_ATTEMPTS_MAX {
             let earlier = self.trader.orders().count();
@@ -290,7 +297,8 @@ impl Trial {
     }
 }
 
-/// Returns whether an order that was meant to rest has traded, or has expired as the leg of a list that was triggered.
+/// Returns whether an order that was meant to rest has traded, or has expired as the leg of a list that was
+/// triggered.
 fn was_reached(order: &v1::Order) -> bool {
     let has_traded = number(&order.filled_quantity) > Decimal::ZERO;
     order.time_in_force() != v1::TimeInForce::Ioc && (has_traded || order.status() == OrderStatus::Expired)

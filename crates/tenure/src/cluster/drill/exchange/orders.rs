@@ -1,4 +1,5 @@
-//! The checks with orders that are not meant to trade: place, query, cancel, replace, amend, OCO and the window.
+//! The checks with orders that are not meant to trade: place, query, cancel, replace, amend, OCO and the
+//! window.
 //!
 //! Each places its own orders, so that one deviation fails one check.
 
@@ -107,7 +108,8 @@ impl Trial {
         Ok(Verdict::Holds("the new order takes the old one's place, and none follows a failed cancel".into()))
     }
 
-    /// An amendment changes the order under both of its ids. After a lost answer a query must show whether it was applied.
+    /// An amendment changes the order under both of its ids. After a lost answer a query must show whether it
+    /// was applied.
     pub(super) async fn check_amend(&mut self) -> Result<Verdict, Failure> {
         let order = self.rest().await?;
         let price = number(order.price()) + self.plan.rules.tick;
@@ -179,7 +181,8 @@ impl Trial {
         Ok(Verdict::Holds("both legs rest, and the cancel of one closes both".into()))
     }
 
-    /// An order that arrives after its window is refused. The proof that an order was never placed rests on that.
+    /// An order that arrives after its window is refused. The proof that an order was never placed rests on
+    /// that.
     pub(super) async fn check_window(&mut self) -> Result<Verdict, Failure> {
         let prices = self.prices().await?;
         let order = self.probe_order(prices.quantity.to_string(), prices.resting.to_string());
@@ -208,7 +211,8 @@ impl Trial {
     }
 }
 
-/// Fails unless a request had the expected result. A lost answer shows no deviation, and no conformity either.
+/// Fails unless a request had the expected result. A lost answer shows no deviation, and no conformity
+/// either.
 pub(super) fn expect(
     what: &str,
     outcome: Option<v1::ProbeOutcome>,

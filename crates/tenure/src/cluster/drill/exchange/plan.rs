@@ -1,4 +1,5 @@
-//! Finds the account, the symbol and a strategy in the desk, and takes the strategy's lease. Each failure refuses the drill.
+//! Finds the account, the symbol and a strategy in the desk, and takes the strategy's lease. Each failure
+//! refuses the drill.
 
 use cli_common::failure::{Exit, Failure};
 use cli_common::requests::show_desk;
@@ -18,7 +19,8 @@ pub struct Plan {
     pub rules: Rules,
     /// The feature level of the cluster.
     pub level: u32,
-    /// The position that the drill's orders change on a futures account: BOTH, or LONG in hedge mode. `None` on Spot.
+    /// The position that the drill's orders change on a futures account: BOTH, or LONG in hedge mode. `None`
+    /// on Spot.
     pub position_side: Option<v1::PositionSide>,
 }
 
@@ -101,7 +103,8 @@ async fn require_no_position(witness: &mut Witness, exchange: &Exchange) -> Resu
     Err(Failure::new(Exit::Conflict, "CONFLICT", message, "close it, or choose another symbol"))
 }
 
-/// Returns the strategies that the drill may use. Unasked, it takes no lease that a bot needs for another venue, which may be live.
+/// Returns the strategies that the drill may use. Unasked, it takes no lease that a bot needs for another
+/// venue, which may be live.
 fn strategies<'a>(desk: &'a v1::Configuration, exchange: &Exchange) -> Vec<&'a v1::Strategy> {
     let is_here = |id: &String| {
         desk.accounts.iter().any(|account| account.id == *id && account.venue == exchange.venue.as_str())
@@ -124,7 +127,8 @@ fn strategies<'a>(desk: &'a v1::Configuration, exchange: &Exchange) -> Vec<&'a v
     usable
 }
 
-/// Returns how far from the market an order rests: at most half of the narrowest collar, whose own price is some seconds old.
+/// Returns how far from the market an order rests: at most half of the narrowest collar, whose own price is
+/// some seconds old.
 fn distance_bps(account: &v1::Account, strategy: &v1::Strategy, symbol: &str) -> u32 {
     let by_symbol = account.symbol_limits.iter().chain(&strategy.symbol_limits);
     let of_symbol = by_symbol.filter(|limits| limits.symbol == symbol).map(|limits| &limits.limits);

@@ -1,6 +1,7 @@
 //! The drill's position on a futures account: the checks of it, and its close at the end.
 //!
-//! A leveraged position must never be left in silence, and never be moved to the holdings as unsold coins are.
+//! A leveraged position must never be left in silence, and never be moved to the holdings as unsold coins
+//! are.
 
 use cli_common::failure::Failure;
 use rust_decimal::Decimal;
@@ -14,7 +15,8 @@ use super::trades::nothing_traded;
 use super::{Trial, Verdict, deviation, number};
 
 impl Trial {
-    /// The exchange takes no reducing order without a position. Such orders pass the limits of the desk only for that reason.
+    /// The exchange takes no reducing order without a position. Such orders pass the limits of the desk only
+    /// for that reason.
     pub(super) async fn check_reducing(&mut self) -> Result<Verdict, Failure> {
         if !self.position().is_zero() {
             return Ok(Verdict::NotTried("the market has reached an order of the drill".into()));

@@ -1,4 +1,5 @@
-//! The smallest quantity and the prices that pass the rules of the desk and the exchange in the present market. No I/O.
+//! The smallest quantity and the prices that pass the rules of the desk and the exchange in the present
+//! market. No I/O.
 
 use cli_common::failure::Failure;
 use rust_decimal::Decimal;
@@ -8,7 +9,8 @@ use super::super::limits::{NOTIONAL_MARGIN_BPS, TRIGGER_DISTANCE_BPS};
 use super::super::steps::failed;
 use super::number;
 
-/// The number of different distances. Successive orders take them in turn, so that the desk sees no duplicates.
+/// The number of different distances. Successive orders take them in turn, so that the desk sees no
+/// duplicates.
 const DISTANCES: usize = 32;
 
 /// The rules that an order must pass.
@@ -49,7 +51,8 @@ impl Prices {
         let ask = price(&market.ask);
         let no_room = |why: &str| failed(format!("the symbol {why}"), "choose a symbol with more trades");
 
-        // In a thin market the last trade can lie outside the book. Stops refer to it, and so does the desk's collar.
+        // In a thin market the last trade can lie outside the book. Stops refer to it, and so does the desk's
+        // collar.
         let last =
             price(&market.last).or(bid).or(ask).ok_or_else(|| no_room("has neither a trade nor an order"))?;
         let low = ask.map_or(last, |ask| ask.min(last));
@@ -104,7 +107,8 @@ fn round_up(value: Decimal, unit: Decimal) -> Decimal {
 mod tests {
     use super::*;
 
-    /// Chooses prices for a market of `[bid, ask, last, buy_price_min, buy_price_max]`, where an empty text is no price.
+    /// Chooses prices for a market of `[bid, ask, last, buy_price_min, buy_price_max]`, where an empty text
+    /// is no price.
     fn choose(market: [&str; 5], turn: usize) -> Result<Prices, Failure> {
         let [bid, ask, last, buy_price_min, buy_price_max] =
             market.map(|text| (!text.is_empty()).then(|| text.to_owned()));

@@ -1,6 +1,8 @@
-//! The report that a user can send to the developers: the checks, and the exchange's answers about the drill's orders.
+//! The report that a user can send to the developers: the checks, and the exchange's answers about the
+//! drill's orders.
 //!
-//! It must never have a key, a signature, the account's number or a balance. Keys and signatures never reach this process.
+//! It must never have a key, a signature, the account's number or a balance. Keys and signatures never reach
+//! this process.
 
 use std::path::PathBuf;
 use std::time::SystemTime;
@@ -41,7 +43,8 @@ pub fn write(file: Option<PathBuf>, trial: &Trial, steps: &Steps, format: Format
 }
 
 fn check(step: &Step) -> Value {
-    // The findings of `venue check` and `status` can name the numbers of accounts, and the hosts of a company's network.
+    // The findings of `venue check` and `status` can name the numbers of accounts, and the hosts of a
+    // company's network.
     let is_private = step.name.starts_with("venues ") || step.name == "status";
     json!({"name": step.name, "status": step.status, "message": (!is_private).then_some(&step.message)})
 }

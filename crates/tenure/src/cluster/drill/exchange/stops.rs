@@ -1,6 +1,8 @@
-//! The checks of futures stops, which the exchange keeps apart from orders: their queries, window, trigger and countdown.
+//! The checks of futures stops, which the exchange keeps apart from orders: their queries, window, trigger
+//! and countdown.
 //!
-//! Each stop is a BUY whose order is immediate-or-cancel below the market. So a trigger leaves neither an order nor a position.
+//! Each stop is a BUY whose order is immediate-or-cancel below the market. So a trigger leaves neither an
+//! order nor a position.
 
 use std::time::Instant;
 
@@ -52,7 +54,8 @@ impl Trial {
         Ok(Verdict::Holds("a stop that arrives after its window is refused".into()))
     }
 
-    /// The order of a triggered stop has the stop's client order id. Nothing else links its fills to our order.
+    /// The order of a triggered stop has the stop's client order id. Nothing else links its fills to our
+    /// order.
     pub(super) async fn check_trigger(&mut self) -> Result<Verdict, Failure> {
         if !self.offers(OrderType::StopLossLimit) || !self.offers(OrderType::TakeProfitLimit) {
             return Ok(no_stops());
@@ -124,7 +127,8 @@ impl Trial {
         Ok(stop)
     }
 
-    /// Places a stop on each side of the last price, and returns the keys of those that the exchange has accepted.
+    /// Places a stop on each side of the last price, and returns the keys of those that the exchange has
+    /// accepted.
     async fn surround_market(&mut self) -> Result<Vec<String>, Failure> {
         let mut keys = Vec::new();
         let mut failure = None;
@@ -172,7 +176,8 @@ impl Trial {
             sleep(POLL_INTERVAL).await;
         }
 
-        // The log learns of a trigger only by the client order id, so its silence does not show that there was none.
+        // The log learns of a trigger only by the client order id, so its silence does not show that there
+        // was none.
         for key in keys {
             let stop = self.trader.read(key).await?;
             let shown = self.witness.ask(Probe::Order(ids(&stop))).await?.orders.pop();

@@ -84,7 +84,8 @@ impl Trader {
         key
     }
 
-    /// Waits a little while a limit would refuse the order. Right after `desk apply` the limits have no market price yet.
+    /// Waits a little while a limit would refuse the order. Right after `desk apply` the limits have no
+    /// market price yet.
     pub async fn wait_for_price(&self, order: &v1::NewOrder) {
         let started = Instant::now();
         while let Err(error) = self.client.check_order(order.clone()).await
@@ -184,13 +185,15 @@ impl Trader {
         Ok(order)
     }
 
-    /// Releases the lease. Returns whether that is confirmed: only then can no order of the drill enter the log any more.
+    /// Releases the lease. Returns whether that is confirmed: only then can no order of the drill enter the
+    /// log any more.
     pub async fn release(&mut self) -> bool {
         let Some(lease) = self.lease.take() else { return false };
         lease.release().await.err().is_none_or(|error| error.is_lease_lost())
     }
 
-    /// Waits until the outcome of an order is known. After a lost answer the leader finds it out. Fails unless the exchange took it.
+    /// Waits until the outcome of an order is known. After a lost answer the leader finds it out. Fails
+    /// unless the exchange took it.
     async fn answered(&mut self, key: &str) -> Result<v1::Order, Failure> {
         let is_known = |order: &v1::Order| shown_id(order).is_some() || is_closed(order.status());
         let order = self.wait(key, is_known).await?;
@@ -217,8 +220,8 @@ impl Trader {
     }
 }
 
-/// Repeats a call while it fails for a cause that passes, such as a message rate or a change of leader. The key of an order makes
-/// it run at most once.
+/// Repeats a call while it fails for a cause that passes, such as a message rate or a change of leader. The
+/// key of an order makes it run at most once.
 async fn retry<T>(call: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     let started = Instant::now();
     loop {

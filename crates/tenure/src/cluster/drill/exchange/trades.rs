@@ -1,6 +1,7 @@
 //! The checks with a purchase and its sale: the list of trades, balances, fees, rounding and events.
 //!
-//! They compare the log with the exchange, over all fills of the drill. That includes resting orders that the market has reached.
+//! They compare the log with the exchange, over all fills of the drill. That includes resting orders that the
+//! market has reached.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -68,7 +69,8 @@ impl Trial {
         Ok(Verdict::Holds(format!("{} equal the log after {after}", Vec::from_iter(assets).join(", "))))
     }
 
-    /// The answer to an order, on futures its event, and the list of trades name the same fee with the same sign.
+    /// The answer to an order, on futures its event, and the list of trades name the same fee with the same
+    /// sign.
     pub(super) async fn check_fees(&mut self) -> Result<Verdict, Failure> {
         let fills = self.listed_fills().await?;
         if fills.is_empty() {
@@ -98,7 +100,8 @@ impl Trial {
         Ok(Verdict::Holds(format!("answers and trades name the same fees: {paid}")))
     }
 
-    /// The quote amount of a fill is its price times its quantity, rounded by less than the last decimal place.
+    /// The quote amount of a fill is its price times its quantity, rounded by less than the last decimal
+    /// place.
     pub(super) async fn check_rounding(&mut self) -> Result<Verdict, Failure> {
         let fills = self.listed_fills().await?;
         if fills.is_empty() {

@@ -1,4 +1,5 @@
-//! [`Witness`]: the exchange's own view of the account, through `VenueService/Probe` at a node. It also measures the read lag.
+//! [`Witness`]: the exchange's own view of the account, through `VenueService/Probe` at a node. It also
+//! measures the read lag.
 //!
 //! There is no witness of a venue that any voter calls live.
 
@@ -49,7 +50,8 @@ struct Call {
 }
 
 impl Witness {
-    /// Refuses the drill unless each voter, any of which could send its orders, has proof that the venue is not live.
+    /// Refuses the drill unless each voter, any of which could send its orders, has proof that the venue is
+    /// not live.
     pub async fn open(client: &Client, exchange: &Exchange) -> Result<Self, Failure> {
         let subject = v1::OpenProbes {
             venue: exchange.venue.to_string(),
@@ -217,7 +219,8 @@ impl Witness {
 
     /// Sends a probe on the open call, or on a new call to the first voter, and returns its answer.
     async fn exchange(&mut self, probe: Probe) -> Result<ProbeResponse, Status> {
-        // The call is put back only with its answer. Otherwise the next question could get the answer to an interrupted one.
+        // The call is put back only with its answer. Otherwise the next question could get the answer to an
+        // interrupted one.
         self.has_reconnected |= self.call.is_none();
         let mut call = match self.call.take() {
             Some(call) => call,
@@ -309,7 +312,8 @@ pub fn ids(order: &v1::Order) -> v1::ExchangeOrderId {
     }
 }
 
-/// Returns the id under which the exchange shows an order: for a futures stop that of the stop until its trigger.
+/// Returns the id under which the exchange shows an order: for a futures stop that of the stop until its
+/// trigger.
 pub fn shown_id(order: &v1::Order) -> Option<String> {
     let of_stop = || VenueOrderId::of_stop(order.venue_stop_id.as_deref()?).map(|id| id.to_string());
     order.venue_order_id.clone().or_else(of_stop)

@@ -1,6 +1,8 @@
-//! Bots of a futures run: they enter, reduce, protect, amend and cancel, mix up the position modes, and crash.
+//! Bots of a futures run: they enter, reduce, protect, amend and cancel, mix up the position modes, and
+//! crash.
 //!
-//! A *reducing* order is one that the exchange keeps from enlarging its position. The ranges and percentages are weights of random choices.
+//! A *reducing* order is one that the exchange keeps from enlarging its position. The ranges and percentages
+//! are weights of random choices.
 
 use domain::orders::PositionSide;
 
@@ -16,7 +18,8 @@ use crate::terms::{LOT, Lease, Price, Side};
 const OPEN_ORDERS_MAX: usize = 10;
 
 impl Actors {
-    /// Lets a bot cancel or amend an order, or send an entry or a reducing order. Returns `None` if it has nothing to act on.
+    /// Lets a bot cancel or amend an order, or send an entry or a reducing order. Returns `None` if it has
+    /// nothing to act on.
     pub(super) fn trade(&mut self, model: &Model) -> Option<Event> {
         let position = self.choose_position();
         let is_crowded = model.open_orders().count() >= OPEN_ORDERS_MAX;
@@ -31,7 +34,8 @@ impl Actors {
             _ => return self.amendment(model).map(Event::Amend),
         };
 
-        // A few requests are mistakes: a stale token, or a position side, flag or side that may not fit the account's mode.
+        // A few requests are mistakes: a stale token, or a position side, flag or side that may not fit the
+        // account's mode.
         request.is_fenced = self.profile.has_crashes && self.rng.percent(3);
         match self.rng.between(0, 49) {
             0 => request.position.side = self.rng.pick(&[PositionSide::Both, PositionSide::Long]),
@@ -42,7 +46,8 @@ impl Actors {
         Some(Event::Submit(request))
     }
 
-    /// Picks a lease, and acquires it if it is free. In a run with crashes a held lease may be released, and a new grant may be so short that it expires.
+    /// Picks a lease, and acquires it if it is free. In a run with crashes a held lease may be released, and
+    /// a new grant may be so short that it expires.
     pub(super) fn acquire_or_release_lease(&mut self, model: &Model) -> Option<Event> {
         let lease = self.rng.pick(&Lease::ALL);
         let has_crashes = self.profile.has_crashes;
@@ -56,7 +61,8 @@ impl Actors {
         Some(Event::Acquire { lease, ttl_ms })
     }
 
-    /// Returns an order that is not reducing: on the opening side in hedge mode, and on either side in one-way mode.
+    /// Returns an order that is not reducing: on the opening side in hedge mode, and on either side in
+    /// one-way mode.
     pub(super) fn entry(&mut self, position: Position) -> Request {
         let side =
             position.closing_side().map_or_else(|| self.rng.pick(&[Side::Buy, Side::Sell]), Side::opposite);
@@ -81,7 +87,8 @@ impl Actors {
         request
     }
 
-    /// Returns a new quantity and price for an open limit order; `None` if there is no order, or nothing would change.
+    /// Returns a new quantity and price for an open limit order; `None` if there is no order, or nothing
+    /// would change.
     fn amendment(&mut self, model: &Model) -> Option<Amendment> {
         // A careless bot also tries to amend stops and market orders, which must be refused.
         let is_careless = self.rng.percent(5);

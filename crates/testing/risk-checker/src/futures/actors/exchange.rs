@@ -1,9 +1,12 @@
-//! Futures exchange and its market: keeps the true positions, enforces that reducing orders reduce, triggers stops, pays funding
-//! and liquidates.
+//! Futures exchange and its market: keeps the true positions, enforces that reducing orders reduce, triggers
+//! stops, pays funding and liquidates.
 //!
-//! The exchange itself makes no mistakes. Its reports and its rows of income come late, twice and out of order.
+//! The exchange itself makes no mistakes. Its reports and its rows of income come late, twice and out of
+//! order.
 //!
-//! To *announce* a fact is to queue its report for the log. A stop and the order that it triggers have different ids at the exchange. An *external* order is one that the cluster has not sent. The percentages are weights of random choices.
+//! To *announce* a fact is to queue its report for the log. A stop and the order that it triggers have
+//! different ids at the exchange. An *external* order is one that the cluster has not sent. The percentages
+//! are weights of random choices.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -85,7 +88,8 @@ impl Exchange {
 
 // Requests.
 impl Actors {
-    /// Sends the oldest request. The leader withholds an order that its last check, the gate, refuses, and a few others at random.
+    /// Sends the oldest request. The leader withholds an order that its last check, the gate, refuses, and a
+    /// few others at random.
     pub(super) fn send_request(&mut self, model: &Model, cluster: &Cluster) {
         match self.exchange.requests.pop_front() {
             Some(Message::Order(request)) => {
@@ -100,7 +104,8 @@ impl Actors {
         }
     }
 
-    /// Puts an order into the book, and fills most market orders at once. A reducing order with nothing to reduce is rejected; a stop is checked only at its trigger.
+    /// Puts an order into the book, and fills most market orders at once. A reducing order with nothing to
+    /// reduce is rejected; a stop is checked only at its trigger.
     fn accept(&mut self, request: Request) {
         let awaits_trigger = request.is_stop();
         if !awaits_trigger && request.is_reducing() && self.exchange.reducible(&request) == 0 {
@@ -118,7 +123,8 @@ impl Actors {
         }
     }
 
-    /// Amends an order. Its answer may get lost, and a query then finds the outcome. `known` is the order as the log has it.
+    /// Amends an order. Its answer may get lost, and a query then finds the outcome. `known` is the order as
+    /// the log has it.
     fn amend(&mut self, Amendment { label, order, quantity, price }: Amendment, known: Request) {
         let arrives = self.rng.percent(85);
         let resting = self.exchange.resting.get_mut(&order).filter(|_| arrives);
@@ -161,7 +167,8 @@ impl Actors {
         Event::Mark(symbol, mark)
     }
 
-    /// Fills a resting order, triggers a stop, or forgets an order that was canceled by hand long after its creation.
+    /// Fills a resting order, triggers a stop, or forgets an order that was canceled by hand long after its
+    /// creation.
     pub(super) fn match_order(&mut self) {
         let Some(&resting) = self.rng.among(self.exchange.resting.values()) else { return };
         let label = resting.request.label;
@@ -176,7 +183,8 @@ impl Actors {
         }
     }
 
-    /// Turns a stop into an ordinary order. That fails at random, as for lack of margin, and if a reducing stop has nothing to reduce.
+    /// Turns a stop into an ordinary order. That fails at random, as for lack of margin, and if a reducing
+    /// stop has nothing to reduce.
     fn trigger(&mut self, stop: Request) {
         self.exchange.resting.remove(&stop.label);
         let reducible = self.exchange.reducible(&stop);
@@ -198,7 +206,8 @@ impl Actors {
         }
     }
 
-    /// Fills as much of a resting order as it allows, or a third of that, near the mark price. A reducing order expires once its position is gone.
+    /// Fills as much of a resting order as it allows, or a third of that, near the mark price. A reducing
+    /// order expires once its position is gone.
     fn fill(&mut self, label: Label) {
         let Resting { request, filled, .. } = self.exchange.resting[&label];
         let remaining = request.quantity - filled;
@@ -247,7 +256,8 @@ impl Actors {
         }
     }
 
-    /// Pays or charges funding on a position. Without a position, and now and then with one, it books a transfer instead.
+    /// Pays or charges funding on a position. Without a position, and now and then with one, it books a
+    /// transfer instead.
     pub(super) fn pay_income(&mut self) {
         let position = self.choose_position();
         let funding = -self.exchange.quantity(position) * self.exchange.mark(position.symbol) / 100;
@@ -261,7 +271,8 @@ impl Actors {
         }
     }
 
-    /// Records a row of income, and queues it for the log. Each kind has its own series of ids, so ids repeat between kinds.
+    /// Records a row of income, and queues it for the log. Each kind has its own series of ids, so ids repeat
+    /// between kinds.
     fn book_income(&mut self, kind: IncomeKind, symbol: Symbol, amount: Amount) {
         let id = self.exchange.income.iter().filter(|income| income.kind == kind).count();
         let income = Income { kind, id, at_ms: self.now_ms, symbol, amount };
@@ -272,7 +283,8 @@ impl Actors {
 
 // Reports.
 impl Actors {
-    /// Takes the next report or row of income for the log, or a later one out of order. The queue must not be empty.
+    /// Takes the next report or row of income for the log, or a later one out of order. The queue must not be
+    /// empty.
     pub(super) fn deliver_report(&mut self) -> Option<Event> {
         let outbox = &mut self.exchange.outbox;
         let index = if self.rng.percent(self.profile.delays) { self.rng.index(outbox.len()) } else { 0 };
@@ -285,7 +297,8 @@ impl Actors {
         Some(event)
     }
 
-    /// Queues a report. `has_stop_id`: it carries the id of the stop, and not that of an ordinary or triggered order.
+    /// Queues a report. `has_stop_id`: it carries the id of the stop, and not that of an ordinary or
+    /// triggered order.
     fn announce(&mut self, order: &Request, has_stop_id: bool, fact: Fact) {
         let report = Report { order: *order, has_stop_id, at_ms: self.now_ms, fact };
         self.exchange.outbox.push_back(Event::Report(report));

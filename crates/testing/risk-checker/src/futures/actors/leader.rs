@@ -1,6 +1,8 @@
-//! Leader of a futures run: cancels for kill switches and lost leases, flattens, and compares the log with the exchange.
+//! Leader of a futures run: cancels for kill switches and lost leases, flattens, and compares the log with
+//! the exchange.
 //!
-//! A *flatten* is a mass cancel that then closes the positions, with one market order a *round* for each. A mass cancel is *drained* when no order in its scope is being sent any more.
+//! A *flatten* is a mass cancel that then closes the positions, with one market order a *round* for each. A
+//! mass cancel is *drained* when no order in its scope is being sent any more.
 
 use domain::limits::FLATTEN_ROUNDS_MAX;
 
@@ -13,7 +15,8 @@ use crate::step::Canceler;
 use crate::terms::{Scope, Side};
 
 impl Actors {
-    /// Cancels an order that is due. A leader with a stale view also proposes cancels that are not, which must be refused.
+    /// Cancels an order that is due. A leader with a stale view also proposes cancels that are not, which
+    /// must be refused.
     pub(super) fn cancel_for_cluster(&mut self, model: &Model) -> Option<Event> {
         let has_stale_view = self.rng.percent(5);
         let is_due =
@@ -55,7 +58,8 @@ impl Actors {
         Some(order.unwrap_or(Event::EndFlatten { scope, rest }))
     }
 
-    /// Returns the next closing order for a position; `side` overrides the right side. It can exceed the limit of rounds by one, to test the refusal. Returns `None` beyond that, or if the position is zero.
+    /// Returns the next closing order for a position; `side` overrides the right side. It can exceed the
+    /// limit of rounds by one, to test the refusal. Returns `None` beyond that, or if the position is zero.
     fn close(
         &mut self,
         model: &Model,
@@ -98,7 +102,8 @@ impl Actors {
         self.rng.percent(40).then_some(Event::IncomeReadTo(self.now_ms))
     }
 
-    /// Changes a setting at the exchange, loses trades, or moves a position without a report. Returns `None` for the last: only a later comparison finds it.
+    /// Changes a setting at the exchange, loses trades, or moves a position without a report. Returns `None`
+    /// for the last: only a later comparison finds it.
     pub(super) fn cause_difference(&mut self) -> Option<Event> {
         let position = self.choose_position();
 

@@ -1,6 +1,8 @@
-//! Actors of a futures run: [`bots`], the [`operator`], the [`leader`] and the [`exchange`], with the market and the clock.
+//! Actors of a futures run: [`bots`], the [`operator`], the [`leader`] and the [`exchange`], with the market
+//! and the clock.
 //!
-//! They make up the steps from a seed, and judge nothing. Each seed leaves some of their mistakes and incidents out.
+//! They make up the steps from a seed, and judge nothing. Each seed leaves some of their mistakes and
+//! incidents out.
 
 mod bots;
 mod exchange;
@@ -130,7 +132,8 @@ impl Actors {
             return self.cancel_for_cluster(model).or_else(|| self.flatten(model));
         }
 
-        // The ranges are weights in percent. An arm without `return` acts only at the exchange, whose reports come later.
+        // The ranges are weights in percent. An arm without `return` acts only at the exchange, whose reports
+        // come later.
         match self.rng.between(0, 99) {
             0..34 => return self.trade(model),
             34..56 => self.match_order(),
@@ -161,7 +164,8 @@ impl Actors {
         Event::RollDay(self.days)
     }
 
-    /// Returns the position for the next action: mostly in the favourite symbol, so that the orders of a run affect each other.
+    /// Returns the position for the next action: mostly in the favourite symbol, so that the orders of a run
+    /// affect each other.
     fn choose_position(&mut self) -> Position {
         let symbol =
             if self.rng.percent(85) { self.profile.favourite } else { self.profile.favourite.other() };

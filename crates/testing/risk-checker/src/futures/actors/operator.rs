@@ -12,7 +12,8 @@ use crate::step::Canceler;
 use crate::terms::{Account, Lease, ONE, Owner, Scope, Symbol};
 
 impl Actors {
-    /// Queues the first steps of a run: the desk file, limits, mark prices, the opening state of the account, and the bots' leases.
+    /// Queues the first steps of a run: the desk file, limits, mark prices, the opening state of the account,
+    /// and the bots' leases.
     pub(super) fn open_desk(&mut self) {
         let cancel_after_ms = self.rng.maybe(65, &[1_000, 2_000, 5_000]);
         self.agenda.push_back(Event::Configure { mode: self.profile.mode, cancel_after_ms });
@@ -36,7 +37,8 @@ impl Actors {
         self.agenda.extend(Lease::ALL.map(|lease| Event::Acquire { lease, ttl_ms: HEALTHY_TTL_MS }));
     }
 
-    /// Returns a random intervention: a kill switch, a mass cancel with or without a flatten, a mode, or a cancel.
+    /// Returns a random intervention: a kill switch, a mass cancel with or without a flatten, a mode, or a
+    /// cancel.
     pub(super) fn switch(&mut self, model: &Model) -> Option<Event> {
         let symbol = self.choose_position().symbol;
         let owners = [Owner::Account(Account::Main), Owner::Strategy(owner_of(symbol))].map(Scope::Owner);
@@ -70,7 +72,8 @@ impl Actors {
         self.rng.among(remedies.into_iter())
     }
 
-    /// Draws limits for the account or a strategy. The values are near the usual sizes of orders, so that runs reach them.
+    /// Draws limits for the account or a strategy. The values are near the usual sizes of orders, so that
+    /// runs reach them.
     pub(super) fn new_limits(&mut self) -> Event {
         let tables = self.choose_position().place().tables();
         let rng = &mut self.rng;

@@ -1,7 +1,8 @@
 //! Books of the futures model: positions, the wallet, and the profit of the day.
 //!
-//! The profit is a running sum of gains: of each trade against the mark price, of each position when that price moves, and of
-//! funding and liquidation fees. The wallet takes the realised profit as the exchange reports it.
+//! The profit is a running sum of gains: of each trade against the mark price, of each position when that
+//! price moves, and of funding and liquidation fees. The wallet takes the realised profit as the exchange
+//! reports it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +39,8 @@ impl Books {
         self.marks.get(&symbol).copied()
     }
 
-    /// Returns the greatest loss that a table of limits has had today, which `daily_loss_max` is compared with.
+    /// Returns the greatest loss that a table of limits has had today, which `daily_loss_max` is compared
+    /// with.
     pub(in crate::futures) fn loss(&self, table: Table) -> Amount {
         self.today.get(&table).map_or(0, |day| day.loss)
     }
@@ -64,7 +66,8 @@ impl Books {
         *self.quantities.entry(position).or_default() += quantity;
     }
 
-    /// Books a row of income once. Funding and liquidation fees count for the day's profit, and a transfer does not.
+    /// Books a row of income once. Funding and liquidation fees count for the day's profit, and a transfer
+    /// does not.
     pub(in crate::futures) fn record_income(&mut self, income: &Income) {
         // The log has all income before `income_read_to_ms`, so an earlier row is a repetition.
         if income.at_ms < self.income_read_to_ms || !self.booked_income.insert(income.name()) {

@@ -1,11 +1,14 @@
-//! Model of a futures account: its books as `docs/futures.md` defines them, and the answers that follow from them.
+//! Model of a futures account: its books as `docs/futures.md` defines them, and the answers that follow from
+//! them.
 //!
-//! It must never ask `domain` for a figure or a class. From the state machine it learns only whether a command was carried out.
+//! It must never ask `domain` for a figure or a class. From the state machine it learns only whether a
+//! command was carried out.
 //!
 //! * Records: [`orders`], [`books`] (positions, wallet and the day).
 //! * Conclusions: [`verdict`] (controls against an order), [`stopping`] (cancels and flatten).
 //!
-//! A *finding* is a difference from the exchange, a liquidation or auto-deleveraging, or a loss of trades. It limits its symbol to reducing orders until an operator accepts it.
+//! A *finding* is a difference from the exchange, a liquidation or auto-deleveraging, or a loss of trades. It
+//! limits its symbol to reducing orders until an operator accepts it.
 
 mod books;
 pub(super) mod orders;
@@ -68,7 +71,8 @@ impl Model {
         START_MS + self.now_ms
     }
 
-    /// Returns every position that the account's mode allows, also the empty ones; none before the first desk file.
+    /// Returns every position that the account's mode allows, also the empty ones; none before the first desk
+    /// file.
     pub(super) fn positions(&self) -> impl Iterator<Item = Position> + use<> {
         self.mode.into_iter().flat_map(Position::all)
     }
@@ -114,7 +118,8 @@ impl Model {
             self.place(Request { reduce_only: false, origin: Origin::External, ..report.order });
         }
 
-        // A report can arrive twice, so only a new trade is booked, and only a new liquidation or auto-deleveraging opens a finding.
+        // A report can arrive twice, so only a new trade is booked, and only a new liquidation or
+        // auto-deleveraging opens a finding.
         let order = &self.orders[&label];
         match report.fact {
             Fact::Trade(trade) if !order.trades.contains(&trade.id) => {
@@ -128,7 +133,8 @@ impl Model {
         self.change(label, |order| order.learn(report));
     }
 
-    /// Opens or updates the finding that the exchange shows `actual` for a position; with `None` it closes it.
+    /// Opens or updates the finding that the exchange shows `actual` for a position; with `None` it closes
+    /// it.
     pub(super) fn record_difference(&mut self, position: Position, actual: Option<Amount>) {
         let finding = Finding::Difference(position);
         match actual {

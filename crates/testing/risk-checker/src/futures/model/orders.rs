@@ -38,9 +38,11 @@ impl Order {
         }
     }
 
-    /// Returns whether the order cannot be filled any more: it has a final status, or its fills add up to its quantity.
+    /// Returns whether the order cannot be filled any more: it has a final status, or its fills add up to its
+    /// quantity.
     pub(in crate::futures) fn is_closed(&self) -> bool {
-        // Only the exchange knows the quantity of a stop that closes the whole position, or of an order during an amendment.
+        // Only the exchange knows the quantity of a stop that closes the whole position, or of an order
+        // during an amendment.
         let has_known_quantity = !self.request.close_position && self.amendment.is_none();
         self.has_final_status || has_known_quantity && self.booked >= self.request.quantity
     }

@@ -1,6 +1,9 @@
-//! Stopping in the futures model: the orders that the cluster cancels, the stops that it keeps, and the orders of a flatten.
+//! Stopping in the futures model: the orders that the cluster cancels, the stops that it keeps, and the
+//! orders of a flatten.
 //!
-//! A mass cancel keeps the stops that can only reduce their position, until they are *given up*. A *flatten* also closes the positions, with one market order a *round* for each, and at its end gives up the stops, except those of a position that it has left open.
+//! A mass cancel keeps the stops that can only reduce their position, until they are *given up*. A *flatten*
+//! also closes the positions, with one market order a *round* for each, and at its end gives up the stops,
+//! except those of a position that it has left open.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +30,8 @@ pub(in crate::futures) struct MassCancel {
 }
 
 impl Model {
-    /// Engages a kill switch with a mass cancel, or repeats the one under way. Each flatten counts its rounds anew.
+    /// Engages a kill switch with a mass cancel, or repeats the one under way. Each flatten counts its rounds
+    /// anew.
     pub(in crate::futures) fn begin_mass_cancel(&mut self, scope: Scope, flatten: bool) {
         self.kills.insert(scope);
         let begun = MassCancel {
@@ -67,7 +71,8 @@ impl Model {
         }
     }
 
-    /// Accepts the cancel of a stop whose position a flatten has left, if trades have closed that position since.
+    /// Accepts the cancel of a stop whose position a flatten has left, if trades have closed that position
+    /// since.
     pub(in crate::futures) fn give_up_if_closed(&mut self, stop: Request) {
         let is_closed = self.has_protection && self.books.quantity(stop.position) == 0;
         if let Some(mass_cancel) = &mut self.mass_cancel
@@ -100,7 +105,8 @@ impl Model {
         request.origin == Origin::Bot && is_lost && !is_protective(order)
     }
 
-    /// Returns whether a flatten may send an order for a position now: it has canceled the resting orders in the symbol.
+    /// Returns whether a flatten may send an order for a position now: it has canceled the resting orders in
+    /// the symbol.
     pub(in crate::futures) fn may_close(&self, scope: Scope, position: Position, round: u32) -> bool {
         let is_flattening = self.mass_cancel.as_ref().is_some_and(|running| {
             // Rounds never go back, and their number is limited.

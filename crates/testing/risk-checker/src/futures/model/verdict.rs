@@ -1,6 +1,9 @@
-//! Verdict of the futures model on an order or an amendment: the controls that must refuse it, and those that must let it pass.
+//! Verdict of the futures model on an order or an amendment: the controls that must refuse it, and those that
+//! must let it pass.
 //!
-//! A *reducing* order is one that the exchange keeps from enlarging its position, and most limits give way to it. `refuse_unless(control, is_met, is_exempt)` records a control whose condition is met: as waived if the order is exempt, and else as refusing.
+//! A *reducing* order is one that the exchange keeps from enlarging its position, and most limits give way to
+//! it. `refuse_unless(control, is_met, is_exempt)` records a control whose condition is met: as waived if the
+//! order is exempt, and else as refusing.
 
 use domain::orders::reason::Mode;
 
@@ -24,7 +27,8 @@ impl Model {
         self.verdict_with(request, Growth { quantity: request.quantity, orders: 1 })
     }
 
-    /// Returns a request as the cluster checks and sends it: an order within its position gets `reduce_only` if it needs that.
+    /// Returns a request as the cluster checks and sends it: an order within its position gets `reduce_only`
+    /// if it needs that.
     pub(in crate::futures) fn as_sent(&self, request: Request) -> Request {
         // Only one-way mode has the flag. The order must be against the position, and no greater than it.
         let closable = -request.side.sign() * self.books.quantity(request.position);
@@ -43,7 +47,8 @@ impl Model {
         self.has_protection && is_in_scope && order.request.is_stop() && !self.is_in_mass_cancel(order)
     }
 
-    /// Judges an amendment like an order with its terms, which adds only what the order does not count with already.
+    /// Judges an amendment like an order with its terms, which adds only what the order does not count with
+    /// already.
     pub(in crate::futures) fn verdict_on_amendment(&self, amendment: &Amendment) -> Verdict {
         let present = self.orders[&amendment.order].request;
         let amended = Request {
@@ -58,7 +63,8 @@ impl Model {
         )
     }
 
-    /// Returns the verdict of the gate, the leader's last check before it sends an authorised order. The gate looks at switches and modes, and at no limit.
+    /// Returns the verdict of the gate, the leader's last check before it sends an authorised order. The gate
+    /// looks at switches and modes, and at no limit.
     pub(in crate::futures) fn verdict_at_gate(&self, request: &Request) -> Verdict {
         let position = request.position;
         let mut verdict = Verdict { is_exit: request.is_reducing(), ..Verdict::default() };
@@ -74,14 +80,16 @@ impl Model {
         verdict
     }
 
-    /// Returns the greatest quantity of a new entry that no `position_max` refuses; `None` without such a limit.
+    /// Returns the greatest quantity of a new entry that no `position_max` refuses; `None` without such a
+    /// limit.
     pub(in crate::futures) fn room_for_entry(&self, position: Position, side: Side) -> Option<Amount> {
         let position_max =
             self.desk.limits_on(position.place()).filter_map(|(_, limits)| limits.position_max).min()?;
         Some(position_max - self.worst_position(position, side, position_max))
     }
 
-    /// Returns the verdict of all controls on an order with these terms, which adds `growth` to the open orders.
+    /// Returns the verdict of all controls on an order with these terms, which adds `growth` to the open
+    /// orders.
     fn verdict_with(&self, request: &Request, growth: Growth) -> Verdict {
         let position = request.position;
         let is_reducing = request.is_reducing();
@@ -127,14 +135,16 @@ impl Model {
             || limits.open_orders_max.is_some_and(|max| open() + growth.orders > max as usize)
     }
 
-    /// Returns the size that one position would have in the direction of a side, once its entries on that side are filled. The other position of a hedge offsets nothing, and a reducing order adds nothing.
+    /// Returns the size that one position would have in the direction of a side, once its entries on that
+    /// side are filled. The other position of a hedge offsets nothing, and a reducing order adds nothing.
     fn worst_position(&self, position: Position, side: Side, limit: Amount) -> Amount {
         let is_entry = |order: &&Order| {
             order.request.position == position && order.request.side == side && !order.request.is_reducing()
         };
         let open: Amount = self.live_orders().filter(is_entry).map(Order::remaining).sum();
 
-        // A reducing order can close an opposite position before the entries fill. So that position offsets at most the limit.
+        // A reducing order can close an opposite position before the entries fill. So that position offsets
+        // at most the limit.
         let held = (side.sign() * self.books.quantity(position)).max(-limit);
         held + open
     }

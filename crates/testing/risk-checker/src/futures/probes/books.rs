@@ -1,8 +1,10 @@
-//! Probes of the futures books: orders, positions, the wallet, the day's loss and the findings must equal the model's.
+//! Probes of the futures books: orders, positions, the wallet, the day's loss and the findings must equal the
+//! model's.
 //!
 //! A difference is named after the event that caused it.
 //!
-//! Each `compare_` function reads figures from the state machine (`found`) and from the model (`expected`), and records a violation of the given `kind` if they differ.
+//! Each `compare_` function reads figures from the state machine (`found`) and from the model (`expected`),
+//! and records a violation of the given `kind` if they differ.
 
 use domain::orders::Reason;
 use domain::state::{LostStop, RiskProblem};
@@ -31,7 +33,8 @@ impl Run {
         }
     }
 
-    /// Returns the name of the violation if the books differ after an event. The model must not have followed the event yet.
+    /// Returns the name of the violation if the books differ after an event. The model must not have followed
+    /// the event yet.
     pub(in crate::futures) fn kind_if_books_differ(&self, event: &Event) -> Kind {
         match *event {
             Event::Report(Report { order, fact, .. }) => match fact {
@@ -63,12 +66,14 @@ impl Run {
         self.compare_findings(kind);
     }
 
-    /// Checks that `status` shows a stop that has failed at its trigger, unless it had nothing to protect or its position has another stop.
+    /// Checks that `status` shows a stop that has failed at its trigger, unless it had nothing to protect or
+    /// its position has another stop.
     fn probe_failed_stop(&mut self, report: &Report) {
         let position = report.order.position;
         let is_other_stop = |order: &Order| order.request.position == position && order.request.is_stop();
 
-        // A reducing stop without a position had nothing to protect. The model has it as it was sent, perhaps made reducing.
+        // A reducing stop without a position had nothing to protect. The model has it as it was sent, perhaps
+        // made reducing.
         let is_reducing = self.model.orders[&report.order.label].request.is_reducing();
         let was_needless = is_reducing && self.model.books.quantity(position) == 0;
         if was_needless || self.model.open_orders().any(is_other_stop) {
@@ -87,7 +92,8 @@ impl Run {
         });
     }
 
-    /// Compares the number of orders, and for one order whether it is open and whether an amendment is pending.
+    /// Compares the number of orders, and for one order whether it is open and whether an amendment is
+    /// pending.
     fn compare_order(&mut self, kind: Kind, label: Label) {
         let model = &self.model;
         let log = &self.cluster.log;
@@ -112,7 +118,8 @@ impl Run {
         });
     }
 
-    /// Compares each position twice: as its strategy's and as the account's. One strategy owns the symbol, so both are equal.
+    /// Compares each position twice: as its strategy's and as the account's. One strategy owns the symbol, so
+    /// both are equal.
     fn compare_positions(&mut self, kind: Kind) {
         let trading = self.cluster.log.state.trading();
 

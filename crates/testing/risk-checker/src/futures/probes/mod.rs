@@ -1,6 +1,8 @@
-//! Probes of a futures run: compare the behaviour of the state machine with the model. None of them changes the state of the run.
+//! Probes of a futures run: compare the behaviour of the state machine with the model. None of them changes
+//! the state of the run.
 //!
-//! * [`orders`]: does each order and amendment pass or fail as the model says, and has every position a way out?
+//! * [`orders`]: does each order and amendment pass or fail as the model says, and has every position a way
+//!   out?
 //! * [`books`]: are orders, positions, wallet, the day's loss and the findings the model's?
 //! * [`stopping`]: does the cluster cancel the right orders, and does a flatten only reduce?
 
@@ -17,7 +19,8 @@ const ALL_POSITIONS_EVERY: i64 = 17;
 const IMAGE_EVERY: i64 = 499;
 
 impl Run {
-    /// Probes the rules after an event. The books come first, because no other finding counts once they differ.
+    /// Probes the rules after an event. The books come first, because no other finding counts once they
+    /// differ.
     pub(super) fn probe(&mut self, event: &Event, kind_if_books_differ: Kind) {
         self.probe_books(event, kind_if_books_differ);
         if self.is_due(IMAGE_EVERY) {
@@ -43,7 +46,8 @@ impl Run {
         self.probe_cancels();
     }
 
-    /// Returns whether a costly probe has its turn. The time of the step decides, so that a replay has the same turns.
+    /// Returns whether a costly probe has its turn. The time of the step decides, so that a replay has the
+    /// same turns.
     fn is_due(&self, every: i64) -> bool {
         self.is_thorough || self.model.now_ms % every == 0
     }

@@ -1,6 +1,10 @@
-//! Probes of the pre-trade check on futures: compares the reasons against an order with the model's verdict, control by control.
+//! Probes of the pre-trade check on futures: compares the reasons against an order with the model's verdict,
+//! control by control.
 //!
-//! The *verdict* lists the controls that must refuse an order, and those that are *waived* because it can only reduce its position. `reasons` are the state machine's, and empty if the order passed. The *gate* is the leader's last check before it sends. `tally.check` records a violation of a kind unless its condition holds. Probes vary their orders by the time of the step, so that a replay makes the same ones.
+//! The *verdict* lists the controls that must refuse an order, and those that are *waived* because it can
+//! only reduce its position. `reasons` are the state machine's, and empty if the order passed. The *gate* is
+//! the leader's last check before it sends. `tally.check` records a violation of a kind unless its condition
+//! holds. Probes vary their orders by the time of the step, so that a replay makes the same ones.
 
 use domain::orders::Reason;
 
@@ -30,7 +34,8 @@ impl Run {
         let request = order.request;
         let detail = || format!("the amendment of order o{} is answered with {reasons:?}", request.label);
 
-        // Only an open limit order can be amended, and once at a time. For an order in transition, such as one that is being canceled, the answer is a matter of its status and is not judged.
+        // Only an open limit order can be amended, and once at a time. For an order in transition, such as
+        // one that is being canceled, the answer is a matter of its status and is not judged.
         let is_limit_order = !request.is_stop() && request.price.is_some();
         if order.amendment.is_some() || order.is_closed() || !is_limit_order {
             self.tally.check(Kind::WrongOrderAmended, !reasons.is_empty(), detail);
@@ -48,8 +53,9 @@ impl Run {
         }
     }
 
-    /// Asks whether a reducing order passes, whatever the log's position and the other orders are: a market order for more than
-    /// the position, a limit order below the minimum notional, or a stop that closes the position.
+    /// Asks whether a reducing order passes, whatever the log's position and the other orders are: a market
+    /// order for more than the position, a limit order below the minimum notional, or a stop that closes the
+    /// position.
     pub(super) fn probe_exit(&mut self, position: Position) {
         let held = self.model.books.quantity(position);
         let whole = Request::reducing(self.model.free_label(), position, held, held.abs() + 10 * ONE);
@@ -69,7 +75,8 @@ impl Run {
 
     /// Tries an entry at the edge of `position_max`, or one lot beyond it.
     pub(super) fn probe_runaway(&mut self, position: Position) {
-        // The lowest bit of the time chooses the side in one-way mode, and the next one whether the entry exceeds the limit.
+        // The lowest bit of the time chooses the side in one-way mode, and the next one whether the entry
+        // exceeds the limit.
         let now_ms = self.model.now_ms;
         let any_side = if now_ms % 2 == 0 { Side::Buy } else { Side::Sell };
         let side = position.closing_side().map_or(any_side, Side::opposite);
@@ -79,7 +86,8 @@ impl Run {
         self.probe_order(Request::market(self.model.free_label(), position, side, edge.max(LOT)));
     }
 
-    /// Asks the gate about each order of a bot that the leader has yet to send. It must withhold the order exactly if its lease is lost or a switch stops it.
+    /// Asks the gate about each order of a bot that the leader has yet to send. It must withhold the order
+    /// exactly if its lease is lost or a switch stops it.
     pub(super) fn probe_gate(&mut self) {
         let model = &self.model;
         let log = &self.cluster.log;
@@ -115,7 +123,8 @@ impl Run {
         self.tally.probe.clear();
     }
 
-    /// Compares the state machine's reasons against an order with the model's verdict, and records each difference.
+    /// Compares the state machine's reasons against an order with the model's verdict, and records each
+    /// difference.
     fn judge(&mut self, request: &Request, verdict: &Verdict, reasons: &[Reason]) {
         let detail = || {
             let class = if request.is_reducing() { "reducing" } else { "an entry" };
@@ -132,7 +141,8 @@ impl Run {
             return self.tally.check(Kind::PositionModeIgnored, !reasons.is_empty(), detail);
         }
 
-        // Each control that must refuse has to be among the reasons, and no waived one. A reason that is left over has no cause.
+        // Each control that must refuse has to be among the reasons, and no waived one. A reason that is left
+        // over has no cause.
         let mut given = Controls::default();
         reasons.iter().for_each(|reason| given.insert(control_of(reason)));
         for control in Control::ALL {

@@ -1,7 +1,9 @@
-//! Probes of stopping on futures: the cluster cancels all orders of a kill switch or a lost lease but the reducing stops, and a
-//! flatten passes every switch with orders that cannot reverse a position.
+//! Probes of stopping on futures: the cluster cancels all orders of a kill switch or a lost lease but the
+//! reducing stops, and a flatten passes every switch with orders that cannot reverse a position.
 //!
-//! A *flatten* is a mass cancel that also closes the positions. `reasons` are those of the state machine's refusal, and empty if the command passed. `tally.check` records a violation of a kind unless its condition holds.
+//! A *flatten* is a mass cancel that also closes the positions. `reasons` are those of the state machine's
+//! refusal, and empty if the command passed. `tally.check` records a violation of a kind unless its condition
+//! holds.
 
 use domain::orders::reason::Mode;
 use domain::orders::{OrderType, Reason};
@@ -64,7 +66,8 @@ impl Run {
         }
         self.model.close(request, round);
 
-        // Only the exchange knows the position when the order arrives, so the order itself must have the flag or the closing side.
+        // Only the exchange knows the position when the order arrives, so the order itself must have the flag
+        // or the closing side.
         let log = &self.cluster.log;
         let intent = log.order(request.label).and_then(|row| row.intent()).expect("it was authorised");
         let found = (intent.order_type, intent.side, intent.options.position_side, intent.reduce_only);
@@ -79,7 +82,8 @@ impl Run {
         });
     }
 
-    /// Lets the model give up the stops that the log now cancels, if a flatten had left their position open and trades have closed it since. The model allows that, and does not demand it.
+    /// Lets the model give up the stops that the log now cancels, if a flatten had left their position open
+    /// and trades have closed it since. The model allows that, and does not demand it.
     pub(in crate::futures) fn follow_closed_rests(&mut self) {
         let log = &self.cluster.log;
         let is_canceled =

@@ -1,5 +1,5 @@
-//! Client of the order and configuration services. It calls one node after another and repeats a call under the same id
-//! until it is answered, as a careful client does.
+//! Client of the order and configuration services. It calls one node after another and repeats a call under
+//! the same id until it is answered, as a careful client does.
 
 use std::sync::Arc;
 
@@ -44,8 +44,8 @@ impl Caller {
         self.random.random::<[u8; 16]>().to_vec()
     }
 
-    /// Repeats a call until its outcome is known or it may not be repeated any more. Returns the last node with the
-    /// outcome.
+    /// Repeats a call until its outcome is known or it may not be repeated any more. Returns the last node
+    /// with the outcome.
     pub(super) async fn call<T>(
         &mut self,
         ask: impl AsyncFn(Channel) -> Result<Response<T>, Status>,

@@ -19,7 +19,8 @@ pub(super) const EXIT_LEASE: &str = "desk-3";
 /// The only limit of that strategy, in USDT: the fees of three round trips.
 pub(super) const DAILY_LOSS_MAX: u32 = 7;
 
-/// The next trading day begins 17 minutes after the start of a run. Only steps of the wall clocks reach it, and then it is ahead.
+/// The next trading day begins 17 minutes after the start of a run. Only steps of the wall clocks reach it,
+/// and then it is ahead.
 const DAY_OFFSET_MINUTES: i32 = 90;
 
 /// Returns the configuration as a node shows it, with no value left to a default.

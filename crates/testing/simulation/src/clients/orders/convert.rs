@@ -29,7 +29,8 @@ pub(super) fn gateway(plan: &Trading) -> &'static str {
     if plan.has_gateway { IDENTITY.account } else { UNSENT }
 }
 
-/// Parses a number; an empty text is 0. Orders in the history show no numbers, but no order of a run should be there.
+/// Parses a number; an empty text is 0. Orders in the history show no numbers, but no order of a run should
+/// be there.
 pub(super) fn number(text: &str) -> Decimal {
     if text.is_empty() {
         return Decimal::ZERO;
@@ -253,7 +254,8 @@ fn as_placed(mut order: Value, requests: &[Value]) -> Value {
     order
 }
 
-/// Returns a request once for each new order with a client order id that it has: one, both legs of a list, or none.
+/// Returns a request once for each new order with a client order id that it has: one, both legs of a list, or
+/// none.
 fn arrived(request: &Value) -> Vec<VenueRequest> {
     let names = match request["door"].as_str() {
         Some("POST /api/v3/order") => std::slice::from_ref(&request["client_order_id"]),

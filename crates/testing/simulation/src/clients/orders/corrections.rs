@@ -1,4 +1,5 @@
-//! An operator who corrects the books while trading goes on: adjusts a position, resolves orders, and sets the trading day back.
+//! An operator who corrects the books while trading goes on: adjusts a position, resolves orders, and sets
+//! the trading day back.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +25,8 @@ use crate::plan::Fault;
 /// Pause between two corrections, in milliseconds.
 const PAUSE_MS: std::ops::Range<u64> = 1000..6000;
 
-/// Age from which an order that the exchange does not have will never enter it: beyond its window and the engine's longest delay.
+/// Age from which an order that the exchange does not have will never enter it: beyond its window and the
+/// engine's longest delay.
 const MISSING_FOR_GOOD_MS: i64 = 15_000;
 
 /// Number of the newest orders among which it chooses one to resolve.
@@ -67,8 +69,8 @@ async fn adjust(desk: &SharedDesk, caller: &mut Caller) {
     }
 }
 
-/// Resolves an old order that the exchange does not have, as an operator would who has looked there. An unresolved one goes first;
-/// the cluster must refuse any other.
+/// Resolves an old order that the exchange does not have, as an operator would who has looked there. An
+/// unresolved one goes first; the cluster must refuse any other.
 async fn resolve(desk: &SharedDesk, caller: &mut Caller) {
     // A request that the network holds back can arrive at any time.
     if desk.shared.plan.faults.contains(&Fault::Hold) {
@@ -101,7 +103,8 @@ async fn resolve(desk: &SharedDesk, caller: &mut Caller) {
     }
 }
 
-/// The day is ahead only after a step of the clocks. Otherwise the command must change nothing, and so lift no loss limit.
+/// The day is ahead only after a step of the clocks. Otherwise the command must change nothing, and so lift
+/// no loss limit.
 async fn set_day(caller: &mut Caller) {
     let request = v1::SetDayRequest { reason: reason(), request_id: caller.request_id().into() };
     caller.call(async |channel| ConfigServiceClient::new(channel).set_day(request.clone()).await).await;

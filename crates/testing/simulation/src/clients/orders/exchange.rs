@@ -1,5 +1,5 @@
-//! Client of the simulated exchange: signed requests of a trader, and the control endpoint of the exchange's operator.
-//! Each request uses its own connection.
+//! Client of the simulated exchange: signed requests of a trader, and the control endpoint of the exchange's
+//! operator. Each request uses its own connection.
 
 use std::fmt::Write;
 use std::io;

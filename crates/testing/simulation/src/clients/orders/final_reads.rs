@@ -1,5 +1,5 @@
-//! Final reads after trading has ended. They list the orders, read the exchange's ledger, report everything in it to
-//! the log, and list the orders at every node again. A mass cancel of all orders comes last.
+//! Final reads after trading has ended. They list the orders, read the exchange's ledger, report everything
+//! in it to the log, and list the orders at every node again. A mass cancel of all orders comes last.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -126,8 +126,9 @@ async fn state_keys(caller: &mut Caller, leases: BTreeSet<String>) -> BTreeMap<S
 
 /// Returns the exchange's ledger, and the orders as each node shows them.
 ///
-/// They are read in turn, and an order can change in between: its lease expires, or the leader repeats its cancel. So a round is
-/// repeated unless its first node still shows the same after it, and no cancel is on its way back from the exchange.
+/// They are read in turn, and an order can change in between: its lease expires, or the leader repeats its
+/// cancel. So a round is repeated unless its first node still shows the same after it, and no cancel is on
+/// its way back from the exchange.
 async fn ledger_and_listings(desk: &SharedDesk, caller: &mut Caller) -> (Ledger, Vec<(Place, Listing)>) {
     let hosts = desk.shared.hosts.lock().clone();
     let mut listing_at = async |host: &String| {
@@ -166,7 +167,8 @@ async fn positions(desk: &SharedDesk, caller: &mut Caller) -> Positions {
         .collect()
 }
 
-/// Returns the balance that the log expects in the asset whose amounts are rounded; `None` if it has no confirmed one.
+/// Returns the balance that the log expects in the asset whose amounts are rounded; `None` if it has no
+/// confirmed one.
 async fn booked_rounded_balance(caller: &mut Caller) -> Option<BookedBalance> {
     // The fills are read first: one that gets its amount in between only widens the tolerance.
     let request = v1::ListOrdersRequest {

@@ -1,7 +1,7 @@
 //! Causes the incidents and the lasting fault of a plan, through the exchange's control API.
 //!
-//! They concern only the gateway account: its key, its orders, the addresses of the nodes, and symbols that no trader sends
-//! orders for. The last incident ends about when the nemesis heals the cluster.
+//! They concern only the gateway account: its key, its orders, the addresses of the nodes, and symbols that
+//! no trader sends orders for. The last incident ends about when the nemesis heals the cluster.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -34,7 +34,8 @@ const SYMBOL: &str = "A0003USDT";
 /// Maximum number of orders that an incident changes.
 const CHANGED_ORDERS: u32 = 3;
 
-/// Causes incidents until `end`, and the lasting fault at some time before. Then fills orders while all nodes are without power.
+/// Causes incidents until `end`, and the lasting fault at some time before. Then fills orders while all nodes
+/// are without power.
 pub(super) async fn cause(desk: &SharedDesk, end: Instant, mut random: StdRng) {
     if !desk.plan.has_gateway {
         return;
@@ -134,9 +135,11 @@ async fn block_some_nodes(desk: &SharedDesk, block: &str, random: &mut StdRng) {
     }
 }
 
-/// Sends a request for each of the latest open orders. `change` returns its further fields for a client order id.
+/// Sends a request for each of the latest open orders. `change` returns its further fields for a client order
+/// id.
 ///
-/// Orders with an unknown outcome are left alone: after an amendment, no id would be left by which the cluster finds them.
+/// Orders with an unknown outcome are left alone: after an amendment, no id would be left by which the
+/// cluster finds them.
 async fn change_orders(desk: &SharedDesk, random: &mut StdRng, path: &str, change: impl Fn(&str) -> Value) {
     let request = v1::ListOrdersRequest {
         account: IDENTITY.account.into(),

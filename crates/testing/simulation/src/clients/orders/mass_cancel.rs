@@ -14,7 +14,8 @@ use crate::clock::{now_ns, true_ms};
 use crate::judge::orders::record::{MassCancel, Subject, Switch, SwitchKind};
 use crate::plan::LastingFault;
 
-/// Longest time for which the operator watches a mass cancel under faults. Nothing of its scope is traded until then.
+/// Longest time for which the operator watches a mass cancel under faults. Nothing of its scope is traded
+/// until then.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Pause between two queries for the progress.
@@ -54,7 +55,8 @@ pub(super) async fn watch(caller: &mut Caller, mass_cancel: &mut MassCancel) {
     }
 }
 
-/// Cancels all orders after the faults have ended, and records those that the exchange still has open afterwards.
+/// Cancels all orders after the faults have ended, and records those that the exchange still has open
+/// afterwards.
 pub(super) async fn cancel_all(desk: &SharedDesk, caller: &mut Caller) {
     let request = request(caller, &Subject::All);
     let engage = async |channel| ConfigServiceClient::new(channel).set_kill_switch(request.clone()).await;

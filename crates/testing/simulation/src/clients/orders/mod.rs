@@ -1,8 +1,9 @@
-//! Trading load. Traders have orders authorised by the log, send them to the exchange and report its answers; an
-//! operator changes switches, and another makes `corrections`; a `watcher` follows the orders; `final_reads` collects the final record.
+//! Trading load. Traders have orders authorised by the log, send them to the exchange and report its answers;
+//! an operator changes switches, and another makes `corrections`; a `watcher` follows the orders;
+//! `final_reads` collects the final record.
 //!
-//! [`SharedDesk`] is shared by all of them and keeps the record that `judge/orders` checks. A run with a futures account has the
-//! load of [`futures`] instead.
+//! [`SharedDesk`] is shared by all of them and keeps the record that `judge/orders` checks. A run with a
+//! futures account has the load of [`futures`] instead.
 
 mod caller;
 mod configuration;

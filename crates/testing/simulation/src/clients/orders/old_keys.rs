@@ -1,4 +1,5 @@
-//! Requests on the next day, when the key store has evicted most keys: a trader repeats old orders, and makes a new one.
+//! Requests on the next day, when the key store has evicted most keys: a trader repeats old orders, and makes
+//! a new one.
 //!
 //! It holds no lease. A node looks up the key first, and names an evicted key beside all other reasons.
 

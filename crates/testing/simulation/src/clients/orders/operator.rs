@@ -1,5 +1,5 @@
-//! Operators of a simulation. One configures the desk and turns its switches on and off; the exchange's own operator
-//! sets failures and fills resting orders.
+//! Operators of a simulation. One configures the desk and turns its switches on and off; the exchange's own
+//! operator sets failures and fills resting orders.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,8 +24,8 @@ use crate::judge::orders::record::{ActiveSwitches, CallOutcome, Subject, Switch,
 use crate::nodes::{Place, host};
 use crate::plan::{Plan, SPARES};
 
-/// Pause between two actions in milliseconds: short enough for some dozen switches a run, long enough that most of it
-/// is traded.
+/// Pause between two actions in milliseconds: short enough for some dozen switches a run, long enough that
+/// most of it is traded.
 const PAUSE_MS: std::ops::Range<u64> = 500..5000;
 
 /// Time for which a switch stays on, in milliseconds.
@@ -273,8 +273,8 @@ fn faults(plan: &Plan) -> String {
     json!({ "faults": faults }).to_string()
 }
 
-/// Returns failures of a node's new orders: they are executed after the answer, or get no answer. Traders are spared,
-/// because they query an order only once.
+/// Returns failures of a node's new orders: they are executed after the answer, or get no answer. Traders are
+/// spared, because they query an order only once.
 fn faults_of_node(place: Place) -> Vec<serde_json::Value> {
     let fault = |path: &str, chance: &str, act: serde_json::Value| {
         let matched = json!({"method": "POST", "path": path, "address": host(place)});

@@ -1,5 +1,5 @@
-//! End of the load on the gateway account: waits until the cluster has found out the outcome of every order by itself.
-//! Nobody reports to it.
+//! End of the load on the gateway account: waits until the cluster has found out the outcome of every order
+//! by itself. Nobody reports to it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,8 +18,8 @@ pub(crate) const RESOLVED_WITHIN: Duration = Duration::from_secs(60);
 /// Interval between two comparisons of the log and the exchange.
 pub(super) const PAUSE: Duration = Duration::from_secs(1);
 
-/// Ends the failures of the exchange and waits until the log shows every order as the exchange has it, or until the
-/// timeout.
+/// Ends the failures of the exchange and waits until the log shows every order as the exchange has it, or
+/// until the timeout.
 pub(super) async fn settle(desk: &Arc<SharedDesk>, caller: &mut Caller) {
     while exchange::control("DELETE", "/faults", "").await.is_none() {}
     let end_ns = now_ns() + RESOLVED_WITHIN.as_nanos() as u64;

@@ -1,5 +1,5 @@
-//! Trader: takes the lease of its strategy and makes one request after another under it, sometimes under a lease that
-//! it has lost.
+//! Trader: takes the lease of its strategy and makes one request after another under it, sometimes under a
+//! lease that it has lost.
 
 mod exits;
 mod gateway;
@@ -36,12 +36,13 @@ const TTL_MS: std::ops::Range<u64> = 500..4000;
 /// Length of a stall in milliseconds, during which others can take over.
 const STALL_MS: std::ops::Range<u64> = 500..3500;
 
-/// Period in which all traders of a strategy with `cancel_after_lease_loss_ms` are down once, and the end of it in which they
-/// are: longer than most leases and the delay together.
+/// Period in which all traders of a strategy with `cancel_after_lease_loss_ms` are down once, and the end of
+/// it in which they are: longer than most leases and the delay together.
 const OUTAGE_PERIOD_MS: u64 = 20_000;
 const OUTAGE_MS: u64 = 4_500;
 
-/// Age of the timestamp in a new key. No step of a wall clock makes it a time in the future, and a day later it is still valid.
+/// Age of the timestamp in a new key. No step of a wall clock makes it a time in the future, and a day later
+/// it is still valid.
 const KEY_AGE_MS: i64 = 12 * 60 * 60 * 1000;
 
 /// Maximum number of keys remembered for a repeated request.

@@ -1,4 +1,5 @@
-//! A client that watches all orders from the first one on. It resumes at any node, after a fault and at random.
+//! A client that watches all orders from the first one on. It resumes at any node, after a fault and at
+//! random.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +21,8 @@ use crate::judge::orders::record::Watched;
 /// Time after which it changes to another node, in milliseconds.
 const AT_A_NODE_MS: std::ops::Range<u64> = 500..8000;
 
-/// Number of streams in which it must catch up at the end. The faults are over by then, but a node can still be starting.
+/// Number of streams in which it must catch up at the end. The faults are over by then, but a node can still
+/// be starting.
 const LAST_STREAMS_MAX: usize = 5;
 
 pub(super) struct Watcher {

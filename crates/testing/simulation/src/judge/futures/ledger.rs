@@ -1,5 +1,5 @@
-//! Compares the log with the exchange's ledger: each order once and with the same outcome, each side of each position, and the
-//! wallet to the last digit.
+//! Compares the log with the exchange's ledger: each order once and with the same outcome, each side of each
+//! position, and the wallet to the last digit.
 
 use super::record::{Comparison, LoggedOrder, VenueOrder};
 use crate::judge::orders::{OrderRule, OrderViolation};
@@ -10,7 +10,8 @@ const NOT_PLACED: [&str; 3] = ["DENIED", "REJECTED", "NEVER_PLACED"];
 /// Flags of an order whose reports are incomplete, or contradict each other.
 const DOUBTS: [&str; 4] = ["quarantined", "overfilled", "fills_pending", "forgotten"];
 
-/// Returns every difference. Some are left while reports are on their way, so a run compares until there is none.
+/// Returns every difference. Some are left while reports are on their way, so a run compares until there is
+/// none.
 pub fn differences(Comparison { books, ledger }: &Comparison) -> Vec<OrderViolation> {
     let mut violations = Vec::new();
     let mut differs =

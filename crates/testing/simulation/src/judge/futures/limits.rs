@@ -1,5 +1,5 @@
-//! Checks the limits at the exchange: neither side of a hedge ever exceeds `position_max`, no limit refuses a reducing order, and a
-//! flatten leaves nothing, with orders that cannot reverse a position.
+//! Checks the limits at the exchange: neither side of a hedge ever exceeds `position_max`, no limit refuses a
+//! reducing order, and a flatten leaves nothing, with orders that cannot reverse a position.
 
 use std::collections::BTreeMap;
 

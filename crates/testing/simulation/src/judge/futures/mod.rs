@@ -1,7 +1,9 @@
-//! Checkers of a futures account: they compare the log with the exchange's ledger, and the exchange's requests with the bots'.
+//! Checkers of a futures account: they compare the log with the exchange's ledger, and the exchange's
+//! requests with the bots'.
 //!
-//! Nothing here knows `domain`. In reading order: [`record`] (the recorded facts), `ledger` (orders, positions and wallet),
-//! `sending` (each request is sent once), `limits` (position limits, reducing orders and flatten).
+//! Nothing here knows `domain`. In reading order: [`record`] (the recorded facts), `ledger` (orders,
+//! positions and wallet), `sending` (each request is sent once), `limits` (position limits, reducing orders
+//! and flatten).
 
 mod ledger;
 mod limits;
@@ -14,7 +16,8 @@ use super::orders::OrderViolation;
 pub use ledger::differences;
 pub use record::Record;
 
-/// Minimum number of orders that must be authorised for a conclusive run. One of them must enter the exchange.
+/// Minimum number of orders that must be authorised for a conclusive run. One of them must enter the
+/// exchange.
 const AUTHORIZED_MIN: usize = 10;
 
 /// Runs all checkers.

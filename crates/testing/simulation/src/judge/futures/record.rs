@@ -1,4 +1,5 @@
-//! Record of a futures account as its bots, its operator and the exchange saw it. Names are spelled as in the API.
+//! Record of a futures account as its bots, its operator and the exchange saw it. Names are spelled as in the
+//! API.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,10 +7,11 @@ use rust_decimal::Decimal;
 
 #[derive(Clone, Debug, Default)]
 pub struct Record {
-    /// Limit of each position in hedge mode. In one-way mode it does not bound the position: a reducing order always passes, and
-    /// takes away what a resting order on its side was counted against.
+    /// Limit of each position in hedge mode. In one-way mode it does not bound the position: a reducing order
+    /// always passes, and takes away what a resting order on its side was counted against.
     pub position_max: Option<Decimal>,
-    /// Amendments that may have been authorised, by client order id and quantity. No two of an order have the same quantity.
+    /// Amendments that may have been authorised, by client order id and quantity. No two of an order have the
+    /// same quantity.
     pub amendments: BTreeSet<(String, Decimal)>,
     /// Keys of the reducing orders that a limit has refused.
     pub trapped: Vec<String>,

@@ -1,5 +1,5 @@
-//! Checks the requests of the elected node by the exchange's own list: each order, stop and amendment was authorised, and arrives at
-//! most once.
+//! Checks the requests of the elected node by the exchange's own list: each order, stop and amendment was
+//! authorised, and arrives at most once.
 
 use std::collections::BTreeSet;
 

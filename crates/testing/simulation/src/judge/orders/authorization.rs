@@ -1,5 +1,6 @@
-//! Checks authorisation: orders, cancels and writes of state are authorised under the token that the lease has at their serial, and
-//! never while a switch forbids them. Refusals as fenced or switched off must have a cause.
+//! Checks authorisation: orders, cancels and writes of state are authorised under the token that the lease
+//! has at their serial, and never while a switch forbids them. Refusals as fenced or switched off must have a
+//! cause.
 
 use std::collections::{BTreeMap, BTreeSet};
 

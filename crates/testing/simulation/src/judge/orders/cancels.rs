@@ -1,7 +1,8 @@
 //! Checks the cancels that the cluster makes by itself on the gateway account.
 //!
-//! A mass cancel that is reported as finished has left no order of its scope at the exchange. Once the faults have ended, a
-//! mass cancel and a lost lease close every order that can be canceled. No other order is canceled without a request.
+//! A mass cancel that is reported as finished has left no order of its scope at the exchange. Once the faults
+//! have ended, a mass cancel and a lost lease close every order that can be canceled. No other order is
+//! canceled without a request.
 
 use std::collections::BTreeMap;
 
@@ -42,7 +43,8 @@ pub(super) fn after_lease_loss(record: &Record, desk: &DeskConfiguration) -> usi
     unrequested(record, &record.orders(), desk).len()
 }
 
-/// Returns the orders whose first cancel came neither from a trader nor from a mass cancel, each with the serial of that cancel.
+/// Returns the orders whose first cancel came neither from a trader nor from a mass cancel, each with the
+/// serial of that cancel.
 fn unrequested<'a>(
     record: &Record,
     orders: &'a Listing,
@@ -67,7 +69,8 @@ fn unrequested<'a>(
     unrequested
 }
 
-/// Returns the orders that are open at the end although their strategy has `cancel_after_lease_loss_ms`. No trader runs then.
+/// Returns the orders that are open at the end although their strategy has `cancel_after_lease_loss_ms`. No
+/// trader runs then.
 pub(super) fn abandoned(ledger: &Ledger, orders: &Listing, gateway: &Gateway) -> Vec<OrderViolation> {
     let mut violations = Vec::new();
     for (entered, order) in at_the_exchange(ledger, orders, gateway) {
@@ -79,7 +82,8 @@ pub(super) fn abandoned(ledger: &Ledger, orders: &Listing, gateway: &Gateway) ->
     violations
 }
 
-/// Returns the orders of a mass cancel that were open at the exchange after a node had reported all as closed.
+/// Returns the orders of a mass cancel that were open at the exchange after a node had reported all as
+/// closed.
 fn open_when_finished(
     mass_cancel: &MassCancel,
     ledger: &Ledger,

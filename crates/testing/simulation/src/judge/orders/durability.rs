@@ -1,5 +1,5 @@
-//! Checks that acknowledged data survives a power cut of all nodes: every order is listed with all its reports, and
-//! every switch is as it was left.
+//! Checks that acknowledged data survives a power cut of all nodes: every order is listed with all its
+//! reports, and every switch is as it was left.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -77,8 +77,8 @@ fn lost_fills(
     Some(format!("trade {} is not listed", lost.0))
 }
 
-/// Checks acknowledged cancels. A cancel is pending until a report gives its outcome. For the gateway account that
-/// report comes from the exchange, so it is not checked here.
+/// Checks acknowledged cancels. A cancel is pending until a report gives its outcome. For the gateway account
+/// that report comes from the exchange, so it is not checked here.
 fn lost_cancels(
     record: &Record,
     kept_orders: &BTreeMap<&str, &OrderView>,
@@ -171,8 +171,8 @@ fn lost_from_report(report: &ReportContent, kept: &OrderView) -> Option<String> 
     lost_fills(report.filled, &report.fills, kept)
 }
 
-/// Checks that each switch is as its last acknowledged change left it, unless a change with an unknown outcome may have
-/// come between.
+/// Checks that each switch is as its last acknowledged change left it, unless a change with an unknown
+/// outcome may have come between.
 fn lost_switches(changes: &[Switch], active: &ActiveSwitches) -> Vec<OrderViolation> {
     // For each switch: its last acknowledged setting (`None` is off), and whether every outcome is known.
     let mut expected: BTreeMap<(SwitchKind, &Subject), (Option<SwitchKind>, bool)> = BTreeMap::new();

@@ -1,5 +1,5 @@
-//! Checks the key store after it has evicted keys. A used key returns its order, or is refused because of its age. A new key is
-//! never too old.
+//! Checks the key store after it has evicted keys. A used key returns its order, or is refused because of its
+//! age. A new key is never too old.
 
 use super::record::{CallOutcome, KeyProbe, Record};
 use super::{OrderRule, OrderViolation};

@@ -1,7 +1,8 @@
 //! Checks the controls that let only exits pass: `reduce_only`, the mode reduce-only and `daily_loss_max`.
 //!
-//! It follows the strategy of [`ExitTrader`], whose earlier orders are closed at each request. Its position and its profit are
-//! computed from the exchange's ledger. An order that is neither certainly an exit nor certainly an entry is not judged.
+//! It follows the strategy of [`ExitTrader`], whose earlier orders are closed at each request. Its position
+//! and its profit are computed from the exchange's ledger. An order that is neither certainly an exit nor
+//! certainly an entry is not judged.
 
 use rust_decimal::Decimal;
 
@@ -12,7 +13,8 @@ use super::{DeskConfiguration, ExitTrader, OrderRule, OrderViolation};
 /// Fee of the exchange: 0.1 %, in the asset that a trade receives.
 pub const FEE_RATE: Decimal = Decimal::from_parts(1, 0, 0, false, 3);
 
-/// Factor by which the market price may exceed the highest price of the strategy's trades: 1.02. A run moves it by about 0.3 %.
+/// Factor by which the market price may exceed the highest price of the strategy's trades: 1.02. A run moves
+/// it by about 0.3 %.
 const PRICE_MARGIN: Decimal = Decimal::from_parts(102, 0, 0, false, 2);
 
 /// Factor by which an exit may exceed the position, for fees: 1.1.

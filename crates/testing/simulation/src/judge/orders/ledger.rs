@@ -1,6 +1,7 @@
-//! Compares the log with the exchange's ledger. Every order at the exchange was authorised, with the same terms and in
-//! its time. After all reports, every node shows every order as the exchange has it, each position is the sum of its
-//! trades and adjustments, and the balance in which the exchange rounds is as expected.
+//! Compares the log with the exchange's ledger. Every order at the exchange was authorised, with the same
+//! terms and in its time. After all reports, every node shows every order as the exchange has it, each
+//! position is the sum of its trades and adjustments, and the balance in which the exchange rounds is as
+//! expected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +15,8 @@ use super::{DeskConfiguration, OrderRule, OrderViolation};
 /// Maximum time by which the timestamp of a request may be ahead of the exchange's clock.
 const AHEAD_MS_MAX: i64 = 1_000;
 
-/// Maximum delay between the exchange's checks and the execution of an order of the gateway account. Orders of traders
-/// are never delayed here.
+/// Maximum delay between the exchange's checks and the execution of an order of the gateway account. Orders
+/// of traders are never delayed here.
 const ENGINE_DELAY_MS_MAX: i64 = 10_000;
 
 /// The last decimal place of a balance: 0.00000001.

@@ -1,5 +1,5 @@
-//! Checks that an OCO list stays one: the log has both legs or neither, authorises both or neither, and the exchange gets both or
-//! neither.
+//! Checks that an OCO list stays one: the log has both legs or neither, authorises both or neither, and the
+//! exchange gets both or neither.
 //!
 //! The other checkers judge each leg like an order of its own.
 

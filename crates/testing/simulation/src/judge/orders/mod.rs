@@ -1,12 +1,13 @@
-//! Checkers of trading: they compare requests, answers, listings and the exchange's ledger with the promises about
-//! orders.
+//! Checkers of trading: they compare requests, answers, listings and the exchange's ledger with the promises
+//! about orders.
 //!
-//! Nothing here knows `domain`. Serial, token and evidence of each answer are checked against all other answers. In
-//! reading order: [`record`] (the recorded events), then the checkers, each of which works alone: `names` (a key stands
-//! for one order), `authorization` (authorisation: tokens and switches), `limits`, `durability` (acknowledged data is never lost),
-//! `ledger` (the log against the ledger), `sending` (requests of the elected node), `opening` (symbols after a take-over),
-//! `cancels` (mass cancels and lost leases), `exits` (reducing orders and the daily loss), `eviction` (keys in a full key store),
-//! `lists` (both legs of an OCO), `state` (an order and its state), `watch` (a watch of all orders).
+//! Nothing here knows `domain`. Serial, token and evidence of each answer are checked against all other
+//! answers. In reading order: [`record`] (the recorded events), then the checkers, each of which works alone:
+//! `names` (a key stands for one order), `authorization` (authorisation: tokens and switches), `limits`,
+//! `durability` (acknowledged data is never lost), `ledger` (the log against the ledger), `sending` (requests
+//! of the elected node), `opening` (symbols after a take-over), `cancels` (mass cancels and lost leases),
+//! `exits` (reducing orders and the daily loss), `eviction` (keys in a full key store), `lists` (both legs of
+//! an OCO), `state` (an order and its state), `watch` (a watch of all orders).
 //!
 //! A checker reports only certain violations: if an unknown outcome allows two explanations, it assumes the
 //! one in which the cluster was right.
@@ -95,7 +96,8 @@ pub enum OrderRule {
     OtherOrder,
     /// names: a request was refused as a duplicate key, but no other order uses the key.
     NotDuplicate,
-    /// authorization: an order or cancel was authorised under a token that was not the lease's any more, or never was.
+    /// authorization: an order or cancel was authorised under a token that was not the lease's any more, or
+    /// never was.
     FencedServed,
     /// authorization: a request was fenced, but no newer token was ever granted.
     FencedWithoutReason,
@@ -107,7 +109,8 @@ pub enum OrderRule {
     LimitPassed,
     /// durability: an acknowledged order, report, switch or configuration is gone.
     Lost,
-    /// ledger: an order entered the exchange without authorisation, or differently than authorised, or after its time.
+    /// ledger: an order entered the exchange without authorisation, or differently than authorised, or after
+    /// its time.
     Unauthorized,
     /// ledger: at the end a node shows an order or a position differently than the exchange.
     NotTheTruth,
@@ -125,7 +128,8 @@ pub enum OrderRule {
     Unresolved,
     /// opening: a symbol took orders before the log had the outcome and the fills of its earlier orders.
     OpenedEarly,
-    /// cancels: an order is open at the exchange after a mass cancel, or after its strategy has lost the lease.
+    /// cancels: an order is open at the exchange after a mass cancel, or after its strategy has lost the
+    /// lease.
     LeftOpen,
     /// cancels: the cluster canceled an order without a request, a mass cancel or a lost lease.
     CanceledWithoutReason,

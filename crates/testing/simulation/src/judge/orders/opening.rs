@@ -1,5 +1,5 @@
-//! Checks each symbol that opens after a take-over: the log has the outcome of every earlier order that the symbol must wait
-//! for, and every fill of it that the exchange made before the new term began.
+//! Checks each symbol that opens after a take-over: the log has the outcome of every earlier order that the
+//! symbol must wait for, and every fill of it that the exchange made before the new term began.
 
 use rust_decimal::Decimal;
 

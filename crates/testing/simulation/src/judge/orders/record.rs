@@ -1,5 +1,5 @@
-//! Record of everything around orders as the traders, the operator and the exchange saw it. Names are spelled as in the
-//! API; times are nanoseconds of real time, on one clock for all.
+//! Record of everything around orders as the traders, the operator and the exchange saw it. Names are spelled
+//! as in the API; times are nanoseconds of real time, on one clock for all.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,7 +54,8 @@ pub struct Record {
     pub watched: Option<Watched>,
 }
 
-/// Each adjustment adds this quantity to the gateway account's position in this symbol. It is too small to make any order an exit.
+/// Each adjustment adds this quantity to the gateway account's position in this symbol. It is too small to
+/// make any order an exit.
 pub const ADJUSTED_BY: Decimal = Decimal::from_parts(1, 0, 0, false, 8);
 pub const ADJUSTED_SYMBOL: &str = "BTCUSDT";
 
@@ -125,7 +126,8 @@ pub struct Opening {
     pub symbol: String,
     /// A time before the term began, by the exchange's clock.
     pub before_term_ms: i64,
-    /// Sum of the logged fills of each order of an earlier term, by order id; `None` if its outcome was unknown.
+    /// Sum of the logged fills of each order of an earlier term, by order id; `None` if its outcome was
+    /// unknown.
     pub traded: BTreeMap<u64, Option<Decimal>>,
 }
 
@@ -264,8 +266,8 @@ pub struct ReportContent {
 pub struct Switch {
     pub what: SwitchKind,
     pub subject: Subject,
-    /// True for an engaged kill switch, an open breaker or a mode other than the normal one; false if it was taken
-    /// back.
+    /// True for an engaged kill switch, an open breaker or a mode other than the normal one; false if it was
+    /// taken back.
     pub on: bool,
     pub invoked_ns: u64,
     /// Outcome, with the serial of the command.

@@ -1,7 +1,8 @@
-//! Checks the requests that the elected node sends for the gateway account, by the exchange's own list of requests.
+//! Checks the requests that the elected node sends for the gateway account, by the exchange's own list of
+//! requests.
 //!
-//! Each order is sent once, by the leader of the term in which it was authorised, with the authorised timestamp and
-//! window, and arrives within that window. At the end every order has a known outcome.
+//! Each order is sent once, by the leader of the term in which it was authorised, with the authorised
+//! timestamp and window, and arrives within that window. At the end every order has a known outcome.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,8 +63,8 @@ fn wrong_timing(arrived: &VenueRequest, shown: &OrderView, gateway: &Gateway) ->
     })
 }
 
-/// Returns a violation if another node than the leader of its term sent the order. A leader that led only briefly may
-/// not have been observed; then nothing is checked.
+/// Returns a violation if another node than the leader of its term sent the order. A leader that led only
+/// briefly may not have been observed; then nothing is checked.
 fn sent_by_another(arrived: &VenueRequest, shown: &OrderView, record: &Record) -> Option<OrderViolation> {
     let term = record.terms.get(&shown.id)?;
     let leader = record.leaders.get(term)?;
@@ -79,7 +80,8 @@ fn unresolved<'a>(listing: &'a Listing, gateway: &Gateway) -> impl Iterator<Item
     of_account.filter(|shown| UNRESOLVED.contains(&shown.status.as_str()) || shown.has("fills_pending"))
 }
 
-/// Whether the log shows every order of the gateway account as the exchange has it, and no lost lease leaves one to cancel.
+/// Whether the log shows every order of the gateway account as the exchange has it, and no lost lease leaves
+/// one to cancel.
 pub(crate) fn is_settled(ledger: &Ledger, listing: &Listing, desk: &DeskConfiguration) -> bool {
     let Some(gateway) = &desk.gateway else { return true };
 

@@ -1,5 +1,5 @@
-//! Checks the state of leases: each order carries a value under its key, which must exist if and only if the order was authorised.
-//! [`authorization`](super::authorization) checks the tokens of the other writes.
+//! Checks the state of leases: each order carries a value under its key, which must exist if and only if the
+//! order was authorised. [`authorization`](super::authorization) checks the tokens of the other writes.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! Checks a watch of all orders that has resumed at many nodes: it never shows an older state after a newer one, and in the end it
-//! has shown the last change of every order.
+//! Checks a watch of all orders that has resumed at many nodes: it never shows an older state after a newer
+//! one, and in the end it has shown the last change of every order.
 
 use super::record::Record;
 use super::{OrderRule, OrderViolation};

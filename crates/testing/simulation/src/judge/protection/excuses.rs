@@ -1,7 +1,7 @@
 //! Everything that the judge excuses.
 //!
-//! An excuse is a command or a setting that asks for the result, or a fact that no cluster could have known. It must never
-//! describe a mistake of the product.
+//! An excuse is a command or a setting that asks for the result, or a fact that no cluster could have known.
+//! It must never describe a mistake of the product.
 
 use std::ops::Range;
 
@@ -132,7 +132,8 @@ fn was_blocked(record: &Record, strategy: &str, time: Range<u64>) -> bool {
     let after = record.statuses_in(time.end..NEVER).find(|status| status.has_leader);
     let Some((before, after)) = before.zip(after) else { return false };
 
-    // A closed account takes no order at all. One that passed shows that a pause has ended, and another has begun.
+    // A closed account takes no order at all. One that passed shows that a pause has ended, and another has
+    // begun.
     let has_opened = record.requests.iter().any(|request| {
         let is_placed = request.places.is_some() && matches!(request.answer, Answer::Accepted(_));
         is_placed && request.answered_ms > before.asked_ms && request.sent_ms < after.answered_ms

@@ -1,5 +1,5 @@
-//! No harm: no order of the cluster takes a position further from zero, and none of its cancels or refusals leaves a position
-//! without the stop that it had.
+//! No harm: no order of the cluster takes a position further from zero, and none of its cancels or refusals
+//! leaves a position without the stop that it had.
 
 use super::record::{Act, Order, Record, Request};
 use super::{Finding, Harm, Obstacle};

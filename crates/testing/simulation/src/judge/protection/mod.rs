@@ -1,8 +1,9 @@
-//! Judge of the four outcomes of `docs/protection.md`: no harm, no silence, success means done, and the last decision wins.
+//! Judge of the four outcomes of `docs/protection.md`: no harm, no silence, success means done, and the last
+//! decision wins.
 //!
-//! It sees only the [`record`], and must never use a formula of the cluster: a checker that mirrors the rules passes when the rules
-//! are wrong. `harm`, `silence`, `success` and `decision` each report everything that looks like a breach of their outcome.
-//! [`Excuse::ALL`] is the one list of exceptions.
+//! It sees only the [`record`], and must never use a formula of the cluster: a checker that mirrors the rules
+//! passes when the rules are wrong. `harm`, `silence`, `success` and `decision` each report everything that
+//! looks like a breach of their outcome. [`Excuse::ALL`] is the one list of exceptions.
 
 mod decision;
 mod excuses;

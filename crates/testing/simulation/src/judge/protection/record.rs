@@ -1,6 +1,8 @@
-//! Evidence of a run: the exchange's ledger, the answers to bots and to the operator, and the problems that `status` showed.
+//! Evidence of a run: the exchange's ledger, the answers to bots and to the operator, and the problems that
+//! `status` showed.
 //!
-//! Times are milliseconds since the start of the run. Quantities are negative for sales. Each strategy trades one symbol.
+//! Times are milliseconds since the start of the run. Quantities are negative for sales. Each strategy trades
+//! one symbol.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -199,7 +201,8 @@ impl Record {
         })
     }
 
-    /// Returns the request of a bot that has canceled an order: the first that was in flight at its end, or else an older one.
+    /// Returns the request of a bot that has canceled an order: the first that was in flight at its end, or
+    /// else an older one.
     pub(super) fn cancel_by_bot(&self, order: &Order) -> Option<&Request> {
         let mut cancels = self.requests.iter().filter(|request| {
             let is_in_time = order.is_canceled && request.sent_ms <= order.closed_ms;
@@ -210,13 +213,14 @@ impl Record {
         in_flight.or_else(|| cancels.next())
     }
 
-    /// Returns the earliest time at which the cancel that has ended a bot's order can have left the cluster. That is long after
-    /// the bot's request if the first attempts have failed.
+    /// Returns the earliest time at which the cancel that has ended a bot's order can have left the cluster.
+    /// That is long after the bot's request if the first attempts have failed.
     pub(super) fn cancel_sent_ms(&self, order: &Order) -> Option<u64> {
         Some(self.cancel_by_bot(order)?.sent_ms.max(order.closed_ms.saturating_sub(super::IN_FLIGHT_MS)))
     }
 
-    /// Returns whether a strategy's lease can have been valid. A lease does not expire while the cluster has no leader.
+    /// Returns whether a strategy's lease can have been valid. A lease does not expire while the cluster has
+    /// no leader.
     pub(super) fn holds_lease(&self, strategy: &str, at_ms: u64) -> bool {
         let mut begun = self.leases.iter().filter(|(holder, time)| holder == strategy && time.start <= at_ms);
         begun.any(|(_, time)| {

@@ -94,7 +94,8 @@ fn refused_exits<'a>(record: &'a Record, strategy: &'a str) -> Vec<Finding<'a>> 
     findings
 }
 
-/// Finds the positions that a flatten has given up, and that no problem names while it is the last command of its scope.
+/// Finds the positions that a flatten has given up, and that no problem names while it is the last command of
+/// its scope.
 fn residual_positions<'a>(record: &'a Record, flatten: &'a Command) -> Vec<Finding<'a>> {
     let Some(completion) = &flatten.completion else { return Vec::new() };
     let next =

@@ -1,7 +1,7 @@
 //! The endpoints of futures.
 //!
-//! Each row has the operation, HTTP method, path, security, request weight and parameters. A request without a row is refused
-//! with -1020.
+//! Each row has the operation, HTTP method, path, security, request weight and parameters. A request without
+//! a row is refused with -1020.
 
 use super::Security::{Keyed, Public, Signed};
 use super::{Act, Endpoint, Operation, Security, row};

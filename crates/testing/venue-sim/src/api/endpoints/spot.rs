@@ -1,7 +1,7 @@
 //! The endpoints of spot, over REST and WebSocket, and those of the wallet.
 //!
-//! Each row has the operation, REST endpoint, WebSocket method, security, request weight and parameters. A request without a row
-//! is refused with -1020.
+//! Each row has the operation, REST endpoint, WebSocket method, security, request weight and parameters. A
+//! request without a row is refused with -1020.
 
 use super::Security::{Keyed, Public, Session, Signed};
 use super::{Endpoint, Operation, get, row};
@@ -37,7 +37,8 @@ const ROWS: &[&str] = &["symbol", "orderId", "startTime", "endTime", "fromId", "
 pub(super) const ENDPOINTS: &[Endpoint] = &[
     row(Operation::Ping, get("/api/v3/ping"), Some("ping"), Public, 1, &[]),
     row(Operation::Time, get("/api/v3/time"), Some("time"), Public, 1, &[]),
-    // Binance has no such endpoint. A client uses it to distinguish this exchange from a tunnel to the real one.
+    // Binance has no such endpoint. A client uses it to distinguish this exchange from a tunnel to the real
+    // one.
     row(Operation::Simulator, get("/api/v3/simulator"), None, Public, 1, &[]),
     row(
         Operation::ExchangeInfo,

@@ -1,9 +1,10 @@
-//! Endpoints about a futures account: balances, positions and margin. Positions come from the lagging memory view, prices are
-//! current.
+//! Endpoints about a futures account: balances, positions and margin. Positions come from the lagging memory
+//! view, prices are current.
 //!
 //! Only a query for positions can be refused, if its symbol is unknown.
 //!
-//! A *cross* position is covered by the whole wallet, an *isolated* one only by the part that is set aside for it.
+//! A *cross* position is covered by the whole wallet, an *isolated* one only by the part that is set aside
+//! for it.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};
@@ -39,7 +40,8 @@ struct Holding {
 }
 
 impl Statement {
-    /// Builds the statement of the request's account. It has a holding for every contract and position side, also flat ones.
+    /// Builds the statement of the request's account. It has a holding for every contract and position side,
+    /// also flat ones.
     fn of(venue: &mut Venue, request: &RequestContext<'_>) -> Statement {
         let account = request.account();
         let engine = venue.engine(request.product);
@@ -304,7 +306,8 @@ pub(super) fn position_risk_v3(venue: &mut Venue, request: &RequestContext<'_>) 
     })
 }
 
-/// Formats the account's holdings with `row`, on all contracts or on the requested one. A holding is left out if `row` returns `None`.
+/// Formats the account's holdings with `row`, on all contracts or on the requested one. A holding is left out
+/// if `row` returns `None`.
 fn risks(
     venue: &mut Venue,
     request: &RequestContext<'_>,

@@ -1,6 +1,7 @@
 //! Endpoints that place, cancel and query algo orders: the stops of futures.
 //!
-//! An algo order cannot be amended. After its trigger it can no longer be cancelled here, only its triggered order can.
+//! An algo order cannot be amended. After its trigger it can no longer be cancelled here, only its triggered
+//! order can.
 
 use serde_json::{Value, json};
 
@@ -21,7 +22,8 @@ use crate::view::View;
 /// The only type of algo order.
 const CONDITIONAL: &str = "CONDITIONAL";
 
-/// Checks a new algo order and counts it towards the order limits. Returns the step in which the engine accepts it.
+/// Checks a new algo order and counts it towards the order limits. Returns the step in which the engine
+/// accepts it.
 pub(super) fn place(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
     if request.params.need("algoType")? != CONDITIONAL {
         return Err(Refusal::invalid("algoType"));
@@ -59,8 +61,8 @@ pub(super) fn cancel_all(venue: &Venue, request: &RequestContext<'_>) -> Result<
     }))
 }
 
-/// Returns an algo order from the memory view, or else from the database view. Of several with one client id it returns the
-/// newest.
+/// Returns an algo order from the memory view, or else from the database view. Of several with one client id
+/// it returns the newest.
 pub(super) fn query(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let which = which(request.params, "algoId", "clientAlgoId")?;
     let now_ms = venue.now_ms();
@@ -84,7 +86,8 @@ pub(super) fn open(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Va
     Ok(open.map(algo_order).collect())
 }
 
-/// Lists the account's algo orders on a symbol from the database view, in any status. `algoId` is the lowest id to list.
+/// Lists the account's algo orders on a symbol from the database view, in any status. `algoId` is the lowest
+/// id to list.
 pub(super) fn all(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let symbol = symbol(venue, request)?;
     let first = request.params.id("algoId")?;

@@ -36,7 +36,8 @@ pub(crate) fn event(event: &Event, now_ms: i64, engine: &Engine) -> Option<Value
     Some(json!({"e": kind, "E": now_ms, "T": at_ms, field: content}))
 }
 
-/// Formats the field `a` of `ACCOUNT_UPDATE`: the reason `m`, the changed balances `B` and the changed positions `P`.
+/// Formats the field `a` of `ACCOUNT_UPDATE`: the reason `m`, the changed balances `B` and the changed
+/// positions `P`.
 fn account_update(
     engine: &Engine,
     account: &str,
@@ -54,7 +55,8 @@ fn account_update(
         Cause::MarginType => ("MARGIN_TYPE_CHANGE", Decimal::ZERO),
     };
 
-    // `wb` is the whole wallet, `cw` the part that is not set aside for isolated positions, and `bc` the change apart from trading.
+    // `wb` is the whole wallet, `cw` the part that is not set aside for isolated positions, and `bc` the
+    // change apart from trading.
     let isolated = engine.positions(account).map(|(_, positions)| positions.net().isolated_wallet);
     let isolated = isolated.fold(Decimal::ZERO, add);
     let balance = |(asset, balance): &(String, Balance)| json!({"a": asset, "wb": show(balance.free), "cw": show(sub(balance.free, isolated)), "bc": show(change)});
@@ -84,7 +86,8 @@ fn position(symbol: &str, positions: &Positions, side: PositionSide, mark: Decim
     })
 }
 
-/// Formats the field `o` of `ORDER_TRADE_UPDATE`. The fields of the last fill are zero in a report without one.
+/// Formats the field `o` of `ORDER_TRADE_UPDATE`. The fields of the last fill are zero in a report without
+/// one.
 fn order_update(report: &Report) -> Value {
     let order = &report.order;
     let fill = report.fill.as_ref();

@@ -1,9 +1,11 @@
 //! Queries of futures orders, trades and income, within Binance's retention periods.
 //!
-//! They read from the lagging views. A closed order without fills is not found three days after its creation, and no closed order,
-//! trade or income after three months. A listing covers at most seven days, by default the last seven.
+//! They read from the lagging views. A closed order without fills is not found three days after its creation,
+//! and no closed order, trade or income after three months. A listing covers at most seven days, by default
+//! the last seven.
 //!
-//! The *memory* view answers queries of single orders, and the *database* view answers listings. Each has a lag of its own.
+//! The *memory* view answers queries of single orders, and the *database* view answers listings. Each has a
+//! lag of its own.
 
 use std::ops::RangeInclusive;
 
@@ -53,7 +55,8 @@ pub(super) fn all_orders(venue: &mut Venue, request: &RequestContext<'_>) -> Res
     Ok(listing.rows(listed).into_iter().map(wire::order_of_listing).collect())
 }
 
-/// Lists the account's fills on a symbol, from the trade `fromId` on or in a time range, but not both. Settings decide whether forced fills are listed, and whether a fee is negative.
+/// Lists the account's fills on a symbol, from the trade `fromId` on or in a time range, but not both.
+/// Settings decide whether forced fills are listed, and whether a fee is negative.
 pub(super) fn trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let params = request.params;
     let symbol = symbol(venue, request)?;
@@ -82,7 +85,8 @@ pub(super) fn trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<
     Ok(listing.rows(listed).into_iter().map(row).collect())
 }
 
-/// Lists the changes of the account's wallet, optionally by symbol and type. `page` counts from 1, and is read only with the setting `income_pages`.
+/// Lists the changes of the account's wallet, optionally by symbol and type. `page` counts from 1, and is
+/// read only with the setting `income_pages`.
 pub(super) fn incomes(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let params = request.params;
     let symbol = requested_symbols(venue, request)?.and_then(|mut names| names.pop());

@@ -121,7 +121,8 @@ impl Act {
         )
     }
 
-    /// Returns what a request costs of the rate limit, if that depends on its parameters; `None` if the weight in the table of endpoints applies.
+    /// Returns what a request costs of the rate limit, if that depends on its parameters; `None` if the
+    /// weight in the table of endpoints applies.
     pub(crate) fn weight(self, params: &Params) -> Option<u32> {
         let has_symbol = params.raw("symbol").is_some();
         match self {
@@ -147,7 +148,8 @@ impl Act {
     }
 }
 
-/// Runs the handler of an authenticated request. Returns its answer or, if it changes orders, the step that the engine has yet to execute.
+/// Runs the handler of an authenticated request. Returns its answer or, if it changes orders, the step that
+/// the engine has yet to execute.
 pub(super) fn run(venue: &mut Venue, act: Act, request: &RequestContext<'_>) -> Result<Handled, Refusal> {
     let answer = match act {
         Act::Ping => Ok(json!({})),

@@ -1,6 +1,7 @@
 //! The parameters of a new futures order or algo order.
 //!
-//! The required and the forbidden parameters depend on the order's type. The first wrong one is refused with Binance's code.
+//! The required and the forbidden parameters depend on the order's type. The first wrong one is refused with
+//! Binance's code.
 
 use rust_decimal::Decimal;
 
@@ -80,7 +81,8 @@ fn client_id(params: &Params, name: &str) -> Result<Option<String>, Refusal> {
     Ok(Some(text.to_owned()))
 }
 
-/// Refuses the parameters of features that this exchange lacks: price matching, trailing stops and good-till-date.
+/// Refuses the parameters of features that this exchange lacks: price matching, trailing stops and
+/// good-till-date.
 pub(super) fn refuse_unsupported(params: &Params) -> Result<(), Refusal> {
     if params.raw("priceMatch").is_some_and(|mode| mode != "NONE") {
         return Err(Refusal::invalid("priceMatch"));
@@ -92,7 +94,8 @@ pub(super) fn refuse_unsupported(params: &Params) -> Result<(), Refusal> {
     }
 }
 
-/// Parses the fields that only futures orders have: position side, `closePosition`, `reduceOnly` and the trigger's price type.
+/// Parses the fields that only futures orders have: position side, `closePosition`, `reduceOnly` and the
+/// trigger's price type.
 fn terms(params: &Params, side: Side, order_type: OrderType) -> Result<Terms, Refusal> {
     let position_side = match params.text("positionSide")? {
         None => PositionSide::Both,
@@ -103,7 +106,8 @@ fn terms(params: &Params, side: Side, order_type: OrderType) -> Result<Terms, Re
     let is_hedged = position_side != PositionSide::Both;
     let closes_hedged = position_side.is_closed_by(side);
 
-    // `closePosition` is only for a stop without a limit price and without a quantity. In hedge mode it must be on the closing side.
+    // `closePosition` is only for a stop without a limit price and without a quantity. In hedge mode it must
+    // be on the closing side.
     let close_position = params.flag("closePosition")?.unwrap_or(false);
     if close_position {
         if !order_type.has_stop() || order_type.has_price() || (is_hedged && !closes_hedged) {
@@ -136,7 +140,8 @@ fn terms(params: &Params, side: Side, order_type: OrderType) -> Result<Terms, Re
     })
 }
 
-/// Returns the time in force. It is required for a limit order, forbidden for a market order and optional for a stop.
+/// Returns the time in force. It is required for a limit order, forbidden for a market order and optional for
+/// a stop.
 fn time_in_force(params: &Params, order_type: OrderType) -> Result<TimeInForce, Refusal> {
     let word = match (params.text("timeInForce")?, order_type) {
         (Some(_), OrderType::Market) => return Err(Refusal::not_required("timeInForce")),
@@ -148,7 +153,8 @@ fn time_in_force(params: &Params, order_type: OrderType) -> Result<TimeInForce, 
     Ok(if order_type.has_price() { known } else { TimeInForce::Gtc })
 }
 
-/// Returns an amount that is either required or forbidden. `zero` is the code and the message of the refusal of an amount of zero.
+/// Returns an amount that is either required or forbidden. `zero` is the code and the message of the refusal
+/// of an amount of zero.
 fn amount(params: &Params, name: &str, is_wanted: bool, zero: (i64, &str)) -> Result<Decimal, Refusal> {
     match (params.amount(name)?, is_wanted) {
         (Some(amount), true) if amount.is_zero() => Err(Refusal::new(400, zero.0, zero.1)),

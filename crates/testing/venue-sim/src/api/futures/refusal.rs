@@ -1,6 +1,7 @@
 //! Converts the engine's rejections to the codes and messages of Binance's futures.
 //!
-//! Every rejection has a code. Clients compare these messages, so they must stay exactly as Binance writes them.
+//! Every rejection has a code. Clients compare these messages, so they must stay exactly as Binance writes
+//! them.
 
 use rust_decimal::Decimal;
 
@@ -85,7 +86,8 @@ pub(super) fn of_position_mode(rejection: Rejection) -> Refusal {
     Refusal::new(400, code, msg)
 }
 
-/// Returns the code and the message for a broken filter. The engine names filters as spot does, but futures have a code for each breach.
+/// Returns the code and the message for a broken filter. The engine names filters as spot does, but futures
+/// have a code for each breach.
 fn of_filter(filter: &str, breach: Breach) -> (i64, String) {
     let plain = |amount: Decimal| amount.normalize();
     match (filter, breach) {

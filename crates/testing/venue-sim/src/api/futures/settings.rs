@@ -1,7 +1,7 @@
 //! Endpoints for leverage, margin type, position mode, commission rates and listen keys.
 //!
-//! The position mode and the margin type cannot change while there are open orders or positions. A refused request changes
-//! nothing.
+//! The position mode and the margin type cannot change while there are open orders or positions. A refused
+//! request changes nothing.
 
 use serde_json::{Value, json};
 
@@ -39,7 +39,8 @@ pub(super) fn set_margin_type(venue: &mut Venue, request: &RequestContext<'_>) -
     Ok(success())
 }
 
-/// Switches the account between hedge mode, with a long and a short position in each contract, and one-way mode.
+/// Switches the account between hedge mode, with a long and a short position in each contract, and one-way
+/// mode.
 pub(super) fn set_position_mode(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let hedge_mode =
         request.params.flag("dualSidePosition")?.ok_or_else(|| Refusal::missing("dualSidePosition"))?;
@@ -49,7 +50,8 @@ pub(super) fn set_position_mode(venue: &mut Venue, request: &RequestContext<'_>)
     Ok(success())
 }
 
-/// Switches the account's multi-assets mode. The mode is only reported, so the engine rejects nothing but a request that changes nothing.
+/// Switches the account's multi-assets mode. The mode is only reported, so the engine rejects nothing but a
+/// request that changes nothing.
 pub(super) fn set_assets_mode(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let wanted = request.params.flag("multiAssetsMargin")?;
     let multi_assets = wanted.ok_or_else(|| Refusal::missing("multiAssetsMargin"))?;

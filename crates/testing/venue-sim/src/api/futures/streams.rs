@@ -1,7 +1,8 @@
 //! The messages of the futures market streams, field by field as in Binance's own SDK.
 //!
-//! Trades, best quotes and changes of the book are sent when they happen. The other streams repeat the current state, which
-//! [`snapshots`] returns. All amounts have eight decimal places, because clients take the precision from them.
+//! Trades, best quotes and changes of the book are sent when they happen. The other streams repeat the
+//! current state, which [`snapshots`] returns. All amounts have eight decimal places, because clients take
+//! the precision from them.
 
 use serde_json::{Value, json};
 
@@ -84,8 +85,8 @@ pub(crate) fn depth_message(change: &DepthChange<'_>, now_ms: i64) -> Value {
     })
 }
 
-/// Returns the messages of a stream that repeats the current state, such as `btcusdt@markPrice@1s`; none for any other stream.
-/// `previous_ms` is the time of its last messages.
+/// Returns the messages of a stream that repeats the current state, such as `btcusdt@markPrice@1s`; none for
+/// any other stream. `previous_ms` is the time of its last messages.
 pub(crate) fn snapshots(venue: &Venue, stream: &str, previous_ms: i64) -> Vec<Value> {
     let engine = venue.engine(Product::Futures);
     let mut parts = stream.split('@');
@@ -122,7 +123,8 @@ fn state(venue: &Venue, symbol: &Symbol, kind: &str) -> Option<Value> {
     }
 }
 
-/// Formats a message of the stream `@markPrice`. The index price and the settlement price are the mark price too.
+/// Formats a message of the stream `@markPrice`. The index price and the settlement price are the mark price
+/// too.
 fn mark_message(venue: &Venue, symbol: &str) -> Value {
     let price = show(venue.engine(Product::Futures).mark_price(symbol).unwrap_or_default());
     json!({
@@ -159,7 +161,8 @@ const TICKER: [(&str, &str); 15] = [
 ];
 const MINI_FIELDS: usize = 6;
 
-/// Formats the 24-hour ticker as an event of type `kind`. `fields` pairs each name in the event with its name in the REST answer.
+/// Formats the 24-hour ticker as an event of type `kind`. `fields` pairs each name in the event with its name
+/// in the REST answer.
 fn ticker_message(engine: &Engine, symbol: &str, now_ms: i64, kind: &str, fields: &[(&str, &str)]) -> Value {
     let ticker = day_ticker(engine, symbol, now_ms);
     let mut message = json!({"e": kind, "E": now_ms, "s": symbol});
@@ -169,7 +172,8 @@ fn ticker_message(engine: &Engine, symbol: &str, now_ms: i64, kind: &str, fields
     message
 }
 
-/// Returns the messages of the stream `@kline_` with the interval `word`: the current candle, preceded by the one before if that has closed since `previous_ms`.
+/// Returns the messages of the stream `@kline_` with the interval `word`: the current candle, preceded by the
+/// one before if that has closed since `previous_ms`.
 fn candles(venue: &Venue, symbol: &Symbol, word: &str, previous_ms: i64) -> Vec<Value> {
     let Some(interval) = Interval::parse(word) else { return Vec::new() };
     let current_ms = interval.begin(venue.now_ms());

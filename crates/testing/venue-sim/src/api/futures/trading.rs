@@ -1,8 +1,8 @@
 //! Endpoints that place, amend and cancel futures orders, and the countdown.
 //!
-//! Parameters, order limits and filters are checked here. Margin, duplicates and matching are the engine's: it runs the
-//! [`EngineStep`] that a handler returns. A refused request changes no order. The orders of a batch succeed or fail
-//! independently.
+//! Parameters, order limits and filters are checked here. Margin, duplicates and matching are the engine's:
+//! it runs the [`EngineStep`] that a handler returns. A refused request changes no order. The orders of a
+//! batch succeed or fail independently.
 
 use serde_json::{Value, json};
 
@@ -18,7 +18,8 @@ use crate::params::Params;
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
 
-/// Checks a new order and counts it towards the order limits. Returns the step in which the engine places it. The answer shows its fills only with `newOrderRespType=RESULT`.
+/// Checks a new order and counts it towards the order limits. Returns the step in which the engine places it.
+/// The answer shows its fills only with `newOrderRespType=RESULT`.
 pub(super) fn place(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
     let order = new_order(venue, request)?;
     let wants_result = match request.params.text("newOrderRespType")? {
@@ -38,7 +39,8 @@ pub(super) fn place(venue: &mut Venue, request: &RequestContext<'_>) -> Result<E
     }))
 }
 
-/// Parses a new order. Refuses a stop, which belongs to the algo order endpoint, unless the setting `stops_at_order_route` is on.
+/// Parses a new order. Refuses a stop, which belongs to the algo order endpoint, unless the setting
+/// `stops_at_order_route` is on.
 fn new_order(venue: &mut Venue, request: &RequestContext<'_>) -> Result<NewOrder, Refusal> {
     let word = request.params.raw("type").unwrap_or_default();
     let is_stop =
@@ -51,7 +53,8 @@ fn new_order(venue: &mut Venue, request: &RequestContext<'_>) -> Result<NewOrder
     order_fields::new_order(venue, request, &OF_ORDER)
 }
 
-/// Counts an order, algo order or amendment towards the order limits. A throttled exchange accepts only those that reduce.
+/// Counts an order, algo order or amendment towards the order limits. A throttled exchange accepts only those
+/// that reduce.
 pub(super) fn count_order(
     venue: &mut Venue,
     request: &RequestContext<'_>,
@@ -63,7 +66,8 @@ pub(super) fn count_order(
     venue.count_orders(request, 1)
 }
 
-/// Changes the price and the quantity of a limit order. The answer is the order, which the amendment may have cancelled.
+/// Changes the price and the quantity of a limit order. The answer is the order, which the amendment may have
+/// cancelled.
 pub(super) fn amend(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
     let params = request.params;
     order_fields::refuse_unsupported(params)?;
@@ -165,7 +169,8 @@ pub(super) fn cancel_batch(venue: &mut Venue, request: &RequestContext<'_>) -> R
     Ok(batch_step(wanted.into_iter().map(cancel).collect()))
 }
 
-/// Parses a parameter that holds a JSON list, with `read` for each element. A missing parameter is an empty list. The name may be in lower case, as ccxt sends it.
+/// Parses a parameter that holds a JSON list, with `read` for each element. A missing parameter is an empty
+/// list. The name may be in lower case, as ccxt sends it.
 fn list<T>(params: &Params, name: &str, read: impl Fn(&Value) -> Option<T>) -> Result<Vec<T>, Refusal> {
     let Some(text) = params.text(name)?.or(params.text(&name.to_lowercase())?) else { return Ok(Vec::new()) };
     let values: Vec<Value> = serde_json::from_str(text).map_err(|_| Refusal::invalid(name))?;
@@ -193,7 +198,8 @@ pub(super) fn cancelled_all() -> Value {
     json!({"code": 200, "msg": "The operation of cancel all open order is done."})
 }
 
-/// Starts a countdown after which all orders of the account on the symbol are cancelled. A new request restarts it; 0 stops it.
+/// Starts a countdown after which all orders of the account on the symbol are cancelled. A new request
+/// restarts it; 0 stops it.
 pub(super) fn countdown(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
     let symbol = symbol(venue, request)?;
     let wanted = request.params.number("countdownTime")?.ok_or_else(|| Refusal::missing("countdownTime"))?;

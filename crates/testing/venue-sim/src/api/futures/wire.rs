@@ -116,7 +116,8 @@ pub(super) fn amended(order: &Order, modify_id: Option<u64>) -> Value {
     value
 }
 
-/// Formats the answer to a new order before its result: as it was accepted, without fills that followed at once.
+/// Formats the answer to a new order before its result: as it was accepted, without fills that followed at
+/// once.
 pub(super) fn accepted(order: &Order) -> Value {
     let accepted = Order {
         status: OrderStatus::New,

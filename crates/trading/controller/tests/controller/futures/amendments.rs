@@ -1,6 +1,7 @@
 //! Amendments: each is sent at most once, and one in doubt is resolved by the terms that the exchange shows.
 //!
-//! An amendment changes the quantity and price of a resting order. The *ledger* is the simulator's own record. The *gate* is the leader's last check before a request leaves.
+//! An amendment changes the quantity and price of a resting order. The *ledger* is the simulator's own
+//! record. The *gate* is the leader's last check before a request leaves.
 
 use std::time::Duration;
 
@@ -62,7 +63,8 @@ async fn amended_order_fills_with_new_terms() {
     harness.assert_log_equals_ledger().await;
 }
 
-/// The request or its answer is lost, with or without a failover, and queries lag by 8 s. The outcome must match the exchange, and the request must not be repeated.
+/// The request or its answer is lost, with or without a failover, and queries lag by 8 s. The outcome must
+/// match the exchange, and the request must not be repeated.
 #[tokio::test(start_paused = true)]
 async fn lost_amendment_is_resolved_by_query() {
     for (fault, fails_over) in
@@ -94,7 +96,8 @@ async fn lost_amendment_is_resolved_by_query() {
     }
 }
 
-/// The order is filled and its event lost. The refusal of the amendment must make the leader query the order at once.
+/// The order is filled and its event lost. The refusal of the amendment must make the leader query the order
+/// at once.
 #[tokio::test(start_paused = true)]
 async fn amendment_of_filled_order_finds_fill() {
     let mut harness = Harness::one_way_futures().await;
@@ -122,7 +125,8 @@ async fn gate_withholds_amendment_after_lease_loss() {
     assert_eq!(harness.requests(&format!("PUT {ORDER}")).await, 0);
 }
 
-/// An amendment arrives every 40 ms, at each node in turn, and the leader hands over in the middle. Each must be authorised, and get its outcome promptly.
+/// An amendment arrives every 40 ms, at each node in turn, and the leader hands over in the middle. Each must
+/// be authorised, and get its outcome promptly.
 #[tokio::test(start_paused = true)]
 async fn hand_over_refuses_no_amendment() {
     let mut harness = Harness::one_way_futures().await;

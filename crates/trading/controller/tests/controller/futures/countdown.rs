@@ -1,6 +1,7 @@
 //! The countdown: the exchange cancels the orders only if the cluster has failed.
 //!
-//! The countdown is a dead-man switch for each symbol. The leader renews it four times in its span, with one request for each of the desk's five symbols.
+//! The countdown is a dead-man switch for each symbol. The leader renews it four times in its span, with one
+//! request for each of the desk's five symbols.
 
 use std::time::Duration;
 
@@ -45,7 +46,8 @@ async fn failovers_cancel_nothing() {
     assert!(is_resting(&harness).await);
 }
 
-/// Both followers are killed. The leader must send nothing after the first five requests, so that the exchange cancels the order.
+/// Both followers are killed. The leader must send nothing after the first five requests, so that the
+/// exchange cancels the order.
 #[tokio::test(start_paused = true)]
 async fn leader_without_quorum_renews_nothing() {
     let mut harness = with_countdown().await;
@@ -64,7 +66,8 @@ async fn leader_without_quorum_renews_nothing() {
     harness.assert_log_equals_ledger().await;
 }
 
-/// The countdown leaves the desk file. Five more requests must end it, or it would run out and cancel the order.
+/// The countdown leaves the desk file. Five more requests must end it, or it would run out and cancel the
+/// order.
 #[tokio::test(start_paused = true)]
 async fn removed_countdown_is_ended() {
     let mut harness = with_countdown().await;

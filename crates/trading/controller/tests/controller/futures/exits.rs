@@ -10,7 +10,8 @@ use serde_json::json;
 use super::harness::{ORDER, exit};
 use crate::harness::{Harness, authorized_order, parse, refusal_reasons};
 
-/// Five failed entries open the circuit breaker. It refuses an exit too, unless the strategy has `protect_positions`.
+/// Five failed entries open the circuit breaker. It refuses an exit too, unless the strategy has
+/// `protect_positions`.
 #[tokio::test(start_paused = true)]
 async fn protected_exit_passes_failed_breaker() {
     let mut harness = Harness::one_way_futures().await;
@@ -30,7 +31,8 @@ async fn protected_exit_passes_failed_breaker() {
     assert_eq!(refusal_reasons(&harness.submit_with(|_| ()).await), [Reason::BreakerOpen]);
 }
 
-/// A plain sale of 1 exceeds `quantity_max`, but would pass as an exit. The cluster must add `reduce_only`, and send it so.
+/// A plain sale of 1 exceeds `quantity_max`, but would pass as an exit. The cluster must add `reduce_only`,
+/// and send it so.
 #[tokio::test(start_paused = true)]
 async fn exchange_gets_added_reduce_only() {
     let mut harness = Harness::one_way_futures().await;

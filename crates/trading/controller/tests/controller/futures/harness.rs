@@ -1,6 +1,8 @@
-//! Additions to the test harness for a futures account: its desk, its orders, and the comparison of the log with the ledger.
+//! Additions to the test harness for a futures account: its desk, its orders, and the comparison of the log
+//! with the ledger.
 //!
-//! The *desk* is the trading configuration, and the *ledger* the simulator's own record of requests, orders, trades and balances.
+//! The *desk* is the trading configuration, and the *ledger* the simulator's own record of requests, orders,
+//! trades and balances.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -117,7 +119,8 @@ impl Harness {
         order
     }
 
-    /// Places a buy of 1 at 99 in [`SYMBOL`] with this change, has the exchange fill it, and waits until the log has the fill.
+    /// Places a buy of 1 at 99 in [`SYMBOL`] with this change, has the exchange fill it, and waits until the
+    /// log has the fill.
     pub(crate) async fn place_and_fill_with(&mut self, change: impl FnOnce(&mut Intent)) -> OrderId {
         let order = self.place_resting_with(change).await;
         self.fill_futures(order).await;
@@ -172,7 +175,8 @@ impl Harness {
         self.leading().await.local().trading().futures.get(&parse("main")).cloned().unwrap_or_default()
     }
 
-    /// Returns the open findings about positions: differences, forced orders and lost trades. Those about balances are not among them.
+    /// Returns the open findings about positions: differences, forced orders and lost trades. Those about
+    /// balances are not among them.
     pub(crate) async fn symbol_findings(&self) -> Vec<FindingKind> {
         self.books().await.findings.into_values().map(|finding| finding.kind).collect()
     }
@@ -203,7 +207,8 @@ impl Harness {
         own_rows(&self.call_simulator("GET", "/ledger", Value::Null).await["futures"][list])
     }
 
-    /// Waits until the log equals the ledger. Fails if an order was sent twice or is quarantined, or a balance has a finding.
+    /// Waits until the log equals the ledger. Fails if an order was sent twice or is quarantined, or a
+    /// balance has a finding.
     pub(crate) async fn assert_log_equals_ledger(&self) {
         let began = Instant::now();
         while self.logged_books().await != self.ledger_books().await && began.elapsed() < EQUAL_WITHIN {

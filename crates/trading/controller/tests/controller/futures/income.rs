@@ -1,6 +1,8 @@
 //! Income of a futures account: each row is booked once, and the wallet is exact.
 //!
-//! *Income* is whatever changes the wallet without a trade, such as funding. The leader reads it when an event announces some, and again after the *read lag*. Some tests first sleep until the reads of the take-over are over. A *finding* is a logged difference of the balance that nothing explains.
+//! *Income* is whatever changes the wallet without a trade, such as funding. The leader reads it when an
+//! event announces some, and again after the *read lag*. Some tests first sleep until the reads of the
+//! take-over are over. A *finding* is a logged difference of the balance that nothing explains.
 
 use std::time::Duration;
 
@@ -33,7 +35,8 @@ async fn event_prompts_read_of_funding() {
     harness.assert_log_equals_ledger().await;
 }
 
-/// The list of income lags by 9 s, so the read that the event prompts misses the row. The read after the lag must find it.
+/// The list of income lags by 9 s, so the read that the event prompts misses the row. The read after the lag
+/// must find it.
 #[tokio::test(start_paused = true)]
 async fn lagging_income_is_read_again() {
     let mut harness = Harness::one_way_futures().await;
@@ -45,7 +48,8 @@ async fn lagging_income_is_read_again() {
     within(11, "the funding", async || income(&harness).await < Total::ZERO).await;
 }
 
-/// Funding is paid at various times before each failover, and during it. A row that two leaders read must be booked once.
+/// Funding is paid at various times before each failover, and during it. A row that two leaders read must be
+/// booked once.
 #[tokio::test(start_paused = true)]
 async fn funding_across_failovers_counts_once() {
     let mut harness = Harness::one_way_futures().await;
@@ -63,7 +67,8 @@ async fn funding_across_failovers_counts_once() {
     harness.assert_log_equals_ledger().await;
 }
 
-/// Hundreds of rows have the same time and amount, and differ only in their ids. None may be lost, also at the end of a page.
+/// Hundreds of rows have the same time and amount, and differ only in their ids. None may be lost, also at
+/// the end of a page.
 #[tokio::test(start_paused = true)]
 async fn equal_rows_of_one_millisecond_count() {
     let harness = Harness::one_way_futures().await;

@@ -1,6 +1,8 @@
-//! Orders of a futures account: fills, lost answers, replacements, refusals, and orders that the exchange drops.
+//! Orders of a futures account: fills, lost answers, replacements, refusals, and orders that the exchange
+//! drops.
 //!
-//! The usual order is a buy of 1 at 99. The *ledger* is the simulator's own record, and a *reducing* order one that can only make its position smaller.
+//! The usual order is a buy of 1 at 99. The *ledger* is the simulator's own record, and a *reducing* order
+//! one that can only make its position smaller.
 
 use std::time::Duration;
 
@@ -40,7 +42,8 @@ async fn sides_are_booked_apart_across_failover() {
     harness.assert_log_equals_ledger().await;
 }
 
-/// A buy at 99 and a sale at 101 realise 2 USDT. The wallet must be exact whichever sign the exchange gives a paid fee in its list of trades.
+/// A buy at 99 and a sale at 101 realise 2 USDT. The wallet must be exact whichever sign the exchange gives a
+/// paid fee in its list of trades.
 #[tokio::test(start_paused = true)]
 async fn realised_profit_reaches_the_wallet() {
     for negative_fees in [false, true] {
@@ -69,7 +72,8 @@ async fn lost_answer_is_resolved() {
     }
 }
 
-/// On futures a replacement is a cancel and then a new order. If the old order turns out to be filled, the new one must not be sent.
+/// On futures a replacement is a cancel and then a new order. If the old order turns out to be filled, the
+/// new one must not be sent.
 #[tokio::test(start_paused = true)]
 async fn replacement_follows_confirmed_cancel() {
     for (is_filled, status) in [(false, Status::Open), (true, Status::Denied)] {
@@ -91,7 +95,8 @@ async fn replacement_follows_confirmed_cancel() {
     }
 }
 
-/// An overloaded exchange refuses entries, but takes exits and cancels. So its refusals must not open the circuit breaker, and only give a note until they end.
+/// An overloaded exchange refuses entries, but takes exits and cancels. So its refusals must not open the
+/// circuit breaker, and only give a note until they end.
 #[tokio::test(start_paused = true)]
 async fn overload_holds_back_no_reducing_order() {
     let mut harness = Harness::one_way_futures().await;
@@ -113,7 +118,8 @@ async fn overload_holds_back_no_reducing_order() {
     assert_eq!(harness.note_text(NoteKind::Overloaded).await, None);
 }
 
-/// The adapter does not support contracts with a delivery date. An entry must not be sent, but a position from a trade by hand can be closed.
+/// The adapter does not support contracts with a delivery date. An entry must not be sent, but a position
+/// from a trade by hand can be closed.
 #[tokio::test(start_paused = true)]
 async fn dated_contract_takes_only_reducing_orders() {
     let mut options = futures_options(PositionMode::OneWay, 5);
@@ -133,7 +139,8 @@ async fn dated_contract_takes_only_reducing_orders() {
     harness.place_resting_with(exit).await;
 }
 
-/// Unlike on Spot, a fill does not lower the account's count of orders. So the pause must last until the minute ends.
+/// Unlike on Spot, a fill does not lower the account's count of orders. So the pause must last until the
+/// minute ends.
 #[tokio::test(start_paused = true)]
 async fn fill_does_not_end_order_pause() {
     let mut harness = Harness::one_way_futures().await;
@@ -149,7 +156,8 @@ async fn fill_does_not_end_order_pause() {
     within(61, "the pause ends", async || harness.is_all_open().await).await;
 }
 
-/// The key of the event stream expires, so a fill has no event. The leader must compare at once, and subscribe again.
+/// The key of the event stream expires, so a fill has no event. The leader must compare at once, and
+/// subscribe again.
 #[tokio::test(start_paused = true)]
 async fn expired_listen_key_is_a_gap() {
     let mut harness = Harness::one_way_futures().await;
@@ -168,7 +176,8 @@ async fn expired_listen_key_is_a_gap() {
     harness.assert_log_equals_ledger().await;
 }
 
-/// The exchange drops an unfilled order that is over three days old as soon as it closes, so no query finds it. The leader must end it once two lists of open orders have lacked it.
+/// The exchange drops an unfilled order that is over three days old as soon as it closes, so no query finds
+/// it. The leader must end it once two lists of open orders have lacked it.
 #[tokio::test(start_paused = true)]
 async fn vanished_order_ends_without_operator() {
     let mut harness = Harness::one_way_futures().await;
@@ -187,7 +196,8 @@ async fn vanished_order_ends_without_operator() {
     harness.assert_log_equals_ledger().await;
 }
 
-/// The desk has a futures account, and all nodes have a Spot adapter. The account must be blocked with that cause, and its Spot balances and rules must not be read.
+/// The desk has a futures account, and all nodes have a Spot adapter. The account must be blocked with that
+/// cause, and its Spot balances and rules must not be read.
 #[tokio::test(start_paused = true)]
 async fn adapter_of_other_market_blocks_account() {
     let options = futures_options(PositionMode::OneWay, 5);
@@ -206,7 +216,8 @@ async fn adapter_of_other_market_blocks_account() {
     assert_eq!((harness.queries("account").await, harness.queries("exchangeInfo").await), (0, 0));
 }
 
-/// One follower restarts with a Spot adapter for the futures account. It must report that, and hand over if it is made the leader.
+/// One follower restarts with a Spot adapter for the futures account. It must report that, and hand over if
+/// it is made the leader.
 #[tokio::test(start_paused = true)]
 async fn node_with_other_market_is_named_and_hands_over() {
     let mut harness = Harness::one_way_futures().await;
@@ -229,7 +240,8 @@ async fn node_with_other_market_is_named_and_hands_over() {
     harness.place_and_fill_with(|_| ()).await;
 }
 
-/// A bot behind an exchange port has no API key, so the leader passes it the account's events and signs its reads. The stream begins with a gap, because earlier events are missing.
+/// A bot behind an exchange port has no API key, so the leader passes it the account's events and signs its
+/// reads. The stream begins with a gap, because earlier events are missing.
 #[tokio::test(start_paused = true)]
 async fn leader_relays_reads_and_account_updates() {
     let mut harness = Harness::one_way_futures().await;

@@ -1,6 +1,8 @@
 //! Positions of a futures account: the opening, findings, forced orders, and margin figures.
 //!
-//! The *opening* is the state that an account has at its first comparison. A *finding* is a logged difference from the exchange, or a forced order. It limits its symbol to reducing orders until an operator accepts it.
+//! The *opening* is the state that an account has at its first comparison. A *finding* is a logged difference
+//! from the exchange, or a forced order. It limits its symbol to reducing orders until an operator accepts
+//! it.
 
 use std::time::Duration;
 
@@ -28,7 +30,8 @@ async fn accept_symbol_findings(harness: &Harness) {
     }
 }
 
-/// The account has bought 1 at 98 before the desk has it. The log must take that position over at its cost, without a finding.
+/// The account has bought 1 at 98 before the desk has it. The log must take that position over at its cost,
+/// without a finding.
 #[tokio::test(start_paused = true)]
 async fn earlier_position_opens_at_entry_price() {
     let cluster = cluster_with_slow_heartbeat().await;
@@ -51,7 +54,8 @@ async fn earlier_position_opens_at_entry_price() {
     assert_eq!((harness.symbol_findings().await, harness.findings().await), (vec![], [].into()));
 }
 
-/// An order is half filled before the desk has the account. Both the opening position and the order show that fill, and it must count once.
+/// An order is half filled before the desk has the account. Both the opening position and the order show that
+/// fill, and it must count once.
 #[tokio::test(start_paused = true)]
 async fn earlier_fill_of_open_order_counts_once() {
     let cluster = cluster_with_slow_heartbeat().await;
@@ -77,7 +81,8 @@ async fn earlier_fill_of_open_order_counts_once() {
     assert_eq!((harness.symbol_findings().await, harness.findings().await), (vec![], [].into()));
 }
 
-/// The position grows every second while queries lag by 10 s, so the exchange never shows the log's latest quantity.
+/// The position grows every second while queries lag by 10 s, so the exchange never shows the log's latest
+/// quantity.
 #[tokio::test(start_paused = true)]
 async fn lagging_positions_are_no_finding() {
     let harness =
@@ -90,7 +95,8 @@ async fn lagging_positions_are_no_finding() {
     harness.assert_log_equals_ledger().await;
 }
 
-/// A trade by hand in one of 100 symbols has no event. The regular comparison sees the position, and must read that symbol.
+/// A trade by hand in one of 100 symbols has no event. The regular comparison sees the position, and must
+/// read that symbol.
 #[tokio::test(start_paused = true)]
 async fn changed_position_has_its_symbol_read() {
     let harness = Harness::futures(OneWay, json!({}), 100).await;
@@ -104,7 +110,8 @@ async fn changed_position_has_its_symbol_read() {
     assert_eq!(harness.symbol_findings().await, []);
 }
 
-/// The exchange deleverages a position from 3 to 2, with neither an event nor a listed trade. The log keeps 3 until an operator accepts the finding.
+/// The exchange deleverages a position from 3 to 2, with neither an event nor a listed trade. The log keeps 3
+/// until an operator accepts the finding.
 #[tokio::test(start_paused = true)]
 async fn lasting_difference_limits_symbol_until_accepted() {
     let mut harness = Harness::futures(OneWay, json!({"futures": {"forced_trades_listed": false}}), 5).await;
@@ -175,7 +182,8 @@ async fn forced_order_limits_symbol_until_accepted() {
     }
 }
 
-/// No node runs for 10 or for 100 days, with a trade on the last day. Only the longer gap exceeds the history of trades that the exchange keeps, so only then can trades be lost.
+/// No node runs for 10 or for 100 days, with a trade on the last day. Only the longer gap exceeds the history
+/// of trades that the exchange keeps, so only then can trades be lost.
 #[tokio::test(start_paused = true)]
 async fn only_gap_beyond_memory_is_finding() {
     for (days, is_lost) in [(10, false), (100, true)] {
@@ -198,7 +206,8 @@ async fn only_gap_beyond_memory_is_finding() {
     }
 }
 
-/// An account without positions must not write margin figures to the log again. With a position they follow the mark price.
+/// An account without positions must not write margin figures to the log again. With a position they follow
+/// the mark price.
 #[tokio::test(start_paused = true)]
 async fn margins_are_logged_only_with_positions() {
     let mut harness = Harness::one_way_futures().await;

@@ -1,6 +1,7 @@
 //! Settings of a futures account that differ from the desk.
 //!
-//! The *desk* is the trading configuration; here it has a leverage of 20, cross margin and one-way mode. A difference is a *restriction*: only reducing orders pass.
+//! The *desk* is the trading configuration; here it has a leverage of 20, cross margin and one-way mode. A
+//! difference is a *restriction*: only reducing orders pass.
 
 use std::time::Duration;
 
@@ -39,7 +40,8 @@ async fn changed_leverage_limits_its_symbol() {
     harness.assert_log_equals_ledger().await;
 }
 
-/// The margin type changes during a failover, and the read of the settings takes 3 s. The account must wait for it, and open with the restriction.
+/// The margin type changes during a failover, and the read of the settings takes 3 s. The account must wait
+/// for it, and open with the restriction.
 #[tokio::test(start_paused = true)]
 async fn settings_are_compared_before_account_opens() {
     let mut harness = Harness::one_way_futures().await;
@@ -52,7 +54,8 @@ async fn settings_are_compared_before_account_opens() {
     assert_eq!(harness.restriction(SYMBOL).await, Some(BlockCause::Settings));
 }
 
-/// A change of the position mode has no event, so the read every 300 s must find it. While it differs, the reads are frequent.
+/// A change of the position mode has no event, so the read every 300 s must find it. While it differs, the
+/// reads are frequent.
 #[tokio::test(start_paused = true)]
 async fn silent_change_of_mode_is_found() {
     let harness = Harness::one_way_futures().await;
@@ -64,7 +67,8 @@ async fn silent_change_of_mode_is_found() {
     until_restriction(&harness, 15, None).await;
 }
 
-/// A new leader cannot read the settings. It must still open the account, so that positions can be closed, but refuse entries.
+/// A new leader cannot read the settings. It must still open the account, so that positions can be closed,
+/// but refuse entries.
 #[tokio::test(start_paused = true)]
 async fn unreadable_settings_limit_to_reducing_orders() {
     let mut harness = Harness::one_way_futures().await;

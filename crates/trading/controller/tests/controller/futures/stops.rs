@@ -1,6 +1,7 @@
 //! Stops of a futures account: one order in the log, and two ids at the exchange.
 //!
-//! A stop rests under an id of its own. When it triggers, the exchange places an ordinary order under a second id. The *ledger* is the simulator's own record.
+//! A stop rests under an id of its own. When it triggers, the exchange places an ordinary order under a
+//! second id. The *ledger* is the simulator's own record.
 
 use std::time::Duration;
 
@@ -31,7 +32,8 @@ async fn trigger(harness: &Harness, stop: OrderId, fails: bool) {
     harness.call_simulator("POST", "/futures/trigger", trigger).await;
 }
 
-/// Waits until the stop is filled and has closed the position. Fails if its triggered order was booked as an external one.
+/// Waits until the stop is filled and has closed the position. Fails if its triggered order was booked as an
+/// external one.
 async fn assert_filled_once(harness: &Harness, stop: OrderId) {
     harness.until_status(stop, &[Status::Filled]).await;
     harness.assert_log_equals_ledger().await;
@@ -53,7 +55,8 @@ async fn triggered_stop_is_one_order() {
     }
 }
 
-/// The stop triggers while no node leads. The log must have its fill by the time that the symbol takes orders again.
+/// The stop triggers while no node leads. The log must have its fill by the time that the symbol takes orders
+/// again.
 #[tokio::test(start_paused = true)]
 async fn trigger_during_failover_precedes_opening() {
     let (mut harness, stop) = protected(json!({"round_trip_ms": 80})).await;
@@ -72,7 +75,8 @@ async fn unseen_trigger_is_found_despite_lag() {
     assert_filled_once(&harness, stop).await;
 }
 
-/// A stop-limit triggers unseen, and its order rests. The cancel finds no stop, and must then cancel that order.
+/// A stop-limit triggers unseen, and its order rests. The cancel finds no stop, and must then cancel that
+/// order.
 #[tokio::test(start_paused = true)]
 async fn cancel_follows_stop_to_triggered_order() {
     let mut harness = Harness::one_way_futures().await;
@@ -105,7 +109,8 @@ async fn failed_trigger_expires_the_stop() {
     }
 }
 
-/// The stop triggers, but its market order expires unfilled. The position is unprotected, which `tenure status` must show.
+/// The stop triggers, but its market order expires unfilled. The position is unprotected, which
+/// `tenure status` must show.
 #[tokio::test(start_paused = true)]
 async fn expired_trigger_is_a_lost_stop() {
     let mut harness = Harness::one_way_futures().await;
@@ -122,7 +127,9 @@ async fn expired_trigger_is_a_lost_stop() {
     assert!(harness.leading().await.local().risk_problems(0).contains(&lost));
 }
 
-/// The exchange drops a stop that is over three days old when it closes. The trade of an unknown order could be that stop's, and the stop can end only after its symbol's trades are read. Neither may wait for the other for ever.
+/// The exchange drops a stop that is over three days old when it closes. The trade of an unknown order could
+/// be that stop's, and the stop can end only after its symbol's trades are read. Neither may wait for the
+/// other for ever.
 #[tokio::test(start_paused = true)]
 async fn vanished_stop_holds_back_no_trade() {
     let (mut harness, stop) = protected(json!({})).await;
@@ -156,7 +163,8 @@ async fn lost_answer_to_stop_is_resolved() {
     }
 }
 
-/// A leveraged position needs its stop. So a lost lease and a mass cancel must both keep it, even without `keep_stops`.
+/// A leveraged position needs its stop. So a lost lease and a mass cancel must both keep it, even without
+/// `keep_stops`.
 #[tokio::test(start_paused = true)]
 async fn reducing_stop_outlasts_lease_and_cancel() {
     let (mut harness, stop) = protected(json!({})).await;

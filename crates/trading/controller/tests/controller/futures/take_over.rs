@@ -1,6 +1,8 @@
-//! The time of a take-over and the request weight of a futures account, under Binance's limit of 2,400 a minute.
+//! The time of a take-over and the request weight of a futures account, under Binance's limit of 2,400 a
+//! minute.
 //!
-//! The *take-over* is a new leader's first reconciliation. It reads the trades only of the symbols whose orders or positions differ from the log.
+//! The *take-over* is a new leader's first reconciliation. It reads the trades only of the symbols whose
+//! orders or positions differ from the log.
 
 use std::time::Duration;
 
@@ -33,7 +35,8 @@ async fn unchanged_positions_open_without_queries() {
     assert_eq!(harness.requests(TRADES).await, before);
 }
 
-/// Three orders a second in each of five symbols trade at once, queries lag by 2 s, and the leader is killed every 6 s.
+/// Three orders a second in each of five symbols trade at once, queries lag by 2 s, and the leader is killed
+/// every 6 s.
 #[tokio::test(start_paused = true)]
 async fn busy_desk_opens_within_bounds() {
     let settings = json!({"round_trip_ms": 80, "memory_lag_ms": 2_000, "database_lag_ms": 2_000});
@@ -85,7 +88,8 @@ async fn idle_desk_uses_quarter_of_weight() {
     assert!((300..=600).contains(&per_minute), "{per_minute}");
 }
 
-/// Four accounts share the rate limit of one address. Each must still be compared every 30 s: four times in 122 s.
+/// Four accounts share the rate limit of one address. Each must still be compared every 30 s: four times in
+/// 122 s.
 #[tokio::test(start_paused = true)]
 async fn four_accounts_keep_the_interval() {
     let others = identity::accounts(4);

@@ -1,7 +1,7 @@
 //! The errors of Binance Spot: what each means for the order, and for the health of the exchange.
 //!
-//! The negative numbers are Binance's error codes. Binance changes the wording of its messages, so no message proves anything. One
-//! can only turn a refusal into an unknown outcome.
+//! The negative numbers are Binance's error codes. Binance changes the wording of its messages, so no message
+//! proves anything. One can only turn a refusal into an unknown outcome.
 //!
 //! | answer | the order | the exchange |
 //! |---|---|---|
@@ -32,7 +32,8 @@ pub(super) const ARCHIVED: i64 = -2026;
 
 /// Returns why the outcome is unknown; `None` if the exchange certainly did not execute the request.
 pub(super) fn unknown_cause(refusal: &Refusal) -> Option<UnknownCause> {
-    // Binance's codes for an unknown error, a disconnection, an unexpected response and a timeout within the exchange.
+    // Binance's codes for an unknown error, a disconnection, an unexpected response and a timeout within the
+    // exchange.
     let is_internal_error = matches!(refusal.code(), -1000 | -1001 | -1006 | -1007);
     // An order with this client order id exists, and it may be this very order.
     let is_duplicate = refusal.text().starts_with("Duplicate order");
@@ -40,7 +41,8 @@ pub(super) fn unknown_cause(refusal: &Refusal) -> Option<UnknownCause> {
     match refusal.status {
         408 | 500..=599 => Some(UnknownCause::ServerError),
         _ if is_internal_error => Some(UnknownCause::ServerError),
-        // A firewall, a ban or a rate limit stops a request before it is executed. A cancel-replace is judged by its halves.
+        // A firewall, a ban or a rate limit stops a request before it is executed. A cancel-replace is judged
+        // by its halves.
         403 | 418 | 429 => None,
         // Any other 4xx is a proof only if it comes from Binance itself.
         400..=499 if refusal.error.is_some() && !is_duplicate => None,
@@ -53,7 +55,8 @@ pub(super) fn signal(refusal: &Refusal) -> Signal {
     match (refusal.status, refusal.code()) {
         (418, _) => Signal::Banned(refusal.pause(BANNED_PAUSE)),
         (403, _) => Signal::Blocked(refusal.pause(BLOCKED_PAUSE)),
-        // -1015 is "too many new orders". A cancel-replace has it in its second half, and -2021 or -2022 as its own code.
+        // -1015 is "too many new orders". A cancel-replace has it in its second half, and -2021 or -2022 as
+        // its own code.
         (_, -1015) | (429, -2021 | -2022) => Signal::OrderCount(refusal.pause(ORDER_COUNT_PAUSE)),
         (429, _) | (_, -1003) => Signal::Throttled(refusal.pause(THROTTLED_PAUSE)),
         (_, -1002 | -1022 | -2014 | -2015) => Signal::Unauthorized,
@@ -68,8 +71,8 @@ pub(super) fn signal(refusal: &Refusal) -> Signal {
 
 /// Returns whether an order was rejected for its terms, or for a lack of funds.
 pub(super) fn is_fault_of_bot(rejection: &Rejection) -> bool {
-    // -1013 and -2010 also stand for a closed market or a disabled account, so only the message shows the cause. A new wording
-    // gives a false warning, never a false silence.
+    // -1013 and -2010 also stand for a closed market or a disabled account, so only the message shows the
+    // cause. A new wording gives a false warning, never a false silence.
     const PHRASES: [&str; 6] = [
         "Filter failure",
         "insufficient balance",

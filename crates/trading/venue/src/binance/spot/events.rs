@@ -1,10 +1,12 @@
-//! Order events and transfers of an account over Binance's WebSocket API: one connection with one subscription.
+//! Order events and transfers of an account over Binance's WebSocket API: one connection with one
+//! subscription.
 //!
-//! Only the leader subscribes. The other nodes keep a [`Standby`] connection for a *take-over*, the moment when they become the
-//! leader. A *route* is one of the URLs of the event stream.
+//! Only the leader subscribes. The other nodes keep a [`Standby`] connection for a *take-over*, the moment
+//! when they become the leader. A *route* is one of the URLs of the event stream.
 //!
-//! Nothing may depend on these events: any of them can be lost, and Binance closes a connection after at most a day. The stream
-//! ends at the first error, and the caller must then subscribe again and compare the open orders.
+//! Nothing may depend on these events: any of them can be lost, and Binance closes a connection after at most
+//! a day. The stream ends at the first error, and the caller must then subscribe again and compare the open
+//! orders.
 
 use std::time::Duration;
 
@@ -34,7 +36,8 @@ use crate::routes::Route;
 
 const PATH: &str = "/ws-api/v3";
 
-/// The connection of a node that does not lead. It has no subscription, and saves a take-over three round trips.
+/// The connection of a node that does not lead. It has no subscription, and saves a take-over three round
+/// trips.
 #[derive(Default)]
 pub(super) struct Standby(Mutex<StandbyState>);
 
@@ -87,7 +90,8 @@ impl Standby {
 }
 
 impl StandbyState {
-    /// Reads what has arrived, without waiting: the WebSocket library answers a ping with the next read. Drops a dead connection.
+    /// Reads what has arrived, without waiting: the WebSocket library answers a ping with the next read.
+    /// Drops a dead connection.
     fn answer_pings(&mut self, transport: &Transport) {
         let now_ms = transport.clock.steady_ms();
         let Some(idle) = &mut self.open else { return };
@@ -95,9 +99,11 @@ impl StandbyState {
         let is_dead = loop {
             match idle.connection.next().now_or_never() {
                 Some(Some(Ok(Message::Ping(_)))) => idle.heard_ms = now_ms,
-                // Without a subscription only pings are expected. Anything else is an error or the end of the connection.
+                // Without a subscription only pings are expected. Anything else is an error or the end of the
+                // connection.
                 Some(_) => break true,
-                // Nothing more has arrived. The exchange pings regularly, so a long silence shows a dead connection.
+                // Nothing more has arrived. The exchange pings regularly, so a long silence shows a dead
+                // connection.
                 None => {
                     let silence = Duration::from_millis(now_ms.saturating_sub(idle.heard_ms));
                     break silence > EVENTS_SILENCE_MAX;
@@ -122,8 +128,8 @@ struct Subscription {
 pub(super) async fn subscribe(account: &Account) -> Result<Events, ReadError> {
     let opened = open_subscribed(account).await;
 
-    // Events may have been missed before now, and a gap makes bots read their balances. It is sent also after a failure: bots
-    // then learn their balances at least once for each attempt.
+    // Events may have been missed before now, and a gap makes bots read their balances. It is sent also after
+    // a failure: bots then learn their balances at least once for each attempt.
     let relayed = account.session.balance_events.clone();
     let _ = relayed.send(BalanceEvent::Gap);
 
@@ -179,7 +185,8 @@ async fn send_subscription(
     Ok(())
 }
 
-/// Returns the pause that an error demands. The WebSocket API gives the time at which it ends, not its length.
+/// Returns the pause that an error demands. The WebSocket API gives the time at which it ends, not its
+/// length.
 fn retry_after(error: &Value) -> Option<Duration> {
     let until_ms = error["data"]["retryAfter"].as_u64()?;
     let now_ms = error["data"]["serverTime"].as_u64()?;

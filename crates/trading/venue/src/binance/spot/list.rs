@@ -1,7 +1,7 @@
 //! The JSON of order lists, such as an OCO.
 //!
-//! Each *leg* of a list is an order with reports of its own. The status of a list must never close a leg: it does not show which
-//! one was filled.
+//! Each *leg* of a list is an order with reports of its own. The status of a list must never close a leg: it
+//! does not show which one was filled.
 
 use domain::orders::report::Report;
 use serde::Deserialize;

@@ -1,7 +1,8 @@
 //! The JSON of Spot's orders, trades and events, and its conversion to reports for the log.
 //!
-//! A *report* is one fact about an order, such as its status or some of its trades. The *terms* of an order are its side, type,
-//! time in force, quantity and price. An *allocation* is a fill from Binance's smart order routing.
+//! A *report* is one fact about an order, such as its status or some of its trades. The *terms* of an order
+//! are its side, type, time in force, quantity and price. An *allocation* is a fill from Binance's smart
+//! order routing.
 
 use std::collections::BTreeMap;
 
@@ -184,7 +185,8 @@ struct BalanceMessage {
 }
 
 impl AccountMessage {
-    /// Returns the account's number and balances. Leaves out balances that cannot be parsed: they are unknown.
+    /// Returns the account's number and balances. Leaves out balances that cannot be parsed: they are
+    /// unknown.
     pub(super) fn holdings(&self) -> Result<Holdings, InvalidMessage> {
         let mut holdings = Holdings {
             number: parse(&self.uid.to_string())?,
@@ -207,7 +209,8 @@ impl AccountMessage {
 }
 
 impl BalanceMessage {
-    /// Returns the asset, its free balance, and its whole balance with the part that is locked in open orders.
+    /// Returns the asset, its free balance, and its whole balance with the part that is locked in open
+    /// orders.
     fn amounts(self) -> Option<(Asset, Decimal, Decimal)> {
         let free = Decimal::exact(&self.free).ok()?;
         let locked = Decimal::exact(&self.locked).ok()?;
@@ -223,7 +226,8 @@ pub(super) struct PriceMessage {
 }
 
 impl PriceMessage {
-    /// Returns the symbol and its price; `None` if the price is not above zero, or if a desk cannot have such a symbol.
+    /// Returns the symbol and its price; `None` if the price is not above zero, or if a desk cannot have such
+    /// a symbol.
     pub(super) fn price(&self) -> Option<(Symbol, Decimal)> {
         let price: Decimal = self.price.parse().ok()?;
         let symbol = self.symbol.parse().ok()?;
@@ -231,8 +235,8 @@ impl PriceMessage {
     }
 }
 
-/// Planted bug: open orders and events name an order by the exchange's id instead of the client order id. Does nothing in the
-/// product.
+/// Planted bug: open orders and events name an order by the exchange's id instead of the client order id.
+/// Does nothing in the product.
 pub(super) fn plant_misnaming(reports: &mut [Report]) {
     if planted::is_active(Bug::ListedByVenueName) {
         for report in reports {
@@ -295,14 +299,15 @@ impl OrderMessage {
             reports.push(self.report(account, Fact::Listed(parse(&list.to_string())?))?);
         }
 
-        // The status has the filled quantity, so a fill that is skipped here counts as missing, and is queried.
+        // The status has the filled quantity, so a fill that is skipped here counts as missing, and is
+        // queried.
         let fills = row::convert(&self.fills, "fills", |fill: OrderFill| fill.fill(&venue_order_id));
         reports.extend(fill_reports(&reports[0], fills));
         Ok(reports)
     }
 
-    /// Returns a report about this order. It names the order by its client order id, or by the exchange's id if no Tenure
-    /// cluster placed it.
+    /// Returns a report about this order. It names the order by its client order id, or by the exchange's id
+    /// if no Tenure cluster placed it.
     pub(super) fn report(&self, account: &AccountId, fact: Fact) -> Result<Report, InvalidMessage> {
         let venue_order_id = self.venue_order_id()?;
         let order = match self.client_order_id() {
@@ -343,8 +348,8 @@ impl OrderMessage {
         let time_in_force =
             TimeInForce::ALL.into_iter().find(|known| Some(known.as_str()) == self.time_in_force.as_deref());
 
-        // The quantity that self-trade prevention removed will never be filled, so it is subtracted. An order that has expired
-        // keeps its quantity: with less, it would look filled.
+        // The quantity that self-trade prevention removed will never be filled, so it is subtracted. An order
+        // that has expired keeps its quantity: with less, it would look filled.
         let prevented = self.prevented_quantity.as_deref().map_or(Ok(Decimal::ZERO), parse)?;
         let has_expired = matches!(self.status()?, VenueStatus::Expired(_));
         let prevented = if has_expired { Decimal::ZERO } else { prevented };
@@ -368,8 +373,8 @@ impl OrderMessage {
 }
 
 impl ExecutionReport {
-    /// Reports the status of the order, then the trade of this event. Reports nothing for a refused order: the answer to the
-    /// request has the reason, and the event has none.
+    /// Reports the status of the order, then the trade of this event. Reports nothing for a refused order:
+    /// the answer to the request has the reason, and the event has none.
     pub(super) fn reports(self, account: &AccountId) -> Result<Vec<Report>, InvalidMessage> {
         if self.execution == "REJECTED" {
             return Ok(Vec::new());
@@ -425,7 +430,8 @@ impl ExecutionReport {
 }
 
 impl OrderFill {
-    /// Converts the fill. The answer to an order has neither its time, nor its quote amount, nor whether it was the maker.
+    /// Converts the fill. The answer to an order has neither its time, nor its quote amount, nor whether it
+    /// was the maker.
     fn fill(&self, venue_order_id: &VenueOrderId) -> Result<(FillKey, Fill), InvalidMessage> {
         let key =
             FillKey { trade: parse(&self.trade_id.to_string())?, venue_order_id: venue_order_id.clone() };

@@ -1,7 +1,7 @@
 //! Last market prices: public data, which needs no API key.
 //!
-//! The limits on prices and notionals need them. If Binance does not know one of the symbols, all prices are read instead, so that
-//! the other symbols still get theirs.
+//! The limits on prices and notionals need them. If Binance does not know one of the symbols, all prices are
+//! read instead, so that the other symbols still get theirs.
 
 use std::collections::BTreeSet;
 

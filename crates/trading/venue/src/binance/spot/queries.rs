@@ -1,8 +1,9 @@
 //! The [`Queries`] of an account at Binance Spot: balances, open orders, and pages of trades and of orders.
 //!
-//! Trades are read from a *cursor*: the id of the last trade that the caller has. A failed read returns [`ReadError`] and loses
-//! nothing, because the caller starts again at the same cursor. A cursor must never skip a trade that the caller asked for,
-//! except one that cannot be parsed: its order then lacks a fill, and its assets get a finding.
+//! Trades are read from a *cursor*: the id of the last trade that the caller has. A failed read returns
+//! [`ReadError`] and loses nothing, because the caller starts again at the same cursor. A cursor must never
+//! skip a trade that the caller asked for, except one that cannot be parsed: its order then lacks a fill, and
+//! its assets get a finding.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
@@ -115,8 +116,8 @@ impl Account {
     async fn read_trades(&self, symbol: &Symbol, from: &TradesFrom) -> Result<Option<Trades>, ReadError> {
         let invalid = |InvalidMessage| invalid_answer("invalid trade id");
 
-        // `start` selects the page, and trades before `since_ms` are left out of the result. Without a cursor the newest page
-        // is read first: it gives a cursor even if all its trades are too old.
+        // `start` selects the page, and trades before `since_ms` are left out of the result. Without a cursor
+        // the newest page is read first: it gives a cursor even if all its trades are too old.
         let (mut start, since_ms) = match from {
             TradesFrom::After(cursor) => {
                 // 0 is also the cursor of an account without trades.
@@ -130,7 +131,8 @@ impl Account {
             return Ok(None);
         };
 
-        // If the newest page is full and even its oldest trade is wanted, earlier ones may be too. Then start at the time.
+        // If the newest page is full and even its oldest trade is wanted, earlier ones may be too. Then start
+        // at the time.
         let oldest_ms = page.iter().find_map(|row| row.field::<i64>("time"));
         if start.is_none() && page.len() >= PAGE_ROWS && oldest_ms >= Some(since_ms) {
             start = Some(("startTime", since_ms.to_string()));
@@ -154,7 +156,8 @@ impl Account {
         Ok(Some(Trades { trades, read_to, has_more, lost: None }))
     }
 
-    /// Returns the status of orders. An id that is left out of the result was not looked up, and the caller must ask for it again.
+    /// Returns the status of orders. An id that is left out of the result was not looked up, and the caller
+    /// must ask for it again.
     async fn look_up(&self, symbol: &Symbol, ids: &BTreeSet<VenueOrderId>) -> Result<OrderLookup, ReadError> {
         let numbers: BTreeSet<u64> = ids.iter().filter_map(order_number).collect();
         let (rows, covered_to) = self.fetch_orders(symbol, &numbers).await?;
@@ -178,8 +181,8 @@ impl Account {
         Ok(statuses)
     }
 
-    /// Queries a few orders one by one, and more by the page that begins at the oldest of them, which has less request weight.
-    /// Also returns the highest order number that the result covers.
+    /// Queries a few orders one by one, and more by the page that begins at the oldest of them, which has
+    /// less request weight. Also returns the highest order number that the result covers.
     async fn fetch_orders(
         &self,
         symbol: &Symbol,
@@ -191,7 +194,8 @@ impl Account {
             let page = self.page(ALL_ORDERS, symbol, Some(("orderId", oldest.to_string()))).await?;
             let page = page.unwrap_or_default();
 
-            // A full page proves nothing about later orders. It covers at least the oldest, so that each call makes progress.
+            // A full page proves nothing about later orders. It covers at least the oldest, so that each call
+            // makes progress.
             let last_id = row::last_id(&page, "orderId").unwrap_or_default();
             let covered_to = if page.len() >= PAGE_ROWS { last_id.max(*oldest) } else { u64::MAX };
             return Ok((page, covered_to));

@@ -1,8 +1,9 @@
 //! Cancel-replace: cancels an order and places a new one in a single request.
 //!
-//! The request has two *halves*, the cancel and the new order, and each has an outcome of its own. The mode is `STOP_ON_FAILURE`: if
-//! the cancel fails, Binance does not place the new order, so the two orders are never open together. The request must never be sent
-//! twice. Without a certain answer the outcome of both halves is [`Outcome::Unknown`].
+//! The request has two *halves*, the cancel and the new order, and each has an outcome of its own. The mode
+//! is `STOP_ON_FAILURE`: if the cancel fails, Binance does not place the new order, so the two orders are
+//! never open together. The request must never be sent twice. Without a certain answer the outcome of both
+//! halves is [`Outcome::Unknown`].
 
 use domain::Serial;
 use domain::orders::report::Report;
@@ -77,8 +78,8 @@ fn for_both_halves(outcome: Outcome, signal: Signal) -> ReplaceAnswer {
 }
 
 impl Account {
-    /// Sends a cancel-replace once. `attempt` is the sequence number of the cancel's authorisation, and `gate` the caller's last
-    /// check before the first byte.
+    /// Sends a cancel-replace once. `attempt` is the sequence number of the cancel's authorisation, and
+    /// `gate` the caller's last check before the first byte.
     pub(super) async fn send_replacement(
         &self,
         canceled: &OrderRef,
@@ -94,7 +95,8 @@ impl Account {
                 Err(failure) => return for_both_halves(failure.outcome(), failure.signal()),
             };
 
-        // Without results for the halves, the request was refused as a whole, or its outcome is unknown. It is never accepted.
+        // Without results for the halves, the request was refused as a whole, or its outcome is unknown. It
+        // is never accepted.
         let Some(halves) = CancelReplaceResult::from_reply(&reply) else {
             let answer = self.session.classify(Ok(reply), |_| Err(InvalidMessage));
             return for_both_halves(answer.outcome, answer.signal);
@@ -113,7 +115,8 @@ impl Account {
         ReplaceAnswer { cancel: cancel.outcome, order: order.outcome, signal }
     }
 
-    /// Classifies one half as if it were the answer to a request of its own. `reports` converts a success for the log.
+    /// Classifies one half as if it were the answer to a request of its own. `reports` converts a success for
+    /// the log.
     fn classify_half(
         &self,
         reply: &Reply,

@@ -1,7 +1,7 @@
 //! Resolves one order: finds it with all its fills, or proves that it was never placed.
 //!
-//! The order itself is queried first. "Not found" must hold until Binance can no longer accept or hide the order, and then the
-//! lists are searched too.
+//! The order itself is queried first. "Not found" must hold until Binance can no longer accept or hide the
+//! order, and then the lists are searched too.
 //!
 //! An *allocation* is a fill from Binance's smart order routing.
 
@@ -74,7 +74,8 @@ impl Account {
         if message.used_sor {
             match list_fills(ALLOCATIONS, BY_ALLOCATION).await {
                 Ok(allocations) => trades.extend(allocations),
-                // Not every host has this path. The fills stay missing, and the order is reported without them.
+                // Not every host has this path. The fills stay missing, and the order is reported without
+                // them.
                 Err(ReadError { signal: Signal::Failing, .. }) => {}
                 Err(error) => return Err(error),
             }

@@ -33,7 +33,8 @@ pub(super) async fn read_rules(
     }))
 }
 
-/// Queries public data of some symbols. Queries that of all if they are many, or if Binance does not know one of them.
+/// Queries public data of some symbols. Queries that of all if they are many, or if Binance does not know one
+/// of them.
 pub(super) async fn get_for_symbols(
     transport: &Transport,
     path: &str,

@@ -1,7 +1,9 @@
-//! The histories of an account's wallet: deposits, withdrawals, and conversions of *dust*, which is a balance too small to trade.
+//! The histories of an account's wallet: deposits, withdrawals, and conversions of *dust*, which is a balance
+//! too small to trade.
 //!
-//! The wallet (`/sapi`) is a service with rate limits of its own, and the test networks do not have it. Its failures and refusals
-//! must never stop trading. A history that the host or the key does not allow counts as empty.
+//! The wallet (`/sapi`) is a service with rate limits of its own, and the test networks do not have it. Its
+//! failures and refusals must never stop trading. A history that the host or the key does not allow counts as
+//! empty.
 
 use std::time::UNIX_EPOCH;
 

@@ -38,7 +38,8 @@ use crate::settings::SettingChange;
 const TEST_ORDER: &str = "/fapi/v1/order/test";
 const COUNTDOWN: &str = "/fapi/v1/countdownCancelAll";
 
-/// The queries that a new leader sends at once: orders, stops, balances, positions, two of settings, and the listen key.
+/// The queries that a new leader sends at once: orders, stops, balances, positions, two of settings, and the
+/// listen key.
 const TAKE_OVER_QUERIES: usize = 7;
 
 /// An account at USD-M futures.
@@ -65,12 +66,14 @@ impl Account {
         session.classify(sent, |body| parse_json::<OrderMessage>(body)?.reports(&session.id))
     }
 
-    /// Cancels an order, a stop, or the order that a stop has triggered. `attempt` is the serial of its authorisation.
+    /// Cancels an order, a stop, or the order that a stop has triggered. `attempt` is the serial of its
+    /// authorisation.
     async fn send_cancel(&self, order: &OrderRef, attempt: Serial, gate: &Gate<'_>) -> Answer {
         if order.is_stop && order.venue_order_id.is_none() {
             let answer = self.cancel_stop(order, attempt, gate).await;
 
-            // A stop that is not there may have triggered. Only its client order id leads to the triggered order.
+            // A stop that is not there may have triggered. Only its client order id leads to the triggered
+            // order.
             if !is_refused_as(&answer, &NO_SUCH_ORDER) || order.client_order_id.is_none() {
                 return answer;
             }
@@ -106,7 +109,8 @@ impl Account {
         self.session.send_now(Purpose::Cancel, (Method::DELETE, ORDER), parameters, gate, reports).await
     }
 
-    /// Cancels an order, and places the new one only after the exchange has confirmed that. There is no request for both.
+    /// Cancels an order, and places the new one only after the exchange has confirmed that. There is no
+    /// request for both.
     async fn send_replacement(
         &self,
         canceled: &OrderRef,

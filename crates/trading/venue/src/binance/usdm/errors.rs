@@ -1,7 +1,7 @@
 //! The errors of USD-M futures: what each means for the order, and for the health of the exchange.
 //!
-//! The negative numbers are Binance's error codes. They must never be looked up in Spot's table: -2021 and -2022 are ordinary
-//! refusals here, and -1008 is certain.
+//! The negative numbers are Binance's error codes. They must never be looked up in Spot's table: -2021 and
+//! -2022 are ordinary refusals here, and -1008 is certain.
 //!
 //! | answer | the order | the exchange |
 //! |---|---|---|
@@ -79,7 +79,8 @@ pub(super) fn signal(refusal: &Refusal, now_ms: Option<i64>) -> Signal {
     }
 }
 
-/// Returns the rest of a ban whose message names its end. Futures may send no `Retry-After`, and a request during a ban lengthens it.
+/// Returns the rest of a ban whose message names its end. Futures may send no `Retry-After`, and a request
+/// during a ban lengthens it.
 fn stated_ban(refusal: &Refusal, now_ms: Option<i64>) -> Option<Duration> {
     let (_, rest) = refusal.text().split_once("banned until ")?;
     let until_ms: i64 = rest.split(|character: char| !character.is_ascii_digit()).next()?.parse().ok()?;

@@ -1,8 +1,9 @@
 //! The events of an account: one connection, whose URL has the listen key.
 //!
-//! Nothing may depend on these events: any of them can be lost, only those of one type are in order, and Binance closes a
-//! connection after a day. The stream ends at the first error, and the caller must then subscribe again and compare the open orders.
-//! An event must never book income, because it has no id: it only prompts a query.
+//! Nothing may depend on these events: any of them can be lost, only those of one type are in order, and
+//! Binance closes a connection after a day. The stream ends at the first error, and the caller must then
+//! subscribe again and compare the open orders. An event must never book income, because it has no id: it
+//! only prompts a query.
 //!
 //! The *listen key* is a secret that the exchange returns to a POST request, and that expires unless it is
 //! posted again.
@@ -48,8 +49,8 @@ struct Subscription {
 pub(super) async fn subscribe(session: &Session, keys: &Arc<ListenKeys>) -> Result<Events, ReadError> {
     let opened = open(&session.transport, keys).await;
 
-    // Events may have been missed before now, and a gap makes bots read their balances. It is sent also after a failure: bots
-    // then learn their balances at least once for each attempt.
+    // Events may have been missed before now, and a gap makes bots read their balances. It is sent also after
+    // a failure: bots then learn their balances at least once for each attempt.
     let _ = session.balance_events.send(BalanceEvent::Gap);
 
     let (key, connection) = opened?;
@@ -66,13 +67,15 @@ pub(super) async fn subscribe(session: &Session, keys: &Arc<ListenKeys>) -> Resu
 async fn open(transport: &Transport, keys: &ListenKeys) -> Result<(ListenKey, Connection), ReadError> {
     transport.admit(Purpose::Query).map_err(|why| stream_error(&why.0))?;
 
-    // The key from an earlier request is probably still valid. To connect with it during the POST saves a round trip.
+    // The key from an earlier request is probably still valid. To connect with it during the POST saves a
+    // round trip.
     let kept = keys.kept();
     let connect_with_kept = async { Some(connect(transport, &kept.as_ref()?.path()).await) };
     let (posted, early) = join(keys.post(), connect_with_kept).await;
     let key = posted.map_err(|error| ReadError { signal: error.signal, ..stream_error(&error) })?;
 
-    // The early connection counts only if the POST has confirmed its key. One with any other key would be silent.
+    // The early connection counts only if the POST has confirmed its key. One with any other key would be
+    // silent.
     let (_, connection) = match early {
         Some(connected) if kept.as_ref() == Some(&key) => connected?,
         _ => connect(transport, &key.path()).await?,
@@ -131,8 +134,8 @@ fn convert(kind: &str, message: &Value, account: &AccountId) -> Result<Option<Ev
     })
 }
 
-/// Reports the status of an order, then the trade of this event. Reports nothing for a refused order: the answer to the request has
-/// the reason, and the event has none.
+/// Reports the status of an order, then the trade of this event. Reports nothing for a refused order: the
+/// answer to the request has the reason, and the event has none.
 fn order_event(fields: &Value, account: &AccountId) -> Result<Option<Event>, InvalidMessage> {
     if fields["X"] == "REJECTED" {
         return Ok(None);

@@ -1,8 +1,9 @@
 //! The sign of fees. In the log a paid fee is positive, and a rebate is negative.
 //!
-//! Events write fees that way. For the list of trades, Binance's documentation shows a paid fee as negative, and recent answers
-//! show it as positive. A wrong sign would break the wallet, and quarantine each order whose event has the other one. So the sign
-//! must never be assumed: a taker always pays, and a maker pays unless the account's rate is negative.
+//! Events write fees that way. For the list of trades, Binance's documentation shows a paid fee as negative,
+//! and recent answers show it as positive. A wrong sign would break the wallet, and quarantine each order
+//! whose event has the other one. So the sign must never be assumed: a taker always pays, and a maker pays
+//! unless the account's rate is negative.
 
 use domain::orders::fill::Commission;
 use domain::{Decimal, Symbol};
@@ -58,7 +59,8 @@ impl Account {
         let rate: Decimal =
             rates.maker_commission_rate.parse().map_err(|_| invalid_answer("invalid commission rate"))?;
 
-        // The rate has changed since the trade, and shows nothing. Recent answers are the better guess, and the wallet checks it.
+        // The rate has changed since the trade, and shows nothing. Recent answers are the better guess, and
+        // the wallet checks it.
         if rate.is_zero() {
             return Ok(Convention::PaidIsPositive);
         }

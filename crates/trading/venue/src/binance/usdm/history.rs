@@ -29,8 +29,8 @@ pub(super) const SPAN_MS: i64 = 7 * DAY_MS - 3_600_000;
 /// The oldest rows of a list from some time on.
 pub(super) struct Page {
     pub(super) rows: Vec<Row>,
-    /// The time from which later rows may follow; `None` if the page reaches the present. After a full page it is the time of the
-    /// last row, which others can share.
+    /// The time from which later rows may follow; `None` if the page reaches the present. After a full page
+    /// it is the time of the last row, which others can share.
     pub(super) next_ms: Option<i64>,
 }
 
@@ -50,8 +50,8 @@ impl Session {
         };
         let mut next_ms = span_end_ms;
 
-        // Binance does not document which rows it returns if a span has too many. So a full page counts only once a query has
-        // shown that no row precedes it.
+        // Binance does not document which rows it returns if a span has too many. So a full page counts only
+        // once a query has shown that no row precedes it.
         for _ in 0..PAGES_MAX {
             if rows.len() < PAGE_ROWS {
                 return Ok(Some(Page { rows, next_ms }));
@@ -85,7 +85,8 @@ impl Session {
         Err(invalid_answer(&format!("{path} has more than {PAGES_MAX} pages")))
     }
 
-    /// Reads at most a page of the rows between two times, both included; `None` if Binance does not know the symbol.
+    /// Reads at most a page of the rows between two times, both included; `None` if Binance does not know the
+    /// symbol.
     pub(super) async fn rows_between(
         &self,
         path: &str,

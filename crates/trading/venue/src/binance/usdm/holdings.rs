@@ -1,6 +1,7 @@
 //! The wallet, the positions and the margin figures of an account.
 //!
-//! A position that the list lacks is zero. So a row that cannot be parsed must never be skipped: it fails the read.
+//! A position that the list lacks is zero. So a row that cannot be parsed must never be skipped: it fails the
+//! read.
 
 use std::collections::BTreeMap;
 
@@ -78,7 +79,8 @@ impl Account {
             }
         }
 
-        // A position that is left out would count as zero, so it fails the read, unless no desk can have its symbol.
+        // A position that is left out would count as zero, so it fails the read, unless no desk can have its
+        // symbol.
         for row in &positions {
             let Some(symbol) = row.symbol()? else { continue };
             let unreadable = |InvalidMessage| row.unreadable();
@@ -154,7 +156,8 @@ impl PositionMessage {
     }
 }
 
-/// Parses a figure that Binance computes, such as an average price. Cuts the decimal places that the log cannot hold.
+/// Parses a figure that Binance computes, such as an average price. Cuts the decimal places that the log
+/// cannot hold.
 fn figure(text: &str) -> Result<Decimal, InvalidMessage> {
     let Some((whole, fraction)) = text.split_once('.') else { return parse(text) };
     let places = DECIMAL_DIGITS_MAX.saturating_sub(whole.len()).min(DECIMAL_SCALE_MAX).min(fraction.len());

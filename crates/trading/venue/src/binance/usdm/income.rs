@@ -1,6 +1,7 @@
 //! The changes of the wallet that are no fills: funding, liquidation fees, transfers and the like.
 //!
-//! The list also has the realised profit and the fee of each fill. They must never be returned, because the fill has them already.
+//! The list also has the realised profit and the fee of each fill. They must never be returned, because the
+//! fill has them already.
 
 use domain::trading::futures::income::{Income, IncomeKind};
 use serde::Deserialize;
@@ -42,8 +43,8 @@ struct IncomeMessage {
 }
 
 impl Account {
-    /// See [`Queries::income`](crate::Queries::income). Income that is too old, or cannot be parsed, is missing: the comparison of
-    /// the wallet then finds it.
+    /// See [`Queries::income`](crate::Queries::income). Income that is too old, or cannot be parsed, is
+    /// missing: the comparison of the wallet then finds it.
     pub(super) async fn read_income(&self, from_ms: i64) -> Result<IncomePage, ReadError> {
         let now_ms = self.session.now_ms()?;
         let start_ms = from_ms.max(now_ms - HISTORY_MS);

@@ -1,7 +1,8 @@
 //! The listen key: the secret in the URL of an account's event stream. It must never appear in a log.
 //!
-//! An account has one key, which all its programs share. It is valid for 60 minutes, and each POST returns and extends it. It must
-//! never be deleted: that would end the streams of the next leader and of other programs.
+//! An account has one key, which all its programs share. It is valid for 60 minutes, and each POST returns
+//! and extends it. It must never be deleted: that would end the streams of the next leader and of other
+//! programs.
 //!
 //! A *take-over* is the moment when this node becomes the leader, and subscribes to the events.
 

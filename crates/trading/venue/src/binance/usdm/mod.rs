@@ -1,13 +1,14 @@
 //! The adapter for Binance's USD-M futures: requests over REST, events over a stream with a listen key.
 //!
-//! Binance keeps stops apart from orders, as *algo orders* with ids and routes of their own. At its trigger a stop creates an
-//! ordinary order, the *triggered order*, which has a new id and the stop's client order id.
+//! Binance keeps stops apart from orders, as *algo orders* with ids and routes of their own. At its trigger a
+//! stop creates an ordinary order, the *triggered order*, which has a new id and the stop's client order id.
 //!
-//! Read in this order: [`api`] (hosts), [`account`] (the adapter), [`placement`] (parameters of orders, stops and amendments),
-//! [`errors`] (their classification), [`order`] and [`stop`] (their JSON), [`queries`] (open orders and lookups), [`resolution`]
-//! (one unknown order), [`holdings`] (wallet and positions), [`history`] (lists by time), [`trades`], [`fees`] (their sign),
-//! [`income`], [`settings`], [`events`] and [`listen_key`] (the stream), [`market_data`] (rules and prices), [`weight`] (request
-//! weight), [`relay`] (reads for bots).
+//! Read in this order: [`api`] (hosts), [`account`] (the adapter), [`placement`] (parameters of orders, stops
+//! and amendments), [`errors`] (their classification), [`order`] and [`stop`] (their JSON), [`queries`] (open
+//! orders and lookups), [`resolution`] (one unknown order), [`holdings`] (wallet and positions), [`history`]
+//! (lists by time), [`trades`], [`fees`] (their sign), [`income`], [`settings`], [`events`] and
+//! [`listen_key`] (the stream), [`market_data`] (rules and prices), [`weight`] (request weight), [`relay`]
+//! (reads for bots).
 
 mod account;
 mod api;

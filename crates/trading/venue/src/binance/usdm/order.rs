@@ -1,6 +1,7 @@
 //! The JSON of an ordinary order, in an answer or an event, and its conversion to reports for the log.
 //!
-//! A *forced* order is one that the exchange has placed to close a position. Its client order id shows the cause, and is not unique.
+//! A *forced* order is one that the exchange has placed to close a position. Its client order id shows the
+//! cause, and is not unique.
 //!
 //! A *report* is one fact about an order, such as its status.
 
@@ -122,8 +123,9 @@ impl OrderMessage {
         account: &AccountId,
         amendment: &AmendRequest,
     ) -> Result<Vec<Report>, InvalidMessage> {
-        // Binance cancels the order instead if the new quantity is filled already, or if a post-only order would cross. It
-        // can also cut a reducing order to the position, so other terms than those asked for are no failure.
+        // Binance cancels the order instead if the new quantity is filled already, or if a post-only order
+        // would cross. It can also cut a reducing order to the position, so other terms than those asked for
+        // are no failure.
         let outcome = match self.status()? {
             VenueStatus::Open | VenueStatus::Filled => AmendOutcome::Applied,
             _ => AmendOutcome::NotApplied(Text::new("the exchange has closed the order instead")),
@@ -214,8 +216,8 @@ pub(super) fn position_side(text: &str) -> Result<PositionSide, InvalidMessage> 
     PositionSide::ALL.into_iter().find(|known| known.as_str() == text).ok_or(InvalidMessage)
 }
 
-/// Returns a report without time and terms. It names the order by its client order id, or by the exchange's `id` if no Tenure
-/// cluster placed it.
+/// Returns a report without time and terms. It names the order by its client order id, or by the exchange's
+/// `id` if no Tenure cluster placed it.
 pub(super) fn report(
     account: &AccountId,
     symbol: Symbol,

@@ -1,5 +1,6 @@
-//! The parameters of a new order, a new stop and an amendment: the authorised values, to the digit, with the timestamp of the
-//! authorisation. An option that futures lack must never be dropped: the order is then not sent.
+//! The parameters of a new order, a new stop and an amendment: the authorised values, to the digit, with the
+//! timestamp of the authorisation. An option that futures lack must never be dropped: the order is then not
+//! sent.
 
 use domain::orders::intent::OrderType;
 

@@ -1,4 +1,5 @@
-//! The [`Queries`] of an account at USD-M futures, with the lists of open orders and the lookup of orders by their ids.
+//! The [`Queries`] of an account at USD-M futures, with the lists of open orders and the lookup of orders by
+//! their ids.
 //!
 //! Binance keeps stops apart from orders, with ids of their own. At its trigger a stop creates an ordinary
 //! order, the *triggered order*.
@@ -97,7 +98,8 @@ impl Queries for Account {
 impl Account {
     /// Reports the open stops and orders of all symbols.
     async fn list_open_orders(&self) -> Result<Vec<Report>, ReadError> {
-        // A stop that triggers between the two answers can be in neither. The caller looks up every order that a list lacks.
+        // A stop that triggers between the two answers can be in neither. The caller looks up every order
+        // that a list lacks.
         let session = &self.session;
         let (stops, orders): (Vec<Row>, Vec<Row>) =
             try_join(session.read(OPEN_STOPS, Vec::new()), session.read(OPEN_ORDERS, Vec::new())).await?;
@@ -122,8 +124,8 @@ impl Account {
         Ok(first_ids.cloned().zip(found).collect())
     }
 
-    /// Looks many orders up in the page that begins at the oldest of them. The page may cover only the last 7 days, so an order
-    /// that it lacks can still exist.
+    /// Looks many orders up in the page that begins at the oldest of them. The page may cover only the last 7
+    /// days, so an order that it lacks can still exist.
     async fn look_up_in_page(
         &self,
         symbol: &Symbol,
@@ -155,7 +157,8 @@ impl Account {
         Ok(found)
     }
 
-    /// Reports one order or stop. An id that is no number, or a row that cannot be parsed, counts as not found.
+    /// Reports one order or stop. An id that is no number, or a row that cannot be parsed, counts as not
+    /// found.
     async fn look_up_one(&self, symbol: &Symbol, id: &VenueOrderId) -> Result<Vec<Report>, ReadError> {
         if let Some(number) = id.as_stop() {
             return self.look_up_stop(symbol, number).await;
@@ -173,7 +176,8 @@ impl Account {
         let row: Option<Row> = self.session.find(STOP, parameters, PATHS.not_found).await?;
         let stop = row.and_then(|row| row.parse::<StopMessage>().ok());
 
-        // Binance numbers stops by symbol, and may ignore the symbol of the query. A stop of another one counts as not found.
+        // Binance numbers stops by symbol, and may ignore the symbol of the query. A stop of another one
+        // counts as not found.
         let Some(stop) = stop.filter(|stop| stop.symbol == symbol.as_str()) else { return Ok(Vec::new()) };
         let Ok(mut reports) = stop.reports(&self.session.id) else { return Ok(Vec::new()) };
 

@@ -1,7 +1,8 @@
 //! Resolves one order or stop: finds it with its fills, or proves that it was never placed.
 //!
-//! A stop is searched among stops and among orders, because its triggered order can outlast it. Binance forgets an unfilled order
-//! 3 days after its creation, so from then on "not found" must never prove anything.
+//! A stop is searched among stops and among orders, because its triggered order can outlast it. Binance
+//! forgets an unfilled order 3 days after its creation, so from then on "not found" must never prove
+//! anything.
 //!
 //! At its trigger a stop creates an ordinary order, the *triggered order*, with a new id and the stop's
 //! client order id. [`Resolution::BeyondMemory`] means that no query can decide, so an operator must.
@@ -118,7 +119,8 @@ impl Account {
     async fn report_order(&self, row: &Row, query: &OrderQuery) -> Result<Resolution, ReadError> {
         let order: OrderMessage = row.parse().map_err(|InvalidMessage| row.unreadable())?;
 
-        // A triggered order is created after the last report on its stop. Its client order id is enough to identify it.
+        // A triggered order is created after the last report on its stop. Its client order id is enough to
+        // identify it.
         let is_triggered = query.order.is_stop && query.order.client_order_id.is_some();
         if is_another_order(order.created_ms.filter(|_| !is_triggered), order.client_order_id(), query) {
             return Ok(Resolution::BeyondMemory);
@@ -144,8 +146,9 @@ impl Account {
         let mut reports = stop.reports(&self.session.id).map_err(invalid)?;
         let asked_ms = self.session.now_ms()?;
         let Some(order) = self.triggered_order(symbol, &stop).await? else {
-            // If the triggered order is still missing after the lag of queries, the exchange has forgotten it. The stop
-            // protects nothing any more, so it must not stay open in the log without an operator's attention.
+            // If the triggered order is still missing after the lag of queries, the exchange has forgotten
+            // it. The stop protects nothing any more, so it must not stay open in the log without an
+            // operator's attention.
             let has_lag_passed =
                 stop.updated_ms.is_some_and(|updated_ms| asked_ms.saturating_sub(updated_ms) > READ_LAG_MS);
             let is_order_gone = stop.has_triggered() && stop.client_order_id().is_some() && has_lag_passed;
@@ -167,7 +170,8 @@ impl Account {
         Ok(Resolution::Found(reports))
     }
 
-    /// Queries the order that a stop of a cluster has triggered; `None` if there is none, or the query does not show it yet.
+    /// Queries the order that a stop of a cluster has triggered; `None` if there is none, or the query does
+    /// not show it yet.
     pub(super) async fn triggered_order(
         &self,
         symbol: &Symbol,

@@ -1,7 +1,8 @@
 //! The JSON of a stop, in an answer or an event, and its conversion to reports for the log.
 //!
-//! After its trigger, the status of a stop must never close it: `FINISHED` means that the triggered order is filled *or* canceled.
-//! A stop that fails at its trigger must never be reported as rejected, which would contradict its acceptance.
+//! After its trigger, the status of a stop must never close it: `FINISHED` means that the triggered order is
+//! filled *or* canceled. A stop that fails at its trigger must never be reported as rejected, which would
+//! contradict its acceptance.
 //!
 //! Binance calls a stop an *algo order*. At its trigger it creates an ordinary order, the *triggered order*.
 
@@ -80,8 +81,9 @@ impl StopMessage {
         let reason = Text::new(self.reason.as_deref().filter(|text| !text.is_empty()).unwrap_or(NO_REASON));
         let status = |status| Fact::Status { status, cumulative: Decimal::ZERO };
 
-        // The newest terms hold, and those of the triggered order must win: only it has the quantity that closes a position.
-        // So a stop at or past its trigger has no time that could be later than that order's.
+        // The newest terms hold, and those of the triggered order must win: only it has the quantity that
+        // closes a position. So a stop at or past its trigger has no time that could be later than that
+        // order's.
         let (fact, venue_ms) = match self.algo_status.as_str() {
             _ if self.has_triggered() => (Fact::Triggered, None),
             "TRIGGERING" => (status(VenueStatus::Open), self.created_ms),
@@ -111,8 +113,8 @@ impl CanceledStop {
     }
 }
 
-/// Returns the parameters that name a stop. The client order id goes first: Binance numbers stops by symbol, and does not document
-/// that it reads the symbol.
+/// Returns the parameters that name a stop. The client order id goes first: Binance numbers stops by symbol,
+/// and does not document that it reads the symbol.
 pub(super) fn identify_stop(stop: &OrderRef) -> Result<Parameters, NotSentReason> {
     let id = match (&stop.client_order_id, stop.venue_stop_id.as_ref().and_then(VenueOrderId::as_stop)) {
         (Some(client), _) => ("clientAlgoId", client.to_string()),

@@ -1,7 +1,8 @@
 //! The trades of an account, by their cursor or by their order.
 //!
-//! A query covers 7 days, so a *cursor* has a time beside the id of the last trade: the caller has all trades before that time. A
-//! cursor must never skip a trade that the exchange keeps, and an empty page must never become the id 0, which would book old trades.
+//! A query covers 7 days, so a *cursor* has a time beside the id of the last trade: the caller has all trades
+//! before that time. A cursor must never skip a trade that the exchange keeps, and an empty page must never
+//! become the id 0, which would book old trades.
 
 use std::fmt;
 
@@ -84,7 +85,8 @@ impl Account {
         let Some(mut page) = self.page_after(symbol, kept, now_ms).await? else { return Ok(None) };
         let mut cursor = kept.after(&page, now_ms);
 
-        // More than a page of old trades in one millisecond: a query by time would return the same page for ever.
+        // More than a page of old trades in one millisecond: a query by time would return the same page for
+        // ever.
         if page.next_ms.is_some() && cursor == kept {
             cursor.time_ms += 1;
             lost = Some(LostTrades { from_ms: start.time_ms, to_ms: cursor.time_ms });
@@ -100,7 +102,8 @@ impl Account {
         Ok(Some(Trades { trades, read_to, has_more: page.next_ms.is_some(), lost }))
     }
 
-    /// Reads the recent trades of one order. Older ones, and those beyond a page, come with the cursor of its symbol.
+    /// Reads the recent trades of one order. Older ones, and those beyond a page, come with the cursor of its
+    /// symbol.
     pub(super) async fn trades_of_order(
         &self,
         symbol: &Symbol,
@@ -115,7 +118,8 @@ impl Account {
         self.convert_trades(symbol, &rows).await
     }
 
-    /// Reads the page after a cursor: by its id if the last 7 days contain all later trades, and otherwise by its time.
+    /// Reads the page after a cursor: by its id if the last 7 days contain all later trades, and otherwise by
+    /// its time.
     async fn page_after(
         &self,
         symbol: &Symbol,
@@ -137,7 +141,8 @@ impl Account {
         Ok(Some(Page { rows, next_ms }))
     }
 
-    /// Converts rows of the list. One that cannot be parsed is left out: its order then lacks a fill, and its position differs.
+    /// Converts rows of the list. One that cannot be parsed is left out: its order then lacks a fill, and its
+    /// position differs.
     async fn convert_trades(&self, symbol: &Symbol, rows: &[Row]) -> Result<Vec<Trade>, ReadError> {
         let messages: Vec<TradeMessage> = rows.iter().filter_map(|row| row.parse().ok()).collect();
         let convention = self.fee_convention(symbol, &messages).await?;
@@ -176,7 +181,8 @@ impl Cursor {
         // A trade of the last seconds can still be missing from the page.
         let complete_to_ms = page.next_ms.unwrap_or(now_ms).min(now_ms - READ_LAG_MS);
 
-        // Each new cursor is a log entry, so one without new trades moves only to the next page, or when it is old.
+        // Each new cursor is a log entry, so one without new trades moves only to the next page, or when it
+        // is old.
         let is_old = now_ms - self.time_ms >= CURSOR_AGE_MAX.as_millis() as i64;
         let must_move = last_id != self.last_id || page.next_ms.is_some() || is_old;
 
@@ -194,7 +200,8 @@ impl fmt::Display for Cursor {
 }
 
 impl TradeMessage {
-    /// Converts the trade. Its quote amount is left out: no balance changes by it, and an event does not have it.
+    /// Converts the trade. Its quote amount is left out: no balance changes by it, and an event does not have
+    /// it.
     pub(super) fn trade(&self, convention: Convention) -> Result<Trade, InvalidMessage> {
         let key = FillKey {
             trade: parse(&self.id.to_string())?,

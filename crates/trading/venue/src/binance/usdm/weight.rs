@@ -1,4 +1,5 @@
-//! The request weight of queries at USD-M futures. Orders and amendments weigh nothing, and count against the account instead.
+//! The request weight of queries at USD-M futures. Orders and amendments weigh nothing, and count against the
+//! account instead.
 
 use crate::queries::{OrderQuery, ReadKind};
 

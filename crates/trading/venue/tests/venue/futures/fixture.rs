@@ -1,4 +1,5 @@
-//! The fixture of futures: a simulated exchange in memory whose clock can jump, and an adapter connected to it.
+//! The fixture of futures: a simulated exchange in memory whose clock can jump, and an adapter connected to
+//! it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};

@@ -1,4 +1,5 @@
-//! Tests orders, amendments and replacements: each is sent at most once, and its outcome claims no more than is certain.
+//! Tests orders, amendments and replacements: each is sent at most once, and its outcome claims no more than
+//! is certain.
 //!
 //! `fixture.account` is the adapter, and `fixture.inject_fault` makes the simulated exchange behind it
 //! mishandle the next such request. `summary` gives each report as a word or two; "Done" is the success of a

@@ -1,4 +1,5 @@
-//! A bot that orders through every node, and knows only what a user knows: whether the exchange has executed its orders.
+//! A bot that orders through every node, and knows only what a user knows: whether the exchange has executed
+//! its orders.
 
 use std::cell::RefCell;
 use std::convert::Infallible;
@@ -16,7 +17,8 @@ use tokio::time::{Instant, interval, sleep, timeout};
 /// Time between two orders. The nodes take turns.
 const ORDER_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Time from its authorisation after which an order has failed: a bot cannot trade with answers that come later.
+/// Time from its authorisation after which an order has failed: a bot cannot trade with answers that come
+/// later.
 const ANSWER_WAIT: Duration = Duration::from_secs(2);
 
 const POLL_PAUSE: Duration = Duration::from_millis(50);

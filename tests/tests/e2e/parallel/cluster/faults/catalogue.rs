@@ -63,7 +63,8 @@ pub(super) struct Injected {
     killed: Option<NodeFile>,
     /// The request that ends it at the exchange.
     remedy: Option<(&'static str, Value)>,
-    /// Errors that come again and again open the breaker for up to five minutes, unless an operator resets it.
+    /// Errors that come again and again open the breaker for up to five minutes, unless an operator resets
+    /// it.
     resets_breaker: bool,
 }
 

@@ -1,5 +1,6 @@
-//! Green means that trading works. Faults drawn from a seed hit a desk, while a bot orders through every node. Whenever the bot cannot
-//! trade for 10 s, a problem names the cause; and the recorded stops are as long as those that the bot has seen.
+//! Green means that trading works. Faults drawn from a seed hit a desk, while a bot orders through every
+//! node. Whenever the bot cannot trade for 10 s, a problem names the cause; and the recorded stops are as
+//! long as those that the bot has seen.
 //!
 //! `cargo xtask faults` sets `TENURE_FAULTS` to their number, and `TENURE_FAULTS_SEED`.
 
@@ -27,7 +28,8 @@ const FEW: [Fault; 4] = [Fault::HungDisk, Fault::HungMajority, Fault::OneWayLink
 /// Time without trading after which a problem must name the cause.
 const NAMED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Time that a fault lasts at least. It goes on while the bot cannot trade through some node, up to [`NAMED_WITHIN`].
+/// Time that a fault lasts at least. It goes on while the bot cannot trade through some node, up to
+/// [`NAMED_WITHIN`].
 const FAULT_TIME: Duration = Duration::from_secs(5);
 
 /// Time without an order that the bot counts as a stop, and the greatest error of a recorded stop.
@@ -142,7 +144,8 @@ async fn try_fault(
     Ok((summary, broken_rule))
 }
 
-/// Returns the codes of the problems when some node has taken no order for [`NAMED_WITHIN`]; `None` if all nodes trade on.
+/// Returns the codes of the problems when some node has taken no order for [`NAMED_WITHIN`]; `None` if all
+/// nodes trade on.
 async fn problems_once_stuck(desk: &Desk, bot: &Bot) -> Result<Option<Vec<String>>> {
     let began = Instant::now();
     while bot.longest_silence() < NAMED_WITHIN {

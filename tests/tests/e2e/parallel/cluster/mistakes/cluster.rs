@@ -90,7 +90,8 @@ impl SecuredCluster {
         Ok(())
     }
 
-    /// Loses all nodes, and restores the last backup to new ones. Returns its serial. Then starts the old nodes again.
+    /// Loses all nodes, and restores the last backup to new ones. Returns its serial. Then starts the old
+    /// nodes again.
     pub(super) async fn restore(&mut self) -> Result<u64> {
         let mut old = Vec::new();
         for node in self.nodes.drain(..) {

@@ -1,5 +1,6 @@
-//! Operators' mistakes on a running cluster, drawn from a seed. After each, either a command refuses it or a check is not green, or
-//! the cluster survives the restart of every node, and the last backup restores. Once it is undone, all checks are green again.
+//! Operators' mistakes on a running cluster, drawn from a seed. After each, either a command refuses it or a
+//! check is not green, or the cluster survives the restart of every node, and the last backup restores. Once
+//! it is undone, all checks are green again.
 //!
 //! `cargo xtask mistakes` sets `TENURE_MISTAKES` to their number, and can set `TENURE_MISTAKES_SEED`.
 

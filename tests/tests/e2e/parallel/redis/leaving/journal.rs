@@ -1,6 +1,7 @@
 //! The journal in which the bots note when they believe to lead, and its judge.
 //!
-//! A bot that is killed counts as leader until its lock expires, because its last order can still be on its way.
+//! A bot that is killed counts as leader until its lock expires, because its last order can still be on its
+//! way.
 
 use std::collections::BTreeMap;
 use std::path::Path;

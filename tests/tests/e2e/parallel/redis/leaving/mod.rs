@@ -1,6 +1,7 @@
 //! The procedure of `docs/leaving-redis.md`, with redis-server, redis-cli and bots on redis-py.
 //!
-//! Redis crashes only while none of its bots leads: at other times it gives two leaders by itself, with or without a move.
+//! Redis crashes only while none of its bots leads: at other times it gives two leaders by itself, with or
+//! without a move.
 //!
 //! Read in this order: `site` (servers and bots), `operator` (the page's commands), `journal` (the judge).
 
@@ -20,7 +21,8 @@ async fn no_mishap(_: &mut Site, _: &str) -> Result<()> {
     Ok(())
 }
 
-/// The bots fence with `INCR`. A third bot is forgotten on each side, and Redis crashes and fails over once it has saved.
+/// The bots fence with `INCR`. A third bot is forgotten on each side, and Redis crashes and fails over once
+/// it has saved.
 #[test]
 fn move_holds_with_forgotten_bot() {
     let Some(tools) = Tools::find() else { return };
@@ -44,7 +46,8 @@ fn move_holds_with_forgotten_bot() {
     });
 }
 
-/// The bots change to Tenure's tokens, and the leader dies after each step. Redis loses each change once, before it is saved.
+/// The bots change to Tenure's tokens, and the leader dies after each step. Redis loses each change once,
+/// before it is saved.
 #[test]
 fn move_holds_through_crashes() {
     let Some(tools) = Tools::find() else { return };
@@ -70,7 +73,8 @@ fn move_holds_through_crashes() {
     });
 }
 
-/// The cluster exists already, so the bots add to its tokens. Only the page's own wait separates the last leader from the next.
+/// The cluster exists already, so the bots add to its tokens. Only the page's own wait separates the last
+/// leader from the next.
 #[test]
 fn move_holds_without_pauses() {
     let Some(tools) = Tools::find() else { return };
@@ -81,7 +85,8 @@ fn move_holds_without_pauses() {
 
         follow(&mut site, THERE, "bot@tenure", Pace::Hurried, no_mishap).await?;
 
-        // The operator repeats the opening with a new `FLOOR`, which must leave the new leader's lock and the counter alone.
+        // The operator repeats the opening with a new `FLOOR`, which must leave the new leader's lock and the
+        // counter alone.
         let counter = operator::counter(&mut site, "node1").await?;
         operator::run(&mut site, &operator::opening(THERE)?, counter + 1).await?;
         ensure!(

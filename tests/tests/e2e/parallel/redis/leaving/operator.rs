@@ -1,4 +1,5 @@
-//! An operator who types the commands of `docs/leaving-redis.md`, and follows its advice when an output differs.
+//! An operator who types the commands of `docs/leaving-redis.md`, and follows its advice when an output
+//! differs.
 //!
 //! `FLOOR` is the page's name for a number above all tokens of the old server, at which the tokens of the new
 //! one begin.
@@ -29,7 +30,8 @@ const FIND_LEADER: &str = "redis-cli -h redis GET leader";
 /// The distance between the greatest token and `FLOOR`.
 const MARGIN: u64 = 1_000_000;
 
-/// Time in which every lock expires and every waiting bot asks again. A longer pause would change nothing more.
+/// Time in which every lock expires and every waiting bot asks again. A longer pause would change nothing
+/// more.
 const PAUSE: Duration = TTL.checked_add(Duration::from_millis(200)).expect("a short time");
 
 /// Time for one direction, with all repetitions.
@@ -104,7 +106,8 @@ pub(super) async fn init(site: &Site, tokens_above: Option<u64>) -> Result<()> {
     site.tenure.cli().json(&Vec::from_iter(command.split(' '))).await.map(drop)
 }
 
-/// Follows a section until a bot of `unit` leads, and judges the journal. `mishap` runs after each command, and gets its text.
+/// Follows a section until a bot of `unit` leads, and judges the journal. `mishap` runs after each command,
+/// and gets its text.
 pub(super) async fn follow(
     site: &mut Site,
     title: &str,
@@ -117,7 +120,8 @@ pub(super) async fn follow(
     let terms_before = site.journal.terms()?.len();
     let deadline = Instant::now() + MOVE_WITHIN;
 
-    // The journal is only the judge's. For the way back, the operator knows nothing but the outputs of the page's commands.
+    // The journal is only the judge's. For the way back, the operator knows nothing but the outputs of the
+    // page's commands.
     let mut floor = if title == THERE { first_floor(site).await? } else { 0 };
     let mut place = 0;
     while let Some(step) = steps.get(place) {

@@ -53,7 +53,8 @@ pub(super) struct Site {
 }
 
 impl Site {
-    /// Starts all servers, without creating the cluster of Tenure. The bot on the machine `active` leads, and `standby` waits.
+    /// Starts all servers, without creating the cluster of Tenure. The bot on the machine `active` leads, and
+    /// `standby` waits.
     pub(super) async fn start(tools: Tools, fencing: Fencing) -> Result<Self> {
         let tenure = Machines::start(false).await?;
         let start_redis = async |port| {
@@ -136,7 +137,8 @@ impl Site {
         .await
     }
 
-    /// Kills both Redis servers, and makes the former replica the master. Both have lost what they had not saved.
+    /// Kills both Redis servers, and makes the former replica the master. Both have lost what they had not
+    /// saved.
     pub(super) async fn crash_redis(&mut self) -> Result<()> {
         // The replica first: it would copy the data of a master that has restarted.
         self.redis.reverse();

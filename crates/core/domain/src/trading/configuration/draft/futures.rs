@@ -64,7 +64,8 @@ impl Draft {
         }
     }
 
-    /// Checks that no two strategies trade one symbol of a futures account. Returns the number of symbols that have an owner.
+    /// Checks that no two strategies trade one symbol of a futures account. Returns the number of symbols
+    /// that have an owner.
     fn check_owners(&self, account: &Account, venue: &Venue, problems: &mut Problems) -> usize {
         let mut owners: BTreeMap<&Symbol, &StrategyId> = BTreeMap::new();
 

@@ -1,4 +1,5 @@
-//! Bot of a futures run: holds the lease of its strategy, and enters, reduces, protects, amends and cancels at random.
+//! Bot of a futures run: holds the lease of its strategy, and enters, reduces, protects, amends and cancels
+//! at random.
 
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
@@ -23,15 +24,16 @@ use crate::gateway::IDENTITY;
 use crate::judge::Call;
 use crate::judge::orders::record::CallOutcome;
 
-/// TTL of the lease, and the length of a stall, in milliseconds. Some stalls outlast the lease and the delay of its cancels.
+/// TTL of the lease, and the length of a stall, in milliseconds. Some stalls outlast the lease and the delay
+/// of its cancels.
 const TTL_MS: Range<u64> = 2_000..5_000;
 const STALL_MS: Range<u64> = 500..6_000;
 
 /// Quantity of an order in thousandths.
 const LOTS: RangeInclusive<i64> = 10..=25;
 
-/// Thousandths by which each amendment of an order differs from its first quantity. No two are equal, so the exchange's list of
-/// requests shows an amendment that came twice.
+/// Thousandths by which each amendment of an order differs from its first quantity. No two are equal, so the
+/// exchange's list of requests shows an amendment that came twice.
 const AMENDED_LOTS: [i64; 6] = [5, -3, 8, -6, 2, -1];
 
 /// Distance of a stop from the opening price in basis points. The market reaches few stops by itself.
@@ -239,7 +241,8 @@ impl Bot {
             .await;
     }
 
-    /// Returns the oldest stop or limit order that the bot remembers. The market may still trigger or fill it during its cancel.
+    /// Returns the oldest stop or limit order that the bot remembers. The market may still trigger or fill it
+    /// during its cancel.
     fn oldest_order(&mut self) -> Option<Placed> {
         let orders = self.desk.placed(self.random.random()).lock();
         orders.iter().rev().find(|order| order.symbol == self.contract.symbol).cloned()

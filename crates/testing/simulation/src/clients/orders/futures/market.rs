@@ -1,5 +1,5 @@
-//! Market and operator of the futures exchange, through its control API: fills orders, triggers stops, pays funding, liquidates,
-//! and loses requests, answers and events.
+//! Market and operator of the futures exchange, through its control API: fills orders, triggers stops, pays
+//! funding, liquidates, and loses requests, answers and events.
 
 use std::ops::Range;
 use std::time::Duration;

@@ -1,7 +1,9 @@
-//! Trading load of a futures run, on one gateway account. Two [`bot`]s own a symbol each, the [`market`] fills and triggers their
-//! orders, pays funding and liquidates, and the [`operator`] accepts findings and flattens.
+//! Trading load of a futures run, on one gateway account. Two [`bot`]s own a symbol each, the [`market`]
+//! fills and triggers their orders, pays funding and liquidates, and the [`operator`] accepts findings and
+//! flattens.
 //!
-//! [`FuturesDesk`] is shared by all of them and keeps the record that `judge/futures` checks. [`reads`] fills it at the end.
+//! [`FuturesDesk`] is shared by all of them and keeps the record that `judge/futures` checks. [`reads`] fills
+//! it at the end.
 
 mod bot;
 pub(super) mod configuration;
@@ -71,7 +73,8 @@ impl FuturesDesk {
         self.record.lock().clone()
     }
 
-    /// Trades until the load is over, and then compares the log with the exchange, before and after a last flatten.
+    /// Trades until the load is over, and then compares the log with the exchange, before and after a last
+    /// flatten.
     pub(in crate::clients) async fn work(
         self: Arc<Self>,
         mut phases: watch::Receiver<Phase>,

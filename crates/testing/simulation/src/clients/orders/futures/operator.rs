@@ -1,4 +1,5 @@
-//! Operator of a futures run: configures the desk, ends the restriction after a liquidation, and flattens the account.
+//! Operator of a futures run: configures the desk, ends the restriction after a liquidation, and flattens the
+//! account.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -74,7 +75,8 @@ impl Operator {
         }
     }
 
-    /// Accepts the findings of liquidations. Any other finding stays for the checkers: the exchange of a run hides nothing.
+    /// Accepts the findings of liquidations. Any other finding stays for the checkers: the exchange of a run
+    /// hides nothing.
     async fn accept_forced_orders(&mut self) {
         let list =
             async |channel| AccountServiceClient::new(channel).balances(v1::BalancesRequest::default()).await;
@@ -120,7 +122,8 @@ impl Operator {
             }
         }
 
-        // A late copy of an earlier release would let the bots trade again, so the switch must outlast the read.
+        // A late copy of an earlier release would let the bots trade again, so the switch must outlast the
+        // read.
         let ledger = reads::ledger().await;
         if self.progress().await.as_ref().is_some_and(has_closed_everything) {
             self.desk.record.lock().flattens.push(ledger);

@@ -1,5 +1,5 @@
-//! Reads of a futures account, from the log and from the exchange's ledger, in the terms of the checkers. Nobody reports to the
-//! cluster: it must find everything out by itself.
+//! Reads of a futures account, from the log and from the exchange's ledger, in the terms of the checkers.
+//! Nobody reports to the cluster: it must find everything out by itself.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,8 +21,8 @@ use crate::judge::futures::record::{
     Books, Comparison, Fills, Ledger, LoggedOrder, VenueOrder, VenueRequest, VenueTrade,
 };
 
-/// Time within which the log must agree with the exchange after the last fault: the longest pause between two questions about an
-/// order, the proof that it was never placed, and a comparison of the wallet.
+/// Time within which the log must agree with the exchange after the last fault: the longest pause between two
+/// questions about an order, the proof that it was never placed, and a comparison of the wallet.
 const AGREES_WITHIN: Duration = Duration::from_secs(120);
 
 /// Time within which a flatten must finish without faults.
@@ -34,7 +34,8 @@ pub(crate) const FINISHED_WITHIN: Duration = AGREES_WITHIN.saturating_mul(2).sat
 /// Interval between two comparisons of the log and the exchange.
 const PAUSE: Duration = Duration::from_secs(3);
 
-/// Waits until the log agrees with the exchange, or until the timeout, and records both. Returns whether they agree.
+/// Waits until the log agrees with the exchange, or until the timeout, and records both. Returns whether they
+/// agree.
 pub(super) async fn compare(desk: &FuturesDesk, caller: &mut Caller) -> bool {
     let deadline = Instant::now() + AGREES_WITHIN;
 

@@ -1,5 +1,6 @@
-//! Bots with the habits of real ones. They cancel a stop before they place the next one or sell, sell what they have bought
-//! whatever the fee was, omit `reduceOnly`, retry for ever, and run away. None of them reads `status`.
+//! Bots with the habits of real ones. They cancel a stop before they place the next one or sell, sell what
+//! they have bought whatever the fee was, omit `reduceOnly`, retry for ever, and run away. None of them reads
+//! `status`.
 
 use std::ops::Range;
 

@@ -1,5 +1,5 @@
-//! Connections of one process to all nodes. They send a call as the Rust and Python clients do, so a silent node keeps a copy that
-//! it can execute much later.
+//! Connections of one process to all nodes. They send a call as the Rust and Python clients do, so a silent
+//! node keeps a copy that it can execute much later.
 
 use std::time::Duration;
 

@@ -20,7 +20,8 @@ use crate::plan::protection::{Disturbance, Protection};
 /// Coins of each symbol that the account has outside any position.
 const HOLDINGS: &str = "100";
 
-/// Pause between two ordinary moves of the market, and their greatest size in basis points. Two or three reach a stop.
+/// Pause between two ordinary moves of the market, and their greatest size in basis points. Two or three
+/// reach a stop.
 const MOVE_PAUSE_MS: Range<u64> = 4_000..12_000;
 const MOVE_BPS: i64 = 120;
 

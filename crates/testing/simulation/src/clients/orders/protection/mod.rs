@@ -1,6 +1,7 @@
-//! Load of a run that is judged by the outcomes for positions. Two [`bot`]s trade with stops and a third quotes, each in its
-//! [`session`]. The [`market`] moves and fails, the [`operator`] intervenes and follows the [`runbook`], and [`reads`] asks for
-//! `status` and the ledger. All reach the cluster through [`endpoints`].
+//! Load of a run that is judged by the outcomes for positions. Two [`bot`]s trade with stops and a third
+//! quotes, each in its [`session`]. The [`market`] moves and fails, the [`operator`] intervenes and follows
+//! the [`runbook`], and [`reads`] asks for `status` and the ledger. All reach the cluster through
+//! [`endpoints`].
 //!
 //! [`ProtectedDesk`] is shared by all of them and keeps the record that `judge/protection` checks.
 
@@ -127,7 +128,8 @@ impl ProtectedDesk {
         self.record.lock().clone()
     }
 
-    /// Returns how often each kind of intervention began during each kind of disturbance, also if it never did.
+    /// Returns how often each kind of intervention began during each kind of disturbance, also if it never
+    /// did.
     pub(crate) fn pairs(&self) -> BTreeMap<String, usize> {
         let interventions = self.interventions.lock();
 

@@ -1,4 +1,5 @@
-//! The operator's procedures: the restore of `docs/backups.md`, and the commands that problems and reports give as `next`.
+//! The operator's procedures: the restore of `docs/backups.md`, and the commands that problems and reports
+//! give as `next`.
 
 use std::sync::atomic::Ordering;
 
@@ -17,8 +18,8 @@ use crate::judge::protection::record::{Act, Control};
 const UNFINISHED: [&str; 3] = ["closed", "unresolved", "restored_position"];
 
 impl Operator<'_> {
-    /// Stops the bots, restores the last backup on new nodes, and brings the account into agreement with its exchange. The kill
-    /// switch stays engaged.
+    /// Stops the bots, restores the last backup on new nodes, and brings the account into agreement with its
+    /// exchange. The kill switch stays engaged.
     pub(super) async fn restore(&mut self) {
         self.desk.are_bots_stopped.store(true, Ordering::Relaxed);
         self.desk.record.lock().restored_ms = Some(now_ms());
@@ -65,7 +66,8 @@ impl Operator<'_> {
         }
     }
 
-    /// Runs one of the commands in a hint, if it changes something and needs no lease. A failed one shows up again.
+    /// Runs one of the commands in a hint, if it changes something and needs no lease. A failed one shows up
+    /// again.
     async fn follow(&mut self, next: &str) -> Option<()> {
         // A hint is prose with commands in it. Each begins after the name of the program.
         let command = next.split("tenure ").skip(1).choose(&mut self.nodes.random)?;

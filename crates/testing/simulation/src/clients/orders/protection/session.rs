@@ -1,4 +1,5 @@
-//! A bot's calls to the cluster, under the lease of its strategy. Each order and each cancel enters the record before it is sent.
+//! A bot's calls to the cluster, under the lease of its strategy. Each order and each cancel enters the
+//! record before it is sent.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -167,7 +168,8 @@ impl<'a> Session<'a> {
         self.finish(index, response.map(|response| response.order))
     }
 
-    /// Cancels an order, and waits for the confirmation, as the exchange port does. Returns `None` without it.
+    /// Cancels an order, and waits for the confirmation, as the exchange port does. Returns `None` without
+    /// it.
     pub(super) async fn cancel(&mut self, order: &v1::Order) -> Option<()> {
         let index = self.send_cancel(order).await?;
         let request =

@@ -1,7 +1,7 @@
 //! Trader that builds a position and reduces it, until its fees exceed the daily loss limit, and beyond.
 //!
-//! It is the only trader of its strategy, and requests an order only when the log has all fills of the previous one. So the
-//! checker of exits knows the position at each request.
+//! It is the only trader of its strategy, and requests an order only when the log has all fills of the
+//! previous one. So the checker of exits knows the position at each request.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -98,7 +98,8 @@ impl Trader {
         }
     }
 
-    /// Submits an order and waits until it is closed. Returns its filled quantity, or `None` if that is unknown.
+    /// Submits an order and waits until it is closed. Returns its filled quantity, or `None` if that is
+    /// unknown.
     async fn execute(&mut self, wanted: &OrderTerms, phases: &mut watch::Receiver<Phase>) -> Option<Decimal> {
         let order = Some(new_order(wanted, 0));
         let invoked_ns = now_ns();

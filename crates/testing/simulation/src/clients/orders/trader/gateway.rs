@@ -1,5 +1,5 @@
-//! Requests of a trader for the gateway account, whose orders the elected node sends. The trader never talks to the
-//! exchange about them.
+//! Requests of a trader for the gateway account, whose orders the elected node sends. The trader never talks
+//! to the exchange about them.
 
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -13,7 +13,8 @@ use crate::clients::orders::convert::{gateway, new_order};
 use crate::clock::now_ns;
 use crate::judge::orders::record::{CallOutcome, Order, OrderRequest, OrderTerms, OrderView};
 
-/// A request is repeated at once with a probability of one in this number, as by a client that missed the answer.
+/// A request is repeated at once with a probability of one in this number, as by a client that missed the
+/// answer.
 pub(super) const REPEATED_ONE_IN: u32 = 5;
 
 /// Maximum number of orders remembered for a cancel or a fill.

@@ -1,8 +1,8 @@
-//! Requests of a trader to the exchange, and its reports of the answers to the log: at once or late, once or twice, by
-//! itself or through another trader.
+//! Requests of a trader to the exchange, and its reports of the answers to the log: at once or late, once or
+//! twice, by itself or through another trader.
 //!
-//! An order without an answer is queried before it is sent again: the exchange frees a client order id as soon as its
-//! order is filled.
+//! An order without an answer is queried before it is sent again: the exchange frees a client order id as
+//! soon as its order is filled.
 
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -84,7 +84,8 @@ impl Trader {
                 ExchangeReply::Answer(order) => {
                     return self.learn_all(&shown.strategy, &shown.symbol, id, &order).await;
                 }
-                // The order never reached the exchange, and a lost request of a trader does not arrive later here.
+                // The order never reached the exchange, and a lost request of a trader does not arrive later
+                // here.
                 ExchangeReply::Refused(..) => {}
                 ExchangeReply::Lost => return,
             }
@@ -95,7 +96,8 @@ impl Trader {
         let Alive { strategy, symbol, client_order_id: id } = alive;
         let params = [("symbol", symbol.as_str()), ("origClientOrderId", id.as_str())];
         let (cancel, report) = match ask("DELETE", "/api/v3/order", &params, signing).await {
-            // Without the filled quantity, the report would free a part of the order that the exchange has filled.
+            // Without the filled quantity, the report would free a part of the order that the exchange has
+            // filled.
             ExchangeReply::Answer(order) if has_fills(&order) => {
                 (v1::CancelOutcome::Done, report_of_shown(id, &order, &[]))
             }
