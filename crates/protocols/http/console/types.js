@@ -1,5 +1,6 @@
-// The types of the HTTP API that the console reads. Only the type checker loads this file; the OpenAPI document describes each field.
-// Generated: UPDATE_GOLDENFILES=1 cargo test -p tenure-http console_types_are_current
+// The types of the HTTP API that the console reads. Only the type checker loads this file; the OpenAPI
+// document describes each field. Generated: UPDATE_GOLDENFILES=1 cargo test -p tenure-http
+// console_types_are_current
 
 /**
  * @typedef {{
