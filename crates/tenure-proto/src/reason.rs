@@ -99,8 +99,7 @@ reasons! {
     /// The circuit breaker of the exchange is open.
     /// * Next: Wait. `tenure breaker list` shows why, and for how long.
     BreakerOpen = "BREAKER_OPEN", FailedPrecondition;
-    /// The account or the symbol is not reconciled with the exchange, or is closed for the cause in the
-    /// message.
+    /// The account or symbol is not reconciled with the exchange, or is closed; the message has the cause.
     /// * Next: Follow the message. `tenure reconcile status` shows the trading blocks. See
     ///   docs/reconciliation.md.
     Unreconciled = "UNRECONCILED", FailedPrecondition;
