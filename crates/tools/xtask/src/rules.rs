@@ -163,7 +163,7 @@ const THEIRS: [(&str, &[&str]); 13] = [
     // Used on disk, and on every stream between peers.
     ("crc32c", &["store", "consensus"]),
     // Runs code of strangers: it must not leave the crate that sandboxes it.
-    ("mlua", &["lua"]),
+    ("mlua", &["lua", "luau-sys"]),
     ("axum", &["tenure-http", "venue-sim"]),
     ("rcgen", &["tls"]),
     (
