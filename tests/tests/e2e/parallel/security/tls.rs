@@ -313,7 +313,7 @@ fn root_reaches_node_with_expired_certificate() {
         })
         .await?;
         let problems = status.problems.iter().map(|problem| problem["what"].to_string()).collect::<String>();
-        ensure!(problems.contains("a certificate of node1 has ended"), "{problems}");
+        ensure!(problems.contains("a certificate of node1 has expired"), "{problems}");
         let secured = plain.with_authority(&trusted);
         let refused = secured.run_json(&["lease", "list"]).await?.expect(5, "UNREACHABLE")?;
         ensure!(refused.stderr.contains("has expired"), "{refused:?}");
