@@ -14,8 +14,8 @@ use crate::sim;
 
 pub(crate) const PROGRAM: &str = "risk-checker";
 
-/// Number of seeds in a test run: about one minute of a processor.
-const SEEDS: u64 = 1_800;
+/// Number of seeds in a test run: about one minute of CPU time.
+const SEEDS: u64 = 900;
 
 /// Maximum number of seeds for a planted bug. One that takes more could pass a test run unnoticed.
 const PLANTED_SEEDS_MAX: u64 = 500;

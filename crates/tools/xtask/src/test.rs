@@ -28,10 +28,10 @@ pub(crate) enum Extent {
 }
 
 /// Approximate duration of a first build on two cores, and of each extent of a run after it.
-const FIRST_BUILD_MINUTES: u32 = 15;
-const QUICK_MINUTES: u32 = 3;
-const STANDARD_MINUTES: u32 = 15;
-const WHOLE_MINUTES: u32 = 45;
+const FIRST_BUILD_MINUTES: u32 = 16;
+const QUICK_MINUTES: u32 = 4;
+const STANDARD_MINUTES: u32 = 18;
+const WHOLE_MINUTES: u32 = 75;
 
 /// The targets of the one build: all programs and tests, so that clippy sees all code.
 const TARGETS: [&str; 2] = ["--bins", "--tests"];
@@ -78,14 +78,6 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result
     // A quick run has such a part only if the filter names it.
     let is_wanted = |part: &str| filter.map_or(extent != Extent::Quick, |filter| part.contains(filter));
 
-    if filter.is_some() || extent != Extent::Quick {
-        runner.run_doctests(filter.as_slice())?;
-    }
-    if is_wanted("scripts") {
-        runner.add(flood_scripts()?);
-    }
-    parts.end("doctests and script floods");
-
     std::thread::scope(|scope| {
         let mut background = Vec::new();
         if is_wanted("simulation") {
@@ -97,6 +89,14 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result
         if checks {
             background.push(in_background(scope, "checks", || Ok(vec![check::check_after_build(&TARGETS)?])));
         }
+
+        if filter.is_some() || extent != Extent::Quick {
+            runner.run_doctests(filter.as_slice())?;
+        }
+        if is_wanted("scripts") {
+            runner.add(flood_scripts()?);
+        }
+        parts.end("doctests and script floods");
 
         run_tests(&mut runner, &mut parts, extent, filter)?;
         if is_wanted("power") {
