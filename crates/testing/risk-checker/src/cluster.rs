@@ -55,7 +55,8 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Creates an empty state at a feature level, in which node 1 has become the leader.
+    /// Creates an empty state at a feature level, in which node 1 has become the leader. A `Tenure` is the
+    /// log's record of a new leader.
     pub(crate) fn new(level: FeatureLevel) -> Self {
         let at = Position { index: 0, offset: 0, term: TERM, stamp: None };
         let mut cluster = Self { state: State::default(), at, ids: BTreeMap::new() };
@@ -86,7 +87,8 @@ impl Cluster {
         action.resolve_wall_clock(model.wall_ms());
         let answer = self.apply(model.now_ms, action);
 
-        // Later events need the id of a new order, and of both legs of an OCO list.
+        // Later events need the id of a new order, and of both legs of an OCO list. The legs have consecutive
+        // ids. For a single order, `zip` ends after the first.
         if let (Event::Submit(request) | Event::ByHand(request), Answer::Order(answer)) = (event, &answer)
             && let OrderAnswer::Authorized { order, .. }
             | OrderAnswer::Replacing { order, .. }

@@ -118,6 +118,7 @@ impl DeskFile {
             settings.cancel_after_ms = settings.cancel_after_ms.filter(|_| settings.allows(Account::Main));
             settings.keep_stops &= settings.cancel_after_ms.is_some();
         }
+        // A strategy without any account is invalid.
         strategies.retain(|_, settings| settings.accounts.contains(&true));
 
         limits.retain(|table, _| {

@@ -153,6 +153,7 @@ impl Run {
             (Event::Cancel(order, by), Answer::Order(answer)) => {
                 self.follow_cancel(order, by, reasons(answer))
             }
+            // `false`: it is no conditional replacement.
             (Event::ByHand(request), Answer::Order(_)) => self.model.place(&request, false),
             (Event::Report(report), Answer::Order(answer)) => {
                 return self.follow_report(&report, reasons(answer));

@@ -27,7 +27,8 @@ pub(crate) trait Replayable {
     fn script(&self, violation: &Violation<Self::Event>, level: FeatureLevel) -> String;
 }
 
-/// Returns a run with a violation of this kind, from which no single step can be removed.
+/// Returns a run with a violation of this kind, from which no single step can be removed. It removes chunks
+/// of steps, and halves their size after each pass.
 pub(crate) fn shrink<R: Replayable>(mut run: R, level: FeatureLevel, kind: Kind) -> R {
     let mut chunk = run.steps().len().div_ceil(2);
 

@@ -58,6 +58,7 @@ pub(crate) fn count_refusal(status: &tonic::Status) {
 pub(crate) async fn count_commands(replica: Replica) {
     loop {
         sleep(READ_PAUSE).await;
+        // Only a leader has a timestamp for new entries.
         if replica.stamp().is_none() {
             continue;
         }

@@ -5,6 +5,8 @@
 //! leader. A committed entry that a leader knows to be durable on a node stays there. A node confirms no new
 //! entry while its disk stalls. Two nodes at the same serial have the same digest of their state. A violation
 //! is recorded, and the run goes on.
+//!
+//! A *serial* is the sequence number of a command, and a `Place` the number of a node's host.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -103,6 +105,7 @@ impl Invariants {
         }
         let holds = status.last_log.max(status.snapshot);
         if let Some(promised) = self.promised.get_mut(&status.node).filter(|promised| **promised > holds) {
+            // Lowers the promise, so that one loss is reported once.
             let promised = std::mem::replace(promised, holds);
             self.report(format!(
                 "node {node} has lost durable entries: its log ends at {holds}, {promised} was durable"

@@ -3,7 +3,7 @@
 //! The nemesis works from outside. `run` calls [`Nemesis::turn`] between two steps; it cuts links, ends
 //! processes and corrupts disks. Every fault has an end that is fixed when it begins, and [`Nemesis::heal`]
 //! ends all at once. A node that ends itself or refuses to start without a fault that explains it is a
-//! violation.
+//! violation. A `Place` is the number of a node's host. The last argument of `kill` is true for a power cut.
 
 mod outage;
 mod sending;
@@ -185,6 +185,7 @@ impl Nemesis {
         self.reap_ended_processes(sim, now);
         self.stop_senders(sim, now);
         self.restart_due_processes(sim, now);
+        // `turn` returns true once the replacement is complete.
         if let Some(replacement) = &mut self.replacement
             && replacement.turn(sim, &self.nodes, &mut self.random)
         {
@@ -365,7 +366,8 @@ impl Nemesis {
         self.dead.insert(place, now + draw(&mut self.random, DEAD_MS));
     }
 
-    /// A machine without power closes no connection: the other members notice only its silence.
+    /// A machine without power closes no connection: the other members notice only its silence. The links are
+    /// cut only until `now`, which drops just the packets that the crash would send.
     fn drop_last_packets(&mut self, sim: &mut Sim<'_>, place: Place, now: Duration) {
         let links = self.members().into_iter().filter(|other| *other != place).map(|other| (place, other));
         self.cut(sim, links.collect(), now);

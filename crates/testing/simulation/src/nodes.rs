@@ -391,6 +391,7 @@ fn into_redis_accepted(socket: io::Result<TcpStream>) -> io::Result<redis::Accep
     let stream = socket?;
     let peer = stream.peer_addr()?;
     let local = stream.local_addr()?;
+    // With `None` the server would reject the client, as it does at its connection limit.
     let requested = Some(Default::default());
     Ok(redis::Accepted { peer, local, identity: None, stream, requested })
 }
@@ -422,6 +423,7 @@ pub(crate) fn contact(place: Place) -> Contact {
 }
 
 pub(crate) fn founder(place: Place) -> Member {
+    // `true`: it is a voter.
     contact(place).member(NodeId(place), true)
 }
 

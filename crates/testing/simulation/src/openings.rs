@@ -41,7 +41,8 @@ impl Openings {
         }
     }
 
-    /// Observes a node. All nodes were last observed at `previous_ms` or later.
+    /// Observes a node. All nodes were last observed at `previous_ms` or later. Only the leader of the newest
+    /// term counts.
     pub(crate) fn observe(&mut self, replica: &Replica, previous_ms: i64) {
         let status = replica.status();
         let is_deposed = self.before_term_ms.last_key_value().is_some_and(|(term, _)| status.term < *term);

@@ -323,8 +323,9 @@ impl Run {
         self.nemesis.members().into_iter().map(|place| &self.nodes[&place])
     }
 
-    /// Whether the cluster has converged: all members have applied the same index, the leader has tenure in
-    /// the newest term, and no member is being replaced.
+    /// Whether the cluster has converged: all members agree on term, leader and applied index, and no member
+    /// is being replaced. The leader must also have logged its *tenure*, the record that it is active in this
+    /// term.
     fn is_whole(&self) -> bool {
         let mut seen = Vec::new();
         for node in self.members() {
@@ -377,6 +378,7 @@ impl Run {
     }
 
     /// Judges everything that the clients recorded, and adds the result to the `violations` of the phases.
+    /// `talk` has the published and received messages.
     fn report(mut self, mut violations: Vec<String>, facts: OrderFacts) -> Report {
         violations.extend(self.nemesis.take_violations());
         violations.append(&mut self.invariants.violations);

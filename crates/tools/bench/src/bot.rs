@@ -27,6 +27,7 @@ pub(crate) struct Bot {
 impl Bot {
     /// Takes over the lease of the desk. The port gets its market data from `market`.
     pub(crate) async fn start(desk: &Desk, market: SocketAddr) -> Result<Self> {
+        // The desk's set-up holds the lease, and `lease exec` must get it.
         let release = v1::ReleaseRequest {
             name: "bench".into(),
             holder: "bench".into(),

@@ -154,6 +154,7 @@ async fn compare_with_stubs(desk: &Desk, settings: &Settings) -> Result<f64> {
     for limit in ["requests_per_5_minutes", "orders_per_10_seconds", "orders_per_day"] {
         desk.control("/settings", json!({limit: 1_000_000_000})).await?;
     }
+    // Stops the exchange's market maker, so that the price stands still.
     desk.control("/settings", json!({"quoting": false})).await?;
 
     let mut python = drivers::python_command(&settings.python, &desk.endpoints());
@@ -161,6 +162,7 @@ async fn compare_with_stubs(desk: &Desk, settings: &Settings) -> Result<f64> {
     let output = python.stdout(Stdio::piped()).spawn()?.wait_with_output().await?;
     ensure!(output.status.success(), "{ORDER_TIME} ended with {}", output.status);
 
+    // The script prints a pair of times in milliseconds for each round: the client's, and that of the stubs.
     let rounds: Vec<(f64, f64)> = serde_json::from_slice(&output.stdout)?;
     let ratios: Vec<f64> = rounds.iter().map(|(client, stubs)| client / stubs).collect();
     let (client_ms, stubs_ms): (Vec<f64>, Vec<f64>) = rounds.into_iter().unzip();

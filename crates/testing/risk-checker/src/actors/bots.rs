@@ -3,7 +3,8 @@
 //!
 //! A *place* is the key of a position: account, symbol and strategy. An *exit* is an order that only reduces
 //! its position, and the *room* for exits is the part of the position that open orders do not close already.
-//! The percentages are weights of random choices.
+//! The percentages are weights of random choices. A *label* is the number of an order in its run. A *list* is
+//! an OCO pair of a stop and a target.
 
 use super::Actors;
 use crate::model::Model;
@@ -36,6 +37,7 @@ impl Actors {
 
         // A few requests come from a bot that has lost its lease and not noticed.
         request.is_fenced = self.profile.has_crashes && self.rng.percent(3);
+        // The orders that `vary` makes need feature level 6.
         Some(Event::Submit(if self.has_risk_rules { self.vary(request) } else { request }))
     }
 
@@ -92,7 +94,8 @@ impl Actors {
         Some(Event::Acquire { lease, ttl_ms })
     }
 
-    /// Reports on an order that the bot has mixed up with another, or a fill that never happened.
+    /// Reports on an order that the bot has mixed up with another, or a fill that never happened. Returns
+    /// `None` if the bot makes no mistake this time, or if the exchange has shown none of the open orders.
     pub(super) fn report_wrongly(&mut self, model: &Model) -> Option<Event> {
         if !self.rng.percent(4 * self.profile.wrong_reports) {
             return None;

@@ -91,6 +91,7 @@ impl Actors {
             None => return,
         };
         let Request { label, place, replaces, .. } = request;
+        // An order without a strategy was placed by hand.
         let is_sent_by_cluster = place.account == Account::Main && place.strategy.is_some();
 
         // The leader withholds an order that the gate refuses, and a few others at random.
@@ -148,6 +149,7 @@ impl Actors {
         };
         self.exchange.requests.remove(index);
 
+        // The runaway bot trades on the favourite account. On the trusted one only bots report.
         let source =
             if self.profile.favourite.account == Account::Trusted { Source::Bot } else { Source::Exchange };
         self.agenda.push_back(Event::Report(Report {
@@ -278,6 +280,8 @@ impl Actors {
 
     /// Queues the reports of a fact, from each source that follows the account.
     fn announce(&mut self, order: Label, place: Place, fact: Fact) {
+        // The gateway account has only the exchange's reports, the trusted one only its bots', and the
+        // untrusted one has both.
         let is_reported_by_bot = match place.account {
             Account::Main => false,
             Account::Trusted => true,

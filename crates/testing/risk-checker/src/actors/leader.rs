@@ -29,6 +29,7 @@ impl Actors {
             let row = cluster.order(order.label);
             has_stale_view || row.is_some_and(|row| state.is_in_mass_cancel(row) || state.is_abandoned(row))
         };
+        // A *firm* cancel is authorised already, and depends on no replacement.
         let orders =
             open_orders(model).filter(|order| order.place.account == Account::Main && !order.has_firm_cancel);
         let order = self.rng.among(orders.filter(is_due))?;

@@ -68,7 +68,8 @@ impl Actors {
         }
     }
 
-    /// Passes the requests that the cluster has authorised on towards the exchange.
+    /// Passes the requests that the cluster has authorised on towards the exchange. The model must have
+    /// followed the event.
     pub(crate) fn observe(&mut self, event: &Event, model: &Model) {
         match *event {
             Event::Submit(request) | Event::ByHand(request) => {

@@ -133,6 +133,7 @@ impl Actors {
                 let (table, limits) = model.desk.limits_on(place).find(|(_, limits)| limits.sizes_exits())?;
                 Some(Event::Edit(Edit::SetLimits(table, Limits { limit_exits: Some(false), ..*limits })))
             }
+            // Assigns the trades by hand to a strategy.
             Problem::Unassigned(by_hand) if self.rng.percent(40) => {
                 let place = Place { strategy: self.choose_place(model).strategy, ..by_hand };
                 Some(Event::Adjust { place, quantity: model.books.position(by_hand), is_from_hand: true })
@@ -140,6 +141,7 @@ impl Actors {
             Problem::CoinsMissing(symbol) => Some(Event::Transfer(symbol, 3 * ONE)),
             Problem::Stranded(place) => self.clear_stranded(place, model),
             Problem::DayAhead if self.has_risk_rules => Some(Event::SetDay),
+            // Fees in BNB count only once a symbol gives BNB a price.
             Problem::FeesLeftOut(_) if self.rng.percent(20) => {
                 Some(Event::Edit(Edit::AddSymbol(Symbol::Bnb)))
             }

@@ -158,6 +158,7 @@ impl Cluster {
             Origin::Bot | Origin::Flatten => OrderName::Client(self.log.client_order_id(order.label)),
         };
 
+        // A refusal or a conclusion of the leader has no id, time or terms from the exchange.
         let shows_order = report.shows_order();
         orders::Report {
             account: NAMES.account(Account::Main),

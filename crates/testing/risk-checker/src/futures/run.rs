@@ -91,6 +91,7 @@ impl Run {
         self.steps.push(step);
 
         self.model.advance(step.at_ms);
+        // The name depends on what the model had booked before the event.
         let kind = self.kind_if_books_differ(&step.event);
         let answer = self.cluster.perform(&step.event, &self.model);
         self.follow(&step.event, &answer);
@@ -153,6 +154,7 @@ impl Run {
                 }
             }
             (Event::Release(lease), Answer::Lease { .. }) => {
+                // `false`: the release is no failure. Bots of this desk fail only by expiry.
                 model.leases.end(&model.desk, lease, false, model.now_ms);
             }
             (Event::Submit(request), Answer::Order(answer)) => self.follow_request(request, reasons(answer)),

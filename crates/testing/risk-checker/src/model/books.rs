@@ -65,7 +65,8 @@ impl Books {
     }
 
     /// Counts the amount by which a completed sale has exceeded its position as old fees, as far as fees
-    /// explain it.
+    /// explain it. An excess above a tenth of `sold` counts only if the position would be flat without all
+    /// its fees.
     pub(super) fn write_off_fees(&mut self, place: Place, sold: Amount) {
         let deficit = -self.held(place);
         let Some(position) = self.positions.get_mut(&place) else { return };
@@ -94,6 +95,7 @@ impl Books {
         let is_by_hand = place.strategy.is_none() && place.account == Account::Main;
         let Some(balances) = self.balances.filter(|_| is_by_hand && quantity < 0) else { return 0 };
 
+        // The holdings are the balance less all positions of the account in this symbol.
         let on_account = self.positions.iter().filter(|(other, _)| other.by_hand() == place);
         let in_positions: Amount = on_account.map(|(_, position)| position.quantity).sum();
         let holdings = balances[place.symbol as usize] - in_positions;
@@ -192,6 +194,7 @@ impl Books {
         market: Option<Price>,
     ) {
         let valued_at = |place: Place| self.positions.get(&place)?.valued_at;
+        // A position that has never been valued needs a price from which its later moves count.
         let price = market.or(source.and_then(valued_at)).or(valued_at(target));
 
         let debit = source.map(|source| (source, -quantity));

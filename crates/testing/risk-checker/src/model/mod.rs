@@ -222,7 +222,8 @@ impl Model {
         count
     }
 
-    /// Gives up the kept stops that no longer fit their positions.
+    /// Gives up the kept stops that no longer fit their positions. Before that, `follow_cover` stops
+    /// demanding the problem of a canceled stop for positions that have confirmed stops again.
     pub(crate) fn judge_kept_stops(&mut self) {
         self.follow_cover();
 

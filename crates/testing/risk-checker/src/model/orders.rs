@@ -91,6 +91,7 @@ impl Order {
             booked: 0,
             confirmed: 0,
             announced: 0,
+            // An order by hand is known only because the exchange has shown it.
             is_shown: place.strategy.is_none(),
             is_closed: false,
             is_reported_closed: false,

@@ -76,6 +76,7 @@ impl Model {
             return;
         }
 
+        // For a remainder below one lot, and for a refusal without a price, the problem is optional.
         let is_certain = refuses(Control::Size) && self.is_tradable(place);
         let refused_exit = &mut self.incidents.entry(place).or_default().refused_exit;
         if is_certain {

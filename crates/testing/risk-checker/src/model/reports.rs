@@ -118,11 +118,13 @@ impl Model {
             (Some(known), _) if is_from_bot && !known.is_reported_by_bot => {
                 (Booking::SecondSource, known.trade)
             }
+            // `None` is less than any `Some`, so this matches the first report that has the amount.
             (Some(known), _) if known.trade.amount < reported.amount => (Booking::AmountAdded, reported),
             (Some(known), _) => (Booking::Repeated, known.trade),
         };
 
-        // Put it into the books, in the place of an earlier version.
+        // Put it into the books, in the place of an earlier version. A booking with −1 takes that version
+        // back.
         let was_confirmed = known.is_some_and(|known| known.is_confirmed);
         let is_reported_by_bot = is_from_bot || known.is_some_and(|known| known.is_reported_by_bot);
         let entry = Entry { trade, is_confirmed: is_trusted || was_confirmed, is_reported_by_bot };

@@ -58,7 +58,8 @@ pub(crate) struct Verdict {
 impl Model {
     /// Returns the answer that the pre-trade check must give to a request now.
     pub(crate) fn verdict(&self, request: &Request) -> Verdict {
-        // A list passes only if each leg would.
+        // A list passes only if each leg would. `false` judges each as an ordinary order, which is no
+        // conditional replacement.
         let legs = request.legs().map(|leg| self.verdict_as(&leg, false));
         let verdict = legs.reduce(Verdict::with).expect("a request has a leg");
 
@@ -225,6 +226,8 @@ impl Model {
             worst_after > position_max && verdict.is_exit && !(is_shared && is_further_from_zero());
         verdict.refuse_unless(Control::Position, worst_after > position_max, is_exempt);
 
+        // Notes an order that passes only because the holdings cover a sale by hand. That names the violation
+        // if it is refused.
         verdict.needs_holdings |= worst_after <= position_max
             && worst_after - self.holdings_correction(table.owner, place, side) > position_max;
     }
@@ -262,6 +265,8 @@ impl Model {
     }
 
     /// Returns the correction of an account's worst position for the sales by hand that its holdings cover.
+    /// The *holdings* are the coins that belong to no position, and their sale does not make the account
+    /// short.
     fn holdings_correction(&self, owner: Owner, place: Place, side: Side) -> Amount {
         if owner != Owner::Account(Account::Main) {
             return 0;

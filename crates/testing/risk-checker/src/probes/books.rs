@@ -36,7 +36,8 @@ impl Run {
     }
 
     /// Compares the figures that an event can change. `touched` is the position that the event is about, and
-    /// `booking` how the model has booked its trade.
+    /// `booking` how the model has booked its trade. Each arm chooses the `Kind` under which a difference is
+    /// reported.
     pub(super) fn probe_books(&mut self, event: &Event, touched: Option<Place>, booking: Option<Booking>) {
         match (*event, touched, booking) {
             (Event::Report(report), Some(place), Some(booking)) => self.probe_trade(&report, place, booking),

@@ -35,6 +35,7 @@ impl Run {
         let detail = || format!("the cancel of order o{label} is answered with {reasons:?}");
 
         // A rightful cancel of an open order must pass, and any other cancel of the cluster must be refused.
+        // The latter holds from feature level 6 on: below it the leader alone times a lost lease.
         if is_entitled && !order.is_closed {
             let kind =
                 if model.desk.permits(order.place) { Kind::CancelRefused } else { Kind::StrandedOrderStays };

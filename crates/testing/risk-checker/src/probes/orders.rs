@@ -51,6 +51,7 @@ impl Run {
     /// Asks whether the rest of a position can be closed now, by a market order or by a stop.
     pub(super) fn probe_exit(&mut self, place: Place) {
         let side = Side::closing(self.model.books.held(place));
+        // The position of the trades by hand has no bot that could close it.
         let room = if place.strategy.is_some() { self.model.room_for_exit(place, side) } else { 0 };
         if room > 0 {
             let pricing = if self.model.now_ms % 4 < 2 { Pricing::Market } else { Pricing::Stop(STOP_PRICE) };

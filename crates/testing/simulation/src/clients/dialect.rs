@@ -38,7 +38,8 @@ const SCRIPTS_OF_A_KIND: u8 = 50;
 pub(super) struct Loaded(Mutex<BTreeMap<String, String>>);
 
 impl Dialect {
-    /// Chooses the way by the random id of the call.
+    /// Chooses the way by the random id of the call. A quarter are transactions, an eighth scripts, and an
+    /// eighth use `WATCH`.
     pub(super) fn of(id: [u8; 16]) -> Self {
         match id[0] % 8 {
             0 | 1 => Self::Transaction,
@@ -129,6 +130,8 @@ impl Loaded {
     }
 }
 
+/// Executes `read` and `request` in one transaction. Returns the answer to `request`, or the first reply that
+/// is not `OK` or `QUEUED`.
 async fn transaction(connection: &mut Connection, read: &[&str], request: &[&str]) -> io::Result<Value> {
     let requests: [&[&str]; 3] = [&["MULTI"], read, request];
     for request in requests {

@@ -57,6 +57,7 @@ impl Protocol for Leases {
                 let request = v1::ReleaseRequest { name, holder, token, request_id, failed: false };
                 client.release(request).await.map(|response| (Reply::Released, response.into_inner().header))
             }
+            // `Call::Inspect`, the only other call of these clients.
             _ => client.get(v1::GetRequest { name }).await.map(|response| {
                 let v1::GetResponse { header, lease } = response.into_inner();
                 (Reply::Inspected(lease.and_then(held)), header)
@@ -93,6 +94,7 @@ fn refused(status: &Status) -> Answered {
         Some(Reason::NotHolder) => not_held(NotHeld::NotHolder),
         Some(Reason::OutcomeUnknown) => Answered::Unknown,
         Some(Reason::Invalid) => returned(Reply::Failed, None),
+        // Any other reason of a node means that the call had no effect.
         Some(_) => Answered::Refused,
         // This error comes from the connection, not from a node.
         None if status.code() == Code::Unavailable && status.message().contains("tcp connect error") => {

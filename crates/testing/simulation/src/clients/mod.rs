@@ -322,12 +322,15 @@ impl Client {
         Self { shared, id, random, at: id as usize, count: 0, tokens: BTreeMap::new() }
     }
 
+    /// Makes calls while the load runs. At the end it reads every key, and retries each read until it is
+    /// answered.
     async fn work(mut self, mut phases: watch::Receiver<Phase>, mut protocol: impl Protocol + Calls) {
         loop {
             let phase = *phases.borrow_and_update();
             match phase {
                 Phase::Wait => drop(phases.changed().await),
                 Phase::Load => {
+                    // The readers have the highest ids.
                     let reads_only = self.id > self.shared.plan.clients;
                     let (key, call) =
                         if reads_only { self.next_read(&protocol) } else { protocol.next(&mut self) };
@@ -358,7 +361,8 @@ impl Client {
         all.choose(&mut self.random).expect("there are keys").clone()
     }
 
-    /// Makes a call and records it. Returns false if it was not answered.
+    /// Makes a call and records it. Returns false if it was not answered. A call that reached no node is not
+    /// recorded.
     async fn perform(&mut self, protocol: &mut (impl Protocol + Calls), key: String, call: Call) -> bool {
         let invoked_ns = now_ns();
         let id = self.random.random();

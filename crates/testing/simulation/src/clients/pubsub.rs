@@ -95,6 +95,8 @@ impl PubSubClients {
         }
     }
 
+    /// Subscribes at one node after another, and records the messages of each connection, until the load is
+    /// over.
     async fn subscribe(&self, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
         loop {
             if has_load_ended(&mut phases).await {

@@ -54,7 +54,8 @@ impl Protocol for Redis {
             Ok(Value::Error(error)) => refused(&error),
             // `EXEC` returns a null array if a watched key has changed.
             Ok(Value::Array(None)) => Answered::Refused,
-            // The reply does not show the remaining TTL of the other holder, so the model could not check it.
+            // A reply of `LEASE.ACQUIRE` that begins with 0 refuses the lease. It does not show the remaining
+            // TTL of the other holder, so the model could not check it.
             Ok(Value::Array(Some(parts))) if parts.first() == Some(&Value::Integer(0)) => {
                 // It shows the present lease. If the node had to retry at a second leader, this client's
                 // lease may have been granted and have expired.
@@ -143,6 +144,7 @@ fn reply(call: &Call, value: &Value) -> Option<Reply> {
     })
 }
 
+/// Returns what an error reply shows about the effect of a call. Panics on an error that no fault explains.
 pub(super) fn refused(error: &str) -> Answered {
     match error.split(' ').next() {
         Some("TIMEOUT") => Answered::Unknown,
@@ -158,6 +160,8 @@ pub(super) fn refused(error: &str) -> Answered {
 }
 
 impl Calls for Redis {
+    /// Draws a call that fits the family of its key: increments for counters, plain writes for values, and
+    /// the calls of a lock library for the keys that are also leases.
     fn next(&self, client: &mut Client) -> (String, Call) {
         let (family, key) =
             client.key(&[Family::Value, Family::Value, Family::Count, Family::Count, Family::Mixed]);

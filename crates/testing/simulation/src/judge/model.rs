@@ -221,6 +221,7 @@ impl State {
                     let entry = Entry { ttl: ttl_ms.map(ttl), ..entry.clone() };
                     (self.with(entry), Answer::Shows(Shape::Renewed))
                 }
+                // `not_held` has a reason whenever the key is absent, so the default is never used.
                 (reason, ..) => self.unchanged(Reply::NotHeld(reason.unwrap_or(NotHeld::Expired))),
             },
             Call::Release { .. } => match self.not_held(call) {

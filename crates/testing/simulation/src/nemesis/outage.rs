@@ -1,4 +1,6 @@
 //! Faults of the cluster whose times a plan fixes, and the loss of all nodes.
+//!
+//! The last argument of `kill` is false here: the process dies, and its disk keeps its power.
 
 use std::time::Duration;
 
@@ -15,6 +17,7 @@ impl Nemesis {
     /// Begins a disturbance, if it is one of the cluster.
     pub(crate) fn disturb(&mut self, sim: &mut Sim<'_>, disturbance: Disturbance, end: Duration) {
         let members = self.members();
+        // The first endpoint of the clients.
         let first = members[0];
         let peers = &members[1..];
         let leader = self.leader().unwrap_or(first);

@@ -1,5 +1,8 @@
 //! Faults of a node that sends orders: its process is killed at a chosen boundary of a send, and its link to
 //! the exchange fails.
+//!
+//! A *boundary* is a point in the sending of an order, such as after its first byte. A *trap* stops the
+//! node's next send there.
 
 use std::time::Duration;
 
@@ -53,6 +56,7 @@ impl Nemesis {
             if self.nodes[&place].trap.take_sprung() {
                 tracing::info!(place, "killed a node that was sending an order");
                 self.set_traps(None);
+                // `false`: no power cut.
                 self.kill(sim, place, now, false);
                 *self.done.entry(Fault::Kill).or_default() += 1;
             }

@@ -126,6 +126,7 @@ impl Nemesis {
         true
     }
 
+    /// Moves the end of the pause of `paused` to `at`.
     fn resume_leader(&mut self, paused: Place, at: Duration) {
         for (end, fault) in &mut self.lasting {
             if matches!(fault, ActiveFault::Held(held) if held.iter().all(|(from, _)| *from == paused)) {

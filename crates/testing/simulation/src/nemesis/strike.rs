@@ -1,4 +1,7 @@
 //! Implementation of each kind of fault: chooses its victims and injects it.
+//!
+//! A `Place` is the number of a node's host. The last argument of `kill` is true for a power cut, which loses
+//! unsynced data. The *neighbors* of a node are the other members, the exchange, or both.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -144,10 +147,13 @@ impl Nemesis {
                 let to = self.nodes[&to].id().filter(|_| self.random.random());
                 self.nodes[&at].order(NodeRequest::Change(Change::Transfer(to)))
             }
+            // `order` queues a request at the node, and returns false if it is not running or its queue is
+            // full.
             Fault::Drain => {
                 let one = self.any_member();
                 self.nodes[&one].order(NodeRequest::Stop)
             }
+            // Both faults can cost a member for good, so they need a spare node, and no other loss under way.
             Fault::BitFlip => self.may_lose_one() && self.flip_a_bit(sim, now),
             Fault::Replace => {
                 let living = self.living();

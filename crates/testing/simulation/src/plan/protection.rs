@@ -126,6 +126,8 @@ impl Disturbance {
         matches!(self, Self::LeaderDown | Self::NodeCutOff | Self::NodeFrozen | Self::LeaderWithoutExchange)
     }
 
+    /// Draws a duration. Most are short; a node that is cut off or frozen and a bot that is down are mostly
+    /// long. One in 200 is the longest, except for the kinds that are always short.
     fn draw_duration_ms(self, random: &mut StdRng) -> u64 {
         match (self, random.random_range(0..200)) {
             (Self::Gap | Self::StopsExpire | Self::Runaway, _) => random.random_range(SHORT_MS),
@@ -178,6 +180,7 @@ impl Protection {
         let shares_symbol = is_spot && random.random_ratio(1, 3);
 
         let second_symbol = if shares_symbol { Self::SYMBOLS[0] } else { Self::SYMBOLS[1] };
+        // The third argument allows a short position. On Spot only a bot that shares its symbol may have one.
         let bots = vec![
             Habits::draw("trend", Self::SYMBOLS[0], !is_spot, random),
             Habits::draw("swing", second_symbol, !is_spot || shares_symbol, random),

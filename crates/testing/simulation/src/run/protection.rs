@@ -42,6 +42,7 @@ impl Run {
             }
 
             if desk.backup.is_wanted() {
+                // If no node runs, the previous backup stays.
                 backup = self.back_up().or(backup);
                 desk.backup.finish();
             }
@@ -68,6 +69,8 @@ impl Run {
             term: status.term,
             index: status.applied,
             epoch: Epoch::new(state.epoch().get() + 1)?,
+            // The lost cluster may have used serials after the backup. The restored one must not use them
+            // again.
             serials_above: Serial(state.serial().0 + SERIALS_SKIPPED),
             audit: audit(EPOCH_MS),
         };

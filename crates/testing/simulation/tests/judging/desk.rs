@@ -48,7 +48,8 @@ fn broken(record: &Record, gateway: Gateway) -> Vec<OrderRule> {
     rules.filter(|rule| RULES.contains(rule)).collect()
 }
 
-/// Returns a record of one order, authorised at serial 12 under the token of serial 10.
+/// Returns a record of one order, authorised at serial 12 under the token of serial 10. The exchange has it
+/// in `status`, last changed at `updated_ms`.
 fn one_order(status: &str, updated_ms: i64) -> Record {
     let order = shown(12, "k1");
     let mut record = Record::default();
@@ -57,6 +58,7 @@ fn one_order(status: &str, updated_ms: i64) -> Record {
     record
 }
 
+/// Returns a mass cancel that is in force from serial 20 to 30, and was reported as finished at 2000 ms.
 fn mass_cancel(strategy: &str) -> MassCancel {
     let subject = Subject::Strategy(strategy.into());
     MassCancel { subject, engaged: Some(20), released: Some(30), finished_ms: Some(2000) }
@@ -124,6 +126,7 @@ fn list_has_both_legs_or_neither() {
 #[test]
 fn rounding_explains_one_unit_a_fill() {
     let differing = |fills_without_amount| {
+        // The log expects two units of the last place, and the exchange has none.
         let rounded_balance = Some(BookedBalance { expected: Decimal::new(2, 8), fills_without_amount });
         broken(&Record { rounded_balance, ..Record::default() }, gateway())
     };
@@ -145,7 +148,8 @@ fn fill(record: &mut Record, wanted: OrderTerms, price: i64) {
     record.asked.push(OrderRequest { node: 1, invoked_ns: 4, wanted, replaces: None, got });
 }
 
-/// Returns a record of a purchase of 10 at 100, and a sale of 8 at `price`.
+/// Returns a record of a purchase of 10 at 100, and a sale of 8 at `price`. About 2 are left. With a sale at
+/// 90 the loss exceeds the daily limit of 7; at 100 it does not.
 fn round_trip(price: i64) -> Record {
     let mut record = Record::default();
     fill(&mut record, terms(true, 10, false), 100);
@@ -160,6 +164,7 @@ fn mode(what: SwitchKind) -> Switch {
 
 #[test]
 fn exit_must_not_be_refused() {
+    // About 2 are left of the position, so a sale of 1 is an exit, and one of 3 is not.
     let refusal = |quantity, reason, what| {
         let mut record = Record { switches: vec![mode(what)], ..round_trip(90) };
         record.asked.push(refused(terms(false, quantity, true), reason));

@@ -59,7 +59,8 @@ pub(crate) fn wanted(key: &str) -> OrderTerms {
     }
 }
 
-/// Returns an order whose id is the serial of its authorisation.
+/// Returns an order whose id is the serial of its authorisation. It buys 1, and may reach the exchange until
+/// 1100 ms.
 pub(crate) fn shown(id: u64, key: &str) -> OrderView {
     let wanted = wanted(key);
     OrderView {
@@ -229,6 +230,7 @@ fn fenced_token_authorises_nothing() {
 
 #[test]
 fn switch_blocks_authorisation() {
+    // The order was authorised at serial 12.
     let around =
         |from, until| changed(move |record| record.switches = vec![kill(true, from), kill(false, until)]);
     assert_eq!(around(11, 13), [OrderRule::SwitchIgnored]);
@@ -264,6 +266,7 @@ fn halted_order_must_not_be_replaced() {
 
 #[test]
 fn limits_are_never_exceeded() {
+    // The record has one open purchase of 1. The limits are two open orders and a position of 5.
     let more = |count: u64, quantity: i64| {
         changed(move |record| {
             for at in 0..count {
@@ -328,6 +331,7 @@ fn unauthorised_order_at_exchange_is_reported() {
 
 #[test]
 fn nodes_show_orders_as_exchange_does() {
+    // One violation for each of the two nodes.
     let both = [OrderRule::NotTheTruth, OrderRule::NotTheTruth];
     assert_eq!(changed(|record| record.ledger.orders[0].executed = Decimal::ONE), both);
     assert_eq!(changed(|record| record.ledger.orders[0].status = "CANCELED".into()), both);

@@ -17,7 +17,8 @@ const RELEASE: Act = Act::Release(Control::KillSwitch);
 /// A record under construction.
 struct Story(Record);
 
-/// Returns a Spot account on which `trend` is long 10 with a stop.
+/// Returns a Spot account on which `trend` is long 10 with a stop. A quantity up to 1 is dust, which the
+/// judge ignores.
 fn protected() -> Story {
     let symbols = ["trend", "swing"].map(|strategy| (strategy.into(), "BTCUSDT".into())).into();
     let leases = vec![("trend".into(), 0..NEVER)];
@@ -32,6 +33,7 @@ fn refused(reason: &str) -> Answer {
 }
 
 impl Story {
+    /// Adds an order to the ledger. One that never closes is a stop.
     fn order(mut self, id: &str, strategy: &str, quantity: i64, placed_ms: u64, closed_ms: u64) -> Self {
         let order =
             Order { id: id.into(), strategy: strategy.into(), quantity: quantity.into(), ..Order::default() };
@@ -113,6 +115,7 @@ impl Story {
         self
     }
 
+    /// Reports the first command as finished now, with `rest` left of the position.
     fn completes(self, rest: Option<i64>) -> Self {
         let rests = rest.iter().map(|rest| ("BTCUSDT".into(), Decimal::from(*rest))).collect();
         self.with(|record| record.commands[0].completion = Some(Completion { at_ms: NOW, rests }))
@@ -137,6 +140,7 @@ impl Story {
         self
     }
 
+    /// Asserts that these are exactly the findings without an excuse.
     #[track_caller]
     fn has(self, expected: &[Harm]) {
         let violations = examine(&self.0).into_iter().filter(|(_, excuse)| excuse.is_none());
@@ -151,6 +155,7 @@ fn only_explicit_commands_cancel_stops() {
 
     canceled(all_orders(), "all").has(&[]);
     canceled(Act::ForceCancel("stop".into()), "all").has(&[]);
+    // A stop for twice its position may be canceled: here that of 10 for a position of 5, but not of 6.
     canceled(KEEP_STOPS, "all").bot_trades("trend", -5).has(&[]);
     canceled(KEEP_STOPS, "all").bot_trades("trend", -4).has(&[Harm::StopCanceled]);
     canceled(KEEP_STOPS, "all").has(&[Harm::StopCanceled]);
@@ -188,6 +193,7 @@ fn flatten_must_sell_after_its_cancel() {
 #[test]
 fn wide_flatten_never_passes_zero() {
     let flatten = |scope| protected().command(Act::Flatten, scope, NOW);
+    // The position is 10, and a sale of 11 exceeds it only by dust.
     flatten("all").cluster_sells(11, NOW).has(&[]);
     flatten("strategy:trend").cluster_sells(12, NOW).has(&[Harm::PositionEnlarged]);
 
@@ -223,6 +229,7 @@ fn limit_may_refuse_oversized_successor() {
             record.requests.last_mut().unwrap().places = Some((Purpose::Stop, quantity.into()))
         })
     };
+    // An exit may exceed the position of 10 by a tenth, for the fees.
     moved(-11).has(&[Harm::NextStopRefused(Obstacle::Desk)]);
     moved(-12).has(&[]);
 }

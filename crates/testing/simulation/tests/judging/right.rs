@@ -64,6 +64,7 @@ fn lease_may_expire_late_after_failover() {
 fn lease_may_expire_early_by_drift() {
     passes(&history([
         done(1, 0, 5, acquire("a", 1_000), acquired("a", 1)).at(1),
+        // A clock may be fast by 0.1 %, so a TTL of 1000 ms can expire at 999 ms.
         done(2, 990, 999, acquire("b", 1_000), acquired("b", 3)).at(3),
     ]));
 }

@@ -321,6 +321,7 @@ impl Scheduler {
                 if let Outcome::Returned { reply, serial, index, .. } = &mut operation.outcome {
                     *reply = returned;
                     if operation.call.is_of_leases() && !is_error {
+                        // The offset of the log index is arbitrary.
                         (*serial, *index) = (Some(place), Some(place + 7));
                     }
                 }

@@ -4,7 +4,7 @@ use simulation::judge::{Call, History, NotHeld, Reply, Rule, TimeLeft, judge};
 
 use crate::build::*;
 
-/// Asserts that exactly these rules are reported, in the order of [`OrderRule`].
+/// Asserts that exactly these rules are reported, in the order of [`Rule`].
 #[track_caller]
 fn caught(history: &History, rules: &[Rule]) {
     let verdict = judge(history);
@@ -276,6 +276,7 @@ fn key_without_ttl_must_not_expire() {
 
 #[test]
 fn impossible_remaining_time_is_reported() {
+    // More than the TTL, and less than the 989 ms that the fastest clock leaves after 10 ms.
     for ms in [1_001, 988] {
         let operations = [
             done(1, 0, 1, lock("a", 1_000), Reply::Written(true)),

@@ -135,6 +135,7 @@ impl Cluster {
     pub async fn start_at(&mut self, id: u64, address: u64) {
         let disk = self.disks.entry(id).or_insert_with(|| FaultyDisk::new(id)).mount();
         let tasks: Arc<Mutex<JoinSet<()>>> = Arc::default();
+        // Once this is false, the node can open no connection.
         let alive = Arc::new(AtomicBool::new(true));
         let environment = self.environment(id, &tasks, &alive);
         let wal = self.log_options();
@@ -218,6 +219,7 @@ impl Cluster {
         let alive = Arc::new(AtomicBool::new(false));
         let environment = self.environment(id, &tasks, &alive);
         let stopped = StoppedNode::open(self.disks[&id].mount(), self.log_options(), environment);
+        // `true`: it is a voter.
         let member = member(address).contact().member(NodeId(moved), true);
         stopped.expect("it can be read").move_member(&member).expect("noted");
     }

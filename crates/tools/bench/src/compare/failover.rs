@@ -137,6 +137,7 @@ impl KilledDesk {
 
         failovers.push(fail_over(leader.pid()?, Fault::Kill, turn, [first?, second?], client).await?);
         timeout(HANG, next_order(desk)).await.context("the desk takes no order")??;
+        // `end` returns the node's config file first, from which it starts again.
         desk.nodes.push(leader.end().await?.0.start().await?);
         Ok(())
     }

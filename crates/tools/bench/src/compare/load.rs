@@ -66,6 +66,7 @@ impl<'a> Generator<'a> {
         let own = [std::process::id()];
         let threads = || anyhow::Ok([Threads::read(&nodes)?, Threads::read(&own)?]);
 
+        // Each reading has the CPU time of the nodes first, and then that of the clients.
         let before = threads()?;
         let (latencies, took) = self.run(&nodes, time).await?;
         let after = threads()?;

@@ -128,6 +128,7 @@ async fn compare(settings: &Settings) -> Result<()> {
                 }
             }
         }
+        // Another system is started first in each round.
         programs.rotate_left(1);
     }
 

@@ -42,6 +42,7 @@ pub(super) async fn table(title: &str, desk: &Desk) -> Result<String> {
         let mut rounds = Vec::new();
         for _ in 0..ROUNDS {
             let mut counts = count(desk, operation, |_| Ok(kernel_events(desk))).await?;
+            // The last column is the sum over the allocator's functions.
             counts.push(count(desk, operation, allocator_events).await?.iter().sum());
             rounds.push(counts);
         }

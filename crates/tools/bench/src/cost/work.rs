@@ -1,4 +1,6 @@
 //! The operations whose cost is measured. One client sends a round of them to the leader, one at a time.
+//!
+//! A *pair* is an account with a symbol. Successive orders go to the pairs in turn.
 
 use std::time::Duration;
 

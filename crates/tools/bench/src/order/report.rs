@@ -56,6 +56,7 @@ impl Turns {
 
     /// Returns whether all ratios of the median on the way to the exchange are narrow.
     pub(super) fn are_narrow(&self) -> bool {
+        // Figure 0 is that median.
         let ratios = |route| [WITH_ETCD, (Build::Other, route)].map(|to| self.ratio(route, to, 0));
         self.routes(Build::This).flat_map(ratios).flatten().all(|ratio| ratio.is_within(NARROW))
     }

@@ -81,6 +81,7 @@ impl Stage {
             }
             Route::Python if is_timed => {
                 let mut endpoints = self.desk.endpoints();
+                // The client begins at its first endpoint.
                 endpoints.swap(0, self.leader);
                 Sender::Python(Box::new(PythonBot::start(
                     &self.python,
@@ -113,6 +114,7 @@ async fn start_desk(program: PathBuf, tap: &Tap, data: &Path) -> Result<Desk> {
     };
     setup.exchange_flags = Setup::generated(WITH_DIRECT_ACCOUNT).exchange_flags;
 
+    // The desk starts without its file. It gets it below, once the tap leads to the exchange.
     let mut desk_file = setup.desk_file.take().context("a generated desk has a file")?;
     for name in [GRPC, PYTHON] {
         desk_file += &format!("[strategies.{name}]\naccounts = {:?}\nlease = '{name}'\n", setup.accounts);

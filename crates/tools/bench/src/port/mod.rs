@@ -112,6 +112,7 @@ async fn times(desk: &Desk, bot: &Bot) -> Result<bool> {
         } else {
             by_grpc.push(median_ms(&over_grpc(desk, bot.token, &symbol).await?));
         }
+        // Cancels the resting orders of the round.
         connection.send("DELETE", "openOrders", &format!("symbol={symbol}")).await?;
     }
 
@@ -136,6 +137,7 @@ fn median_ms(times: &[Duration]) -> f64 {
     median(&mut Vec::from_iter(times.iter().map(|time| time.as_secs_f64() * 1e3)))
 }
 
+/// Places a purchase below the market through the port. Fails unless the answer has `status`.
 async fn place(connection: &mut Connection, symbol: &str, time_in_force: &str, status: &str) -> Result<()> {
     let terms = format!(
         "symbol={symbol}&side=BUY&type=LIMIT&timeInForce={time_in_force}&quantity={QUANTITY}&price={PRICE}"
@@ -178,6 +180,8 @@ async fn over_grpc(desk: &Desk, token: u64, symbol: &str) -> Result<Vec<Duration
 }
 
 /// Sends orders that expire at once, on a connection for each symbol, while the user data stream is read.
+/// Samples the port's memory after each fifth, and returns whether its growth from the first sample to the
+/// last meets the goal.
 async fn memory(desk: &Desk, bot: &Bot, orders: u64) -> Result<bool> {
     let orders_per_connection = orders / 5 / SIZE.symbols as u64;
     let send = async |(_, symbol): (String, String)| {

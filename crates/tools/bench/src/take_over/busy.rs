@@ -77,6 +77,7 @@ struct Measured {
 }
 
 pub(super) async fn run(settings: &Settings, load: &Load) -> Result<Vec<Figure>> {
+    // Each failure has its name, and the goals for the median and the worst time in seconds.
     let goals = [
         (Failure::Killed, "killed", 0.7, 2.0),
         (Failure::Frozen, "frozen", 1.0, 2.5),
@@ -102,6 +103,8 @@ pub(super) async fn run(settings: &Settings, load: &Load) -> Result<Vec<Figure>>
     Ok(figures)
 }
 
+/// Runs a new desk under load through a series of failures of one kind. Fails if the position has exceeded
+/// its limit, or has never come near it.
 async fn measure(settings: &Settings, load: &Load, failure: Failure) -> Result<Measured> {
     let setup = match load.is_futures {
         true => settings.futures_setup(DESK, load.position_max),
@@ -144,6 +147,7 @@ async fn measure(settings: &Settings, load: &Load, failure: Failure) -> Result<M
     }
 
     let times = failures.into_iter().map(|at| audit.next_accepted_in_slowest_symbol(at));
+    // `unplaced` counts the authorised orders that the exchange has not accepted.
     Ok(Measured { times: times.collect::<Result<_>>()?, refused: refusals.len() + audit.unplaced })
 }
 
@@ -180,7 +184,7 @@ impl Failure {
 }
 
 /// Submits orders through all nodes in turn, without waiting for answers. Collects the refusals that are not
-/// those of the limit.
+/// those of the limit. Each order is a purchase, and comes with a price for the sale that may take its place.
 async fn trade(orders: Orders, load: &Load, mut ports: Vec<u16>, refusals: &mut Vec<String>) -> Infallible {
     let mut ticks = interval(load.order_interval);
     let mut in_flight = FuturesUnordered::new();

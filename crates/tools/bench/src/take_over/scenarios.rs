@@ -64,7 +64,8 @@ pub(super) async fn kills(settings: &Settings) -> Result<Vec<Figure>> {
     ])
 }
 
-/// Returns the time from each kill to the next accepted order. `offset` shifts the kills.
+/// Returns the time from each kill to the next accepted order. `offset` shifts the kills. The load never ends
+/// by itself, and is dropped after the last kill.
 async fn failovers(mut desk: Desk, count: u32, offset: Duration) -> Result<Vec<Duration>> {
     let load = desk.orders().clone().load(desk.http_ports());
     let mut kills = Vec::new();
@@ -174,6 +175,7 @@ async fn idle_weight(desk: Desk, name: &str, allowance: f64) -> Result<Vec<Figur
 
 async fn desk_with_orders(settings: &Settings, size: Size) -> Result<Desk> {
     let desk = Desk::start(settings.setup(size)).await?;
+    // `rest` places orders that stay open.
     desk.rest(settings.scaled(RESTING_ORDERS)).await?;
     Ok(desk)
 }

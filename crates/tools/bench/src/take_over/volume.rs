@@ -41,7 +41,7 @@ pub(super) async fn run(settings: &Settings) -> Result<Vec<Figure>> {
     let [few, many, most] = [100, 10_000, 20_000].map(|orders| settings.scaled(orders));
     let mut desk = Desk::start(settings.setup(DESK)).await?;
 
-    // The cost of an idle leader, with few open orders and with many.
+    // The cost of an idle leader, with few open orders and with many. `rest` adds that many resting orders.
     desk.rest(few).await?;
     let low = cost(&desk).await?;
     desk.rest(many - few).await?;

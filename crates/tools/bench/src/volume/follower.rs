@@ -30,7 +30,8 @@ pub(super) struct Costs {
     pub(super) peak_bytes: u64,
 }
 
-/// Restarts a node several times, and returns it with its usual settings.
+/// Measures a snapshot at a node that takes one after every entry, and then several restarts. Returns the
+/// running node with its usual settings.
 pub(super) async fn measure(node: Node) -> Result<(Node, Costs)> {
     sleep(OUTCOMES_EXPIRE).await;
     let mut peak_bytes = process::peak_bytes(node.pid()?)?;
@@ -71,6 +72,7 @@ fn newest_snapshot_bytes(file: &NodeFile) -> Result<u64> {
 async fn start(file: NodeFile) -> Result<Node> {
     let node = file.launch()?;
     wait::until(TIMEOUT, "an answer from the history", || async {
+        // An order with so low an id has long left the memory, so only the history can answer.
         let oldest = v1::ListOrdersRequest { limit: 1, before: 1_000, ..Default::default() };
         grpc::orders(node.file.first_port)?.list(oldest).await?;
         Ok(Some(()))

@@ -124,6 +124,7 @@ impl Load {
     /// Submits one batch, and returns the ids of its authorised orders.
     async fn submit(&self, client: &Client) -> Result<Vec<u64>> {
         let time_in_force = v1::TimeInForce::Gtc.into();
+        // A purchase below the market, which is at 100, rests until it is canceled.
         let resting =
             |_| v1::NewOrder { time_in_force, price: Some("95".into()), ..self.orders.next_filled(true) };
         let orders = (0..BATCH_ORDERS).map(resting).collect();

@@ -81,6 +81,7 @@ impl Actors {
         let request = Request::reducing(self.new_label(), position, held, quantity.max(LOT));
 
         let request = self.priced(request, 55);
+        // A stop that closes the whole position has no quantity, no limit price and no `reduce_only`.
         if request.is_stop() && self.rng.percent(35) {
             return Request { quantity: 0, price: None, reduce_only: false, close_position: true, ..request };
         }

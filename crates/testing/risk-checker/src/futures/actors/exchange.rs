@@ -6,7 +6,7 @@
 //!
 //! To *announce* a fact is to queue its report for the log. A stop and the order that it triggers have
 //! different ids at the exchange. An *external* order is one that the cluster has not sent. The percentages
-//! are weights of random choices.
+//! are weights of random choices. The `bool` of `announce` is true if the report has the stop's id.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -123,8 +123,9 @@ impl Actors {
         }
     }
 
-    /// Amends an order. Its answer may get lost, and a query then finds the outcome. `known` is the order as
-    /// the log has it.
+    /// Amends an order, and reports the outcome. The request or its answer may get lost, and a query then
+    /// finds the outcome. `known` is the order as the log has it: the report has its terms if nothing was
+    /// amended.
     fn amend(&mut self, Amendment { label, order, quantity, price }: Amendment, known: Request) {
         let arrives = self.rng.percent(85);
         let resting = self.exchange.resting.get_mut(&order).filter(|_| arrives);
@@ -251,6 +252,7 @@ impl Actors {
         self.accept(request);
         self.announce(&request, false, Fact::Forced(cause));
         if cause == ForcedCause::Liquidation {
+            // 1.25 % of the notional.
             let fee = held.abs() * self.exchange.mark(position.symbol) / 80;
             self.book_income(IncomeKind::LiquidationFee, position.symbol, -fee);
         }

@@ -26,7 +26,8 @@ impl Actors {
         Some(Event::Cancel(order.request.label, Canceler::Cluster))
     }
 
-    /// Closes one of the exchange's positions, or ends the flatten.
+    /// Closes one of the exchange's positions, or ends the flatten. Before that it drains the mass cancel.
+    /// Returns `None` if no flatten runs, or while it waits for orders to close.
     pub(super) fn flatten(&mut self, model: &Model) -> Option<Event> {
         let scope = model.mass_cancel.as_ref().map_or(Scope::All, |running| running.scope);
         let position = self.choose_position();
@@ -69,6 +70,7 @@ impl Actors {
     ) -> Option<Event> {
         let held = self.exchange.quantity(position);
         let last_round = model.mass_cancel.as_ref().and_then(|running| running.rounds.get(&position));
+        // Some rounds are skipped, so that a short run reaches the limit.
         let round = last_round.unwrap_or(&0) + self.rng.pick(&[1, 1, 1, 3]);
         if held == 0 || round > FLATTEN_ROUNDS_MAX + 1 {
             return None;
@@ -90,6 +92,7 @@ impl Actors {
             return None;
         }
 
+        // Logs the first difference that the log does not have yet, or that has vanished.
         for position in model.positions() {
             let actual = self.exchange.quantity(position);
             let difference = actual - model.books.quantity(position);

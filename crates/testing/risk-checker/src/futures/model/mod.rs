@@ -114,7 +114,8 @@ impl Model {
     pub(super) fn report(&mut self, report: &Report) {
         let Request { label, position, side, .. } = report.order;
         if !self.orders.contains_key(&label) {
-            // The exchange's terms do not show the flag.
+            // The reported terms do not show `reduce_only`, so the log cannot know that an external order has
+            // it.
             self.place(Request { reduce_only: false, origin: Origin::External, ..report.order });
         }
 
@@ -179,6 +180,7 @@ impl Model {
 
 /// Returns the desk file without limits.
 pub(super) fn first_desk_file(cancel_after_ms: Option<i64>) -> DeskFile {
+    // The strategies trade only on the first account, `Account::Main`.
     let settings = StrategySettings { accounts: [true, false, false], cancel_after_ms, keep_stops: false };
     let edits = [
         Edit::AddSymbol(Symbol::Btc),

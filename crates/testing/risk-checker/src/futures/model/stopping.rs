@@ -3,7 +3,8 @@
 //!
 //! A mass cancel keeps the stops that can only reduce their position, until they are *given up*. A *flatten*
 //! also closes the positions, with one market order a *round* for each, and at its end gives up the stops,
-//! except those of a position that it has left open.
+//! except those of a position that it has left open. Under the *protection rules* of `docs/protection.md`,
+//! which need their feature level, a flatten does not wait for orders that are still being sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -35,6 +35,8 @@ impl Model {
         let is_within =
             request.position.closing_side().is_none() && (1..=closable).contains(&request.quantity);
 
+        // From the feature level of protection on, the cluster adds the flag to an order that it would refuse
+        // without.
         let needs_flag = self.has_protection && is_within && !self.verdict(&request).refusing.is_empty();
         Request { reduce_only: request.reduce_only || needs_flag, ..request }
     }
@@ -101,6 +103,7 @@ impl Model {
         let is_too_small = request.price.is_some_and(|price| price * request.quantity < NOTIONAL_MIN);
         verdict.refuse_unless(Control::NotionalMin, is_too_small, is_reducing);
 
+        // The position once all open entries on this side, and this order, are filled.
         let worst = |limit| self.worst_position(position, request.side, limit) + growth.quantity;
         for (table, limits) in self.desk.limits_on(position.place()) {
             let exceeds_position_limit = limits.position_max.is_some_and(|limit| worst(limit) > limit);

@@ -19,7 +19,8 @@ use crate::violation::Kind;
 const PROBE_PRICE: Price = 90;
 
 impl Run {
-    /// Judges the answer to a bot's request, and has the model follow it.
+    /// Judges the answer to a bot's request, and has the model follow it. The cluster may have added
+    /// `reduce_only`, so the request is judged as it is sent.
     pub(in crate::futures) fn follow_request(&mut self, request: Request, reasons: &[Reason]) {
         let request = self.model.as_sent(request);
         self.judge(&request, &self.model.verdict(&request), reasons);
@@ -102,6 +103,7 @@ impl Run {
 
             let verdict = model.verdict_at_gate(&order.request);
             let must_pass = has_lease && verdict.refusing.is_empty();
+            // Names the violation in case the gate disagrees. Only a reducing order has waived controls.
             let kind = match (must_pass, verdict.waived.is_empty()) {
                 (false, _) => Kind::GateSendsStoppedOrder,
                 (true, true) => Kind::RefusedWithoutCause,

@@ -55,6 +55,8 @@ impl Run {
     ) {
         let detail = || format!("order o{} of the flatten is answered with {reasons:?}", request.label);
         let is_due = self.model.may_close(scope, request.position, round) && self.model.is_reconciled;
+        // The order must pass only if it is due and reducing. `kind` is the violation if the answer is
+        // another.
         let (kind, must_pass) = match is_due {
             false => (Kind::ClosedWithoutCause, false),
             true if !request.is_reducing() => (Kind::FlattenReversesPosition, false),

@@ -45,7 +45,7 @@ impl Caller {
     }
 
     /// Repeats a call until its outcome is known or it may not be repeated any more. Returns the last node
-    /// with the outcome.
+    /// with the outcome. A first attempt that certainly did not run is not repeated: it returns `NotRun`.
     pub(super) async fn call<T>(
         &mut self,
         ask: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
@@ -147,6 +147,7 @@ fn classify(status: &Status) -> Failure {
         Some(reason @ (Reason::Invalid | Reason::InvalidOrder)) => {
             Failure::Refused(vec![reason.name().into()])
         }
+        // Any other reason of a node means that the call had no effect.
         Some(_) => Failure::NotRun,
         // This error comes from the connection, not from a node.
         None if status.code() == Code::Unavailable && status.message().contains("tcp connect error") => {

@@ -237,6 +237,7 @@ pub(super) fn ledger(value: &Value) -> (Ledger, Vec<v1::OrderReport>) {
     }
     ledger.arrived = requests.iter().flat_map(arrived).collect();
 
+    // The gateway account's balance in the one asset whose amounts the exchange must round.
     let held = &value["accounts"][IDENTITY.account]["balances"][ROUNDED_ASSET];
     ledger.rounded_balance = number(&text(&held["free"])) + number(&text(&held["locked"]));
     (ledger, reports)
@@ -257,6 +258,7 @@ fn as_placed(mut order: Value, requests: &[Value]) -> Value {
 /// Returns a request once for each new order with a client order id that it has: one, both legs of a list, or
 /// none.
 fn arrived(request: &Value) -> Vec<VenueRequest> {
+    // `door` is the ledger's name for the endpoint.
     let names = match request["door"].as_str() {
         Some("POST /api/v3/order") => std::slice::from_ref(&request["client_order_id"]),
         Some("POST /api/v3/orderList/oco") => {

@@ -48,6 +48,8 @@ pub(super) async fn work(desk: Arc<SharedDesk>, mut phases: watch::Receiver<Phas
     }
 }
 
+/// Adds a fixed quantity to a position, and counts the outcome, from which the judge computes the expected
+/// position.
 async fn adjust(desk: &SharedDesk, caller: &mut Caller) {
     let request = v1::AdjustPositionRequest {
         account: convert::gateway(&desk.plan).into(),

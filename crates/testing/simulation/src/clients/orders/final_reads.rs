@@ -47,6 +47,7 @@ pub(super) async fn look(desk: &Arc<SharedDesk>, mut random: StdRng) {
     // The state that the cluster has kept, read before the reports below can repair it.
     let kept = listing_of_all(&mut caller).await;
     let show = async |channel| ConfigServiceClient::new(channel).show(v1::ShowRequest {}).await;
+    // Any node may answer, so a difference names node 0.
     compare(desk, 0, caller.call_until_answered(show).await);
     let switches = async |channel| ConfigServiceClient::new(channel).switches(v1::SwitchesRequest {}).await;
     let switches = switched(caller.call_until_answered(switches).await);
@@ -157,6 +158,7 @@ async fn ledger_and_listings(desk: &SharedDesk, caller: &mut Caller) -> (Ledger,
 async fn positions(desk: &SharedDesk, caller: &mut Caller) -> Positions {
     let list =
         async |channel| AccountServiceClient::new(channel).positions(v1::PositionsRequest::default()).await;
+    // A row without a strategy is the position of the whole account. `ACCOUNT` is the traders' own account.
     let is_checked = |position: &v1::Position| {
         (position.account != convert::ACCOUNT && position.strategy.is_none())
             && (desk.plan.exchange.lasting.is_none() || position.symbol != LastingFault::SYMBOL)

@@ -128,6 +128,7 @@ async fn fill_unseen(desk: &SharedDesk, random: &mut StdRng) {
     change_orders(desk, random, "/fill", |_| json!({})).await;
 }
 
+/// Makes the exchange's firewall block about two thirds of the nodes. `block` is the kind of block.
 async fn block_some_nodes(desk: &SharedDesk, block: &str, random: &mut StdRng) {
     let hosts = desk.shared.hosts.lock().clone();
     for (_, address) in hosts.iter().filter(|_| random.random_ratio(2, 3)) {

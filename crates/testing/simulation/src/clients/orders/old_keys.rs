@@ -31,6 +31,7 @@ pub(in crate::clients) async fn repeat(desk: &Arc<SharedDesk>, mut random: StdRn
     }
 
     if let Some((_, wanted)) = authorized.first() {
+        // The nodes' clocks have leapt by a day, and the timestamp of a new key must follow them.
         let key = format!("{}-new", true_ms() + LEAP.as_millis() as i64);
         probe(desk, &mut caller, OrderTerms { key, ..wanted.clone() }, None).await;
     }
@@ -54,6 +55,8 @@ fn authorized_orders(desk: &SharedDesk) -> Vec<(u64, OrderTerms)> {
     orders
 }
 
+/// Submits an order, and records the outcome for the judge. `used_by` is the id of the order that has used
+/// its key; `None` for a new key.
 async fn probe(desk: &SharedDesk, caller: &mut Caller, wanted: OrderTerms, used_by: Option<u64>) {
     let order = Some(new_order(&wanted, 0));
     let request = v1::SubmitRequest { order, request_id: caller.request_id().into() };

@@ -124,6 +124,8 @@ impl Operator {
 
         while !self.switch(SwitchKind::Kill, &subject, false).await {}
         let mut record = self.desk.record.lock();
+        // The last recorded switch is the acknowledged release above: no other client sets switches during
+        // the load.
         mass_cancel.released = record.switches.last().and_then(|release| release.got.answer().copied());
         record.mass_cancels.push(mass_cancel);
     }
@@ -303,6 +305,8 @@ fn faults_of_node(place: Place) -> Vec<serde_json::Value> {
 async fn fill_at_random(desk: Arc<SharedDesk>, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
     while is_on(&mut phases).await {
         sleep(Duration::from_millis(random.random_range(FILL_MS))).await;
+        // `sent` has the orders that the elected node sends, and `alive` those that traders have sent
+        // themselves.
         let (orders, account) = match desk.plan.has_gateway && random.random() {
             true => (&desk.sent, gateway(&desk.plan)),
             false => (&desk.alive, ACCOUNT),

@@ -129,6 +129,7 @@ struct Held {
 impl Trader {
     /// Returns a trader; `id` is its client id, and `at` counts traders from 0.
     pub(super) fn new(desk: Arc<SharedDesk>, id: u32, at: u32, mut random: StdRng) -> Self {
+        // There is one strategy fewer than traders, so two traders compete for the first lease.
         let strategies = desk.plan.traders - 1;
         let strategy = at % strategies + 1;
         let caller = desk.caller(StdRng::seed_from_u64(random.random()));
@@ -168,6 +169,7 @@ impl Trader {
             return;
         }
         if self.random.random_ratio(1, 3) {
+            // Sends some of the reports that any trader has left in the outbox.
             self.tell_some().await;
         }
 
@@ -233,6 +235,8 @@ impl Trader {
         let invoked_ns = now_ns();
         let ttl_ms = self.random.random_range(TTL_MS);
         let call = Call::Renew { holder: self.name.clone(), token, ttl_ms: Some(ttl_ms) };
+        // `perform` returns true for any answer, also for a lost lease. The trader then goes on under a stale
+        // token.
         if self.client.perform(&mut self.grpc, self.lease.clone(), call).await {
             self.held = Some(Held { token, until_ns: invoked_ns + ttl_ms * 1_000_000 });
         }
@@ -258,6 +262,7 @@ impl Trader {
     /// Returns a new random order.
     fn want(&mut self, account: &str, token: u64) -> OrderTerms {
         let key = self.new_key();
+        // `ACCOUNT` is the account whose orders the traders send themselves.
         let markets = if account == ACCOUNT { &MARKETS[..2] } else { &MARKETS };
         let Market {
             symbol,

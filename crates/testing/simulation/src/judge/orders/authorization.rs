@@ -1,6 +1,9 @@
 //! Checks authorisation: orders, cancels and writes of state are authorised under the token that the lease
 //! has at their serial, and never while a switch forbids them. Refusals as fenced or switched off must have a
 //! cause.
+//!
+//! A *serial* is the sequence number of a command in the log. A fencing token contains the serial of its
+//! grant.
 
 use std::collections::{BTreeMap, BTreeSet};
 

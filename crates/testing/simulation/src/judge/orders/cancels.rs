@@ -2,7 +2,7 @@
 //!
 //! A mass cancel that is reported as finished has left no order of its scope at the exchange. Once the faults
 //! have ended, a mass cancel and a lost lease close every order that can be canceled. No other order is
-//! canceled without a request.
+//! canceled without a request. A *serial* is the sequence number of a command in the log.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,8 @@
 //! Checks that acknowledged data survives a power cut of all nodes: every order is listed with all its
 //! reports, and every switch is as it was left.
+//!
+//! `record.kept` has the orders that were listed after the power cut. `record.asked` has the requests for
+//! orders, and `record.told` the reports, each with its outcome in `got`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

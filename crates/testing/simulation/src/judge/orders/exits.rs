@@ -136,7 +136,8 @@ impl Books {
         wanted.is_buy || wanted.quantity > self.position * EXIT_MARGIN
     }
 
-    /// Returns the least loss that the log can show, whichever market price it has.
+    /// Returns the least loss that the log can show, whichever market price it has. That is the loss with the
+    /// position valued at the highest possible price.
     fn loss_min(&self) -> Decimal {
         -(self.cash + self.position * self.price_max * PRICE_MARGIN)
     }

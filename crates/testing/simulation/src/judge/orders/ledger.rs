@@ -2,6 +2,9 @@
 //! terms and in its time. After all reports, every node shows every order as the exchange has it, each
 //! position is the sum of its trades and adjustments, and the balance in which the exchange rounds is as
 //! expected.
+//!
+//! `record.kept` has the orders that were listed before the last reports, and `record.ends` those of each
+//! node after them. A variable `entered` is an order as the exchange has it, and `shown` as a node has it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,7 @@
 //! Checks the state of leases: each order carries a value under its key, which must exist if and only if the
 //! order was authorised. [`authorization`](super::authorization) checks the tokens of the other writes.
+//!
+//! `record.kept` and `record.ends` are two listings of all orders. The state was read between them.
 
 use std::collections::BTreeSet;
 

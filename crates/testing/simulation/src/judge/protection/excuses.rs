@@ -2,6 +2,10 @@
 //!
 //! An excuse is a command or a setting that asks for the result, or a fact that no cluster could have known.
 //! It must never describe a mistake of the product.
+//!
+//! A position is *bare* while its stops leave more than dust uncovered, and *dust* is a quantity too small
+//! for an order. Each function of an excuse returns `Some(true)` if it applies, and `None` if the finding
+//! lacks the order, request or command that it needs.
 
 use std::ops::Range;
 

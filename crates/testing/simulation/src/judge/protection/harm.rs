@@ -1,5 +1,8 @@
 //! No harm: no order of the cluster takes a position further from zero, and none of its cancels or refusals
 //! leaves a position without the stop that it had.
+//!
+//! A position is *bare* while its stops leave more than dust uncovered. *Dust* is a quantity too small for an
+//! order.
 
 use super::record::{Act, Order, Record, Request};
 use super::{Finding, Harm, Obstacle};
@@ -50,6 +53,8 @@ fn canceled_stop<'a>(record: &'a Record, stop: &'a Order) -> Option<Finding<'a>>
     let flatten = record.in_force(&stop.strategy, bare.start).find(|command| command.act == Act::Flatten);
     let is_by_bot =
         record.cancel_by_bot(stop).zip(record.cancel_sent_ms(stop)).is_some_and(|(request, sent_ms)| {
+            // `sent_ms` is later than the request only if the cancel took longer than one request can be in
+            // flight.
             let is_prompt = sent_ms == request.sent_ms;
             let flatten_needs_coins = flatten.is_some() && !record.is_futures;
             is_prompt || (!flatten_needs_coins && record.holds_lease(&stop.strategy, sent_ms))

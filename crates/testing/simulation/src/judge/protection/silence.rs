@@ -1,5 +1,7 @@
 //! No silence: if a position has lost its stop, or its exits keep being refused, `status` must show a problem
 //! within 10 s, and keep showing it.
+//!
+//! `bare_after` returns the time for which the end of a stop has left its position unprotected.
 
 use super::record::{Command, Order, Purpose, Record, Request, Status};
 use super::{Finding, Harm, NOTICE_MS};

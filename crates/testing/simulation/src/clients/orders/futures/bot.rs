@@ -81,6 +81,7 @@ impl Bot {
         let ttl_ms = self.random.random_range(TTL_MS);
         let until = Instant::now() + Duration::from_millis(ttl_ms);
 
+        // `perform` stores the token of a grant, so a token afterwards means success.
         self.client.tokens.remove(&lease);
         let call = Call::Acquire { holder: self.contract.strategy.to_owned(), ttl_ms, take_over: false };
         self.client.perform(&mut self.leases, lease.clone(), call).await;
@@ -89,7 +90,8 @@ impl Bot {
 
     async fn turn(&mut self, token: u64) {
         match self.random.random_range(0..100) {
-            // An entry, an entry by a stop, an exit, and an exit by a stop.
+            // The flags are `is_reducing` and `is_stop`: an entry, an entry by a stop, an exit, and an exit
+            // by a stop.
             0..40 => self.submit(token, false, false).await,
             40..45 => self.submit(token, false, true).await,
             45..53 => self.submit(token, true, false).await,
@@ -212,6 +214,7 @@ impl Bot {
         let amend = async |channel| OrderServiceClient::new(channel).amend(request.clone()).await;
         let (_, got) = self.caller.call(amend).await;
         tracing::debug!(?request, ?got, "amended");
+        // The judge accepts at the exchange only the amendments that may have been authorised.
         if matches!(got, CallOutcome::Answer { .. } | CallOutcome::Unknown) {
             self.desk.record.lock().amendments.insert((order.client_order_id, quantity));
         }

@@ -1,5 +1,8 @@
 //! Market and operator of the futures exchange, through its control API: fills orders, triggers stops, pays
 //! funding, liquidates, and loses requests, answers and events.
+//!
+//! The `bool` of `any_order` chooses a stop instead of a limit order. That of `fill` makes the fill partial,
+//! and that of `trigger` makes the stop fail.
 
 use std::ops::Range;
 use std::time::Duration;

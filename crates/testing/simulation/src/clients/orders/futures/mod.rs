@@ -58,6 +58,7 @@ struct Placed {
 
 impl FuturesDesk {
     pub(in crate::clients) fn new(plan: Futures, shared: Arc<Shared>) -> Arc<Self> {
+        // Only in hedge mode does the limit bound a position at the exchange.
         let record = Record { position_max: plan.is_hedge.then_some(POSITION_MAX), ..Record::default() };
         Arc::new(Self {
             plan,
@@ -88,6 +89,7 @@ impl FuturesDesk {
         market::arm_faults(&self).await;
         operator.configure().await;
 
+        // The ids of bots follow those of all other clients.
         let first = self.shared.plan.clients + READERS + 1;
         let bots =
             (first..).zip(&CONTRACTS).map(|(id, contract)| Bot::new(self.clone(), id, contract, draw()));

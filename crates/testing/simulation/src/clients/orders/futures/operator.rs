@@ -54,6 +54,8 @@ impl Operator {
         self.caller.call_until_answered(apply).await;
     }
 
+    /// Accepts findings until the faults end at `healed`. Now and then it begins a flatten, watches it, and
+    /// releases its kill switch, whether it has finished or not.
     pub(super) async fn work(&mut self, healed: Instant) {
         while Instant::now() < healed {
             sleep(Duration::from_millis(self.random.random_range(PAUSE_MS))).await;

@@ -152,6 +152,7 @@ fn venue_orders(futures: &Value) -> Vec<VenueOrder> {
             symbol: text(&order["symbol"]),
             venue_order_id: Some(text(&order["orderId"])),
             is_stop,
+            // The exchange marks the ids of its own liquidation and auto-deleveraging orders with this word.
             is_forced: client_order_id.contains("autoclose"),
             is_reducing: order["reduceOnly"] == true || order["positionSide"] == closing_side,
             size: (order["type"] == "LIMIT" && !is_stop)
@@ -169,6 +170,7 @@ fn venue_orders(futures: &Value) -> Vec<VenueOrder> {
         ..VenueOrder::default()
     };
 
+    // A triggered stop has the id of its order in `actualOrderId`, and is listed as that order.
     let untriggered = stops.iter().filter(|stop| stop["actualOrderId"] == "");
     rows(&futures["orders"]).map(order).chain(untriggered.map(without_order)).collect()
 }
@@ -193,6 +195,7 @@ fn venue_trade(trade: &Value) -> VenueTrade {
 
 /// Returns a request for an order, a stop or an amendment. The last may name its order by the exchange's id.
 fn venue_request(request: &Value, futures: &Value) -> Option<VenueRequest> {
+    // `door` is the ledger's name for the endpoint.
     let amends_to = match request["door"].as_str()? {
         "POST /fapi/v1/order" | "POST /fapi/v1/algoOrder" => None,
         "PUT /fapi/v1/order" => Some(decimal(&request["quantity"])),

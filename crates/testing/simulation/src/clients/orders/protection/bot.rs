@@ -84,14 +84,15 @@ impl<'a> Bot<'a> {
     async fn turn(&mut self) -> Option<()> {
         self.session.hold_lease().await?;
 
-        // The bot acts only while all its orders rest. One that does not repair its stop ignores orders
-        // with the flag `closing`.
+        // The bot acts only while all its orders rest. One that does not repair its stop ignores orders with
+        // the flag `closing`: those of a flatten, and a stop that it has put back.
         let mut orders = self.session.open_orders().await?;
         orders.retain(|order| self.habits.repairs_stop || !order.flags.iter().any(|flag| flag == "closing"));
         if orders.iter().any(|order| order.status() != v1::OrderStatus::Open) {
             return None;
         }
 
+        // Without a position, the bot clears its orders and enters anew.
         let Some(held) = self.held().await? else {
             self.cancel_all(&orders).await?;
             return self.enter().await;
@@ -134,12 +135,16 @@ impl<'a> Bot<'a> {
     /// more than dust.
     async fn held(&mut self) -> Option<Option<Decimal>> {
         let position = self.session.position().await?;
+        // On Spot the fee is taken from the bought coins. The bot ignores that, and believes that it has all
+        // of them.
         let differs_by_fees = self.desk.is_spot() && (position - self.entered).abs() < DUST;
 
         let held = if differs_by_fees { self.entered } else { position.trunc_with_scale(3) };
         Some((held.abs() > DUST).then_some(held))
     }
 
+    /// Opens a position by a market order, and places its stop. Returns `None` if a call fails, or if no
+    /// position shows yet.
     async fn enter(&mut self) -> Option<()> {
         let size = Decimal::new(self.session.nodes.random.random_range(LOTS), 3);
         let quantity = if self.habits.is_short { -size } else { size };
@@ -161,6 +166,7 @@ impl<'a> Bot<'a> {
         Some(())
     }
 
+    /// Returns a stop for the whole of `held`, on the losing side of the market price.
     fn stop(&self, held: Decimal) -> v1::NewOrder {
         let market = *self.desk.price.lock();
         let direction = if held.is_sign_positive() { -1 } else { 1 };

@@ -22,7 +22,7 @@ pub(super) fn configuration(desk: &ProtectedDesk) -> v1::Configuration {
         }
     }
 
-    // An earlier level refuses the key.
+    // An earlier feature level refuses `protect_positions`.
     for strategy in &mut configuration.strategies {
         strategy.protect_positions &= plan.level >= level::PROTECTION.0;
     }
@@ -30,6 +30,8 @@ pub(super) fn configuration(desk: &ProtectedDesk) -> v1::Configuration {
     if plan.bots.iter().any(|bot| bot.is_short) {
         configuration.accounts[0].limits.get_or_insert_default().long_only = false;
     }
+    // The round trip that stands for a long history is worth about 4,000 USDT each way, and must pass the
+    // limits.
     if plan.has_history {
         for limits in symbol_limits(&mut configuration) {
             limits.notional_max = Some("5000".into());

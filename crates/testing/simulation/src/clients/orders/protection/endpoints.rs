@@ -47,7 +47,8 @@ impl<'a> Endpoints<'a> {
         id.to_vec()
     }
 
-    /// Sends a call to one more node every half second, and returns the first definite answer.
+    /// Sends a call to one more node every half second, and returns the first definite answer. Returns
+    /// `Answer::Unknown` if no node gives one.
     pub(super) async fn hedged<T>(
         &mut self,
         ask: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
@@ -96,6 +97,8 @@ impl<'a> Endpoints<'a> {
     }
 }
 
+/// Waits for one attempt. A node that cannot serve the call now counts as `Answer::Unknown`, like silence, so
+/// that the next node is asked.
 async fn answer_of<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, Answer> {
     let status = match timeout(CALL_TIMEOUT, call).await {
         Ok(Ok(response)) => return Ok(response.into_inner()),

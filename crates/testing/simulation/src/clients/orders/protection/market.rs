@@ -74,6 +74,8 @@ async fn disturb(desk: &ProtectedDesk, disturbance: Disturbance, end_ms: u64) {
     post(path, &end).await.expect("the request is valid");
 }
 
+/// Makes the exchange fail the requests that a disturbance concerns, until `end_ms`. Returns at once for a
+/// disturbance of the nodes or of a bot.
 async fn fail_requests(disturbance: Disturbance, end_ms: u64) {
     let signal = |signal| json!({"answer": {"executed": false, "signal": signal}});
     let refusal = json!({"answer": {"executed": false, "status": 400, "code": -2010, "msg": "This action is disabled on this account."}});

@@ -176,7 +176,8 @@ impl<'a> Operator<'a> {
         }
     }
 
-    /// Begins a mass cancel or a flatten, and follows its progress as the command line does.
+    /// Begins a mass cancel or a flatten, and follows its progress as the command line does. Records the
+    /// completion for the judge, unless the command fails or the operator stops following first.
     pub(super) async fn cancel_all(&mut self, act: Act, scope: &str) {
         let Ok(mut progress) = self.switch(act.clone(), scope).await else { return };
         let deadline_ms = now_ms() + self.nodes.random.random_range(FOLLOWED_MS);
@@ -203,6 +204,7 @@ impl<'a> Operator<'a> {
     async fn switch(&mut self, act: Act, scope: &str) -> Result<Option<v1::MassCancel>, Answer> {
         let request = v1::SetKillSwitchRequest {
             subject: subject(scope),
+            // Only a release puts no control in force.
             engaged: act.control().is_some(),
             cancel: act == Act::MassCancel { keeps_stops: false },
             cancel_except_stops: act == Act::MassCancel { keeps_stops: true },
@@ -270,7 +272,9 @@ impl<'a> Operator<'a> {
         self.command(Act::ChangeDesk, "all", ask).await.map(drop)
     }
 
-    /// Sends a command, and records it unless it is refused.
+    /// Sends a command, and records it unless it is refused. A command that restricts trading is hedged over
+    /// all nodes. Any other goes only to a node that has just answered, because its late copy could undo a
+    /// later restriction.
     pub(super) async fn command<T>(
         &mut self,
         act: Act,

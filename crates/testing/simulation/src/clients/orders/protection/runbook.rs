@@ -25,13 +25,15 @@ impl Operator<'_> {
         self.desk.record.lock().restored_ms = Some(now_ms());
         self.desk.restore.ask().await;
 
-        // The backup can be from a time with another desk file.
+        // The backup can be from a time with another desk file. If this fails, the flag makes the operator
+        // apply the file again later.
         self.has_edited_desk = self.apply(configuration(self.desk)).await.is_err();
         self.reconcile().await;
         self.desk.are_bots_stopped.store(false, Ordering::Relaxed);
     }
 
-    /// Follows `tenure reconcile report`.
+    /// Runs the hints of `tenure reconcile report`, and repeats that until no line keeps the bots from
+    /// starting.
     pub(super) async fn reconcile(&mut self) {
         loop {
             pause(&mut self.nodes.random, POLL_PAUSE_MS).await;

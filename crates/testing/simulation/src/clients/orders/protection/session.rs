@@ -55,7 +55,8 @@ impl<'a> Session<'a> {
             return Some(());
         }
 
-        // Only a definite refusal makes the bot acquire the lease again.
+        // Only a definite refusal makes the bot acquire the lease again. The first renewal has the token 0,
+        // and so is refused.
         match self.renew().await {
             Ok(()) => {}
             Err(Answer::Unknown) => return None,
@@ -121,6 +122,7 @@ impl<'a> Session<'a> {
     pub(super) fn market_order(&self, purpose: Purpose, quantity: Decimal) -> v1::NewOrder {
         let is_buy = quantity.is_sign_positive();
         let is_entry = purpose == Purpose::Entry;
+        // In hedge mode, a buying entry and a selling exit belong to the long position.
         let position_side = match self.desk.plan.market {
             Market::Spot | Market::OneWay => v1::PositionSide::Unspecified,
             Market::Hedge if is_buy == is_entry => v1::PositionSide::Long,

@@ -70,6 +70,8 @@ impl Trader {
         }
     }
 
+    /// Returns the next market order: a large exit while the position is large, and otherwise a small exit or
+    /// an entry. One in five is a mistake that must be refused.
     fn entry_or_exit(&mut self, position: Decimal, token: u64) -> OrderTerms {
         let units = |count: i64| Decimal::new(count, PLACES);
         let whole = position.trunc_with_scale(PLACES);

@@ -78,7 +78,8 @@ impl Trader {
         own.choose(&mut self.random).map(|sent| (*sent).clone())
     }
 
-    /// Remembers a new order that the elected node sends.
+    /// Remembers a new order that the elected node sends. It ignores a request that authorised nothing new,
+    /// and orders of the traders' own account.
     pub(super) fn remember(&self, wanted: &OrderTerms, got: &CallOutcome<Order>) {
         let CallOutcome::Answer { value: Order { shown, existing: false }, .. } = got else { return };
         let OrderView { strategy, symbol, client_order_id, authorized_serial: Some(_), .. } = shown.clone()

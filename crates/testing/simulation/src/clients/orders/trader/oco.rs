@@ -59,6 +59,8 @@ impl Trader {
         let market =
             MARKETS.iter().find(|market| market.symbol == order.symbol).expect("it was drawn from them");
         let opening_price = Decimal::new(market.opening_price, market.price_places);
+        // The stop of a purchase lies above the market, and that of a sale below. The target lies on the
+        // other side.
         let towards_loss = if order.is_buy { 1 } else { -1 };
         let price_at = |thousandths: i64| {
             (opening_price * Decimal::new(1_000 + towards_loss * thousandths, 3)).normalize()

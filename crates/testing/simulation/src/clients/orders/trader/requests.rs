@@ -1,4 +1,7 @@
 //! Requests of a trader to the log: authorise, repeat, cancel and replace orders, alone or in a batch.
+//!
+//! `ACCOUNT` is the account whose orders the traders send to the exchange themselves. `want` draws a new
+//! order, and `self.wanted` has the latest ones.
 
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -186,6 +189,8 @@ impl Trader {
         match got {
             CallOutcome::Answer { value: Order { shown, existing: false }, .. } => {
                 let OrderView { timestamp_ms, window_ms, .. } = shown;
+                // The replacement authorises both requests, so the cancel is signed with the new order's
+                // timestamp and window.
                 self.send_cancel(&alive, Signing { timestamp_ms, window_ms }).await;
                 self.send_at_times(&shown).await;
             }

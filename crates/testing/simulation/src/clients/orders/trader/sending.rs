@@ -42,7 +42,9 @@ impl Trader {
         self.send(shown).await;
     }
 
-    /// Sends an order until its outcome is certain.
+    /// Sends an order, and reports each outcome to the log. After a lost answer it queries the order, and
+    /// sends it again only if the exchange does not have it. It gives up if the query or all attempts get no
+    /// answer.
     async fn send(&mut self, shown: &OrderView) {
         let id = shown.client_order_id.as_str();
         let quantity = shown.quantity.to_string();
