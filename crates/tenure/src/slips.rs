@@ -29,6 +29,7 @@ const STRICT: [&str; 7] = ["submit", "authorize", "engage", "release", "set", "r
 #[derive(Default)]
 pub struct Names {
     named: Vec<(String, String)>,
+    /// The subcommand is one of [`STRICT`], so a success needs no look-up.
     is_strict: bool,
 }
 

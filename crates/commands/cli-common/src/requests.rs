@@ -44,6 +44,7 @@ pub async fn explain_skipped_init(client: &Client, failure: Failure, init: &str)
     }
 
     // That is certain only if every node answers, and none knows any members.
+    // The argument is the wait for a quorum, which such a cluster cannot have.
     let mut answers = client.statuses(Duration::ZERO).await.into_iter();
     if !answers.all(|(_, answer)| answer.is_ok_and(|status| status.members.is_empty())) {
         return failure;

@@ -1,4 +1,5 @@
-//! One copy of the user's bot: its environment, its start through a keeper, and its end.
+//! One copy of the user's bot: its environment, its start through a keeper, and its end. The *keeper* is the
+//! copy's parent process: it adopts the bot's orphans, and kills them all when its standard input closes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -29,6 +30,7 @@ pub(crate) fn variables(base_port: u16, copy: u16, directory: &Path) -> Variable
     let all = |scheme: &str, listener| {
         ports.ids().map(|id| format!("{scheme}{}", ports.node(id, listener))).collect::<Vec<_>>().join(",")
     };
+    // The exchange has two addresses: for clients, and for its control API.
     let exchange = ports.exchange().into_iter().flatten().map(|address| format!("http://{address}"));
     let mut variables = Variables::from([
         ("TENURE_BASE_PORT", base_port.to_string()),

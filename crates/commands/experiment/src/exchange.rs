@@ -1,4 +1,5 @@
-//! The control API of the run's simulated exchange: its faults, and its ledger.
+//! The control API of the run's simulated exchange: its faults, and its ledger. The *ledger* lists the
+//! requests, orders and trades that the exchange has seen.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -55,6 +56,7 @@ pub(crate) struct Request {
 impl Request {
     /// Whether the exchange has accepted it as a new order.
     pub(crate) fn placed_order(&self) -> bool {
+        // A path that ends with `test` only validates an order.
         self.side.is_some() && self.status == Some(200) && !self.endpoint.ends_with("test")
     }
 }

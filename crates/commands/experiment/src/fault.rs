@@ -149,6 +149,7 @@ fn check_bot(target: Target, copies: u16) -> Result<Target, String> {
 fn check_exists(target: Target, copies: u16) -> Result<Target, String> {
     let needed = match target {
         Target::One(Party::Bot(copy)) => copy,
+        // A standby exists only beside an active copy.
         Target::StandbyBot => 2,
         _ => 1,
     };
@@ -187,6 +188,8 @@ fn check_control(control: Control, has_end: bool) -> Result<Action, String> {
         return Err(format!("exchange.path {:?} is not a path such as \"/firewall\"", control.path));
     }
 
+    // `has_end` is the key `for`. Scripted faults are deleted then, and any other needs a body that undoes
+    // it.
     match (control.is_script(), has_end, control.undo.is_some()) {
         (true, _, true) => Err("/faults takes no exchange.undo: `for` removes the faults".into()),
         (false, true, false) => Err("`for` needs exchange.undo, the body that ends the fault".into()),

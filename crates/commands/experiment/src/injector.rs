@@ -53,7 +53,8 @@ impl<'a> Injector<'a> {
         self.active.values().any(|active| active.victims.contains(&party))
     }
 
-    /// Ends or begins one fault if it is due. Returns the line for the timeline.
+    /// Ends or begins one fault if it is due. Returns the line for the timeline. The times of faults count
+    /// from `steady`, the start of the steady state.
     pub(crate) async fn step(&mut self, testbed: &mut Testbed, steady: Instant) -> Result<Option<String>> {
         let faults = &self.plan.faults;
         let now = Instant::now();
@@ -194,6 +195,7 @@ impl<'a> Injector<'a> {
             Action::Exchange(Control { path, undo: Some(undo), .. }) => {
                 self.observer.control(path, undo.0.clone()).await?;
             }
+            // Only scripted faults end without `undo`.
             Action::Exchange(_) => {
                 let hits = hits(testbed, number).await?;
                 testbed.exchange.call("DELETE", &format!("/faults?name={}", name(number))).await?;
@@ -219,6 +221,7 @@ impl<'a> Injector<'a> {
             None
         };
 
+        // The active bot is the copy that holds the lease.
         let active = self.observer.evidence.borrow().holder().and_then(|tenure| tenure.copy).map(Party::Bot);
         let parties = targets.map(|target| self.parties(testbed, target, leader.map(Party::Node), active));
 
@@ -273,7 +276,8 @@ fn named(control: &Control, number: usize) -> serde_json::Value {
     body
 }
 
-/// Returns the number of requests and events that scripted faults have affected. Fails if it is 0.
+/// Returns the number of requests and events that scripted faults have affected, which the exchange lists as
+/// `met`. Fails if it is 0.
 async fn hits(testbed: &Testbed, number: usize) -> Result<u64> {
     let listed = testbed.exchange.call("GET", "/faults").await?;
     let own = listed["faults"].as_array().into_iter().flatten().filter(|fault| fault["name"] == name(number));

@@ -23,6 +23,7 @@ pub(crate) fn run(command: &[OsString]) -> Result<ExitCode> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(keep(command))
 }
 
+/// Runs the bot until it exits, the runner closes the pipe, or a signal to stop arrives.
 async fn keep(command: &[OsString]) -> Result<ExitCode> {
     let mut stops = StopSignals::listen()?;
     let mut exits = signal(SignalKind::child())?;

@@ -1,5 +1,6 @@
 //! The measurements of a run, each with its limit and its evidence. Pure functions of what the observer has
-//! collected.
+//! collected. The *log* is the cluster's record of orders, and the *ledger* is the simulated exchange's. A
+//! *copy* is one running instance of the bot, and a *tenure* is one grant of the lease.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -232,12 +233,14 @@ impl Run<'_> {
     fn fenced(&self, limit: Option<u64>, defaults: bool) -> Check {
         let Evidence { fenced, tenures, .. } = self.evidence;
         let value = (!fenced.is_empty()).then(|| fenced.values().sum::<u64>());
+        // A holder can learn of a lost lease only from a refusal, so the default limit grows with the losses.
         let lost = tenures.iter().filter(|tenure| tenure.until_ms.is_some()).count() as u64;
         let default = defaults.then_some(FENCED_PER_LOSS * lost.max(1));
         Check::new("fenced_requests", "", value.map(Decimal::from), limit.or(default).map(Decimal::from))
             .with_evidence((lost > 0).then(|| format!("leases lost or released: {lost}")))
     }
 
+    /// Describes each order that the exchange accepted under a client order id that its account had used.
     fn duplicates(&self) -> Vec<String> {
         // The ledger has the id of the replaced order for a replacement.
         let new_orders = self.placed().filter(|request| !request.endpoint.ends_with("cancelReplace"));
@@ -299,6 +302,7 @@ pub(crate) fn compare(log: &[v1::Order], evidence: &Evidence) -> Comparison {
         let found = by_name.get(&order.client_order_id).or(found_by_id);
         matched.extend(found.map(|order| &order.client_order_id));
 
+        // An order agrees if both sides lack it, or if both show it open or both closed, with equal fills.
         let is_open = matches!(order.status(), Open | PartiallyFilled | PendingCancel);
         let agrees = match found {
             None => matches!(order.status(), Rejected | NeverPlaced),
@@ -398,6 +402,7 @@ mod tests {
 
     #[test]
     fn values_pass_up_to_limits() {
+        // The pause lasts from 3 s to the end at 10 s, the open vacancy 1 s, and the peak position is -2.
         let mut evidence = evidence(vec![request("a", 1, 1000), request("a", 1, 3000)]);
         let trade = |qty: &str, is_buyer| exchange::Trade {
             symbol: "BTCUSDT".into(),

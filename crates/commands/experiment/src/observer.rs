@@ -140,13 +140,15 @@ impl Observer {
                 sleep(SCRAPE_EVERY).await;
             }
         };
+        // Only this loop ends: a node may be down by a fault, but the exchange may not.
         let ledger = async {
             loop {
                 let started = Instant::now();
                 if let Err(error) = self.read_ledger().await {
                     return error;
                 }
-                // The exchange sends the whole ledger, and serves no order during that time.
+                // The exchange sends the whole ledger, and serves no order during that time. So the pause is
+                // ten times as long as the read.
                 sleep(POLL.max(10 * started.elapsed())).await;
             }
         };
@@ -167,6 +169,7 @@ impl Observer {
             if asked_ms >= evidence.lease_read_ms {
                 evidence.saw_lease(lease, asked_ms, wall_ms());
             }
+            // The holder is the copy in whose requests the relays have seen the holder's name.
             if let Some(tenure) = evidence.tenures.last_mut().filter(|tenure| tenure.copy.is_none()) {
                 tenure.copy =
                     if self.copies == 1 { Some(1) } else { self.network.copy_named(&tenure.holder) };
@@ -195,6 +198,7 @@ impl Observer {
     pub(crate) async fn control(&self, path: &str, body: serde_json::Value) -> Result<serde_json::Value> {
         let _lock = self.ledger_lock.lock().await;
         let skew_ms = body["clock_skew_ms"].as_i64();
+        // The exchange's time under the old skew.
         let before_ms = wall_ms() + self.evidence.borrow().skews_ms.values().last().unwrap_or(&0);
         let answer = self.exchange.post(path, body).await?;
 

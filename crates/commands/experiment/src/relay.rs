@@ -58,6 +58,7 @@ impl Relay {
                     Ok((client, _)) => drop(connections.spawn(self.clone().connect(client))),
                     Err(_) => sleep(RETRY_AFTER).await,
                 },
+                // A connection has failed. If the server refused it, the relay closes its own port.
                 Some(Ok(Err(error))) = connections.join_next(), if !connections.is_empty() => {
                     if error.kind() == io::ErrorKind::ConnectionRefused {
                         drop(listener);

@@ -84,6 +84,7 @@ impl Testbed {
                 .spawn(Relay { network: testbed.network.clone(), server, upstream }.serve(listener));
         }
 
+        // Initialises the cluster. New nodes need no login, so no client of their admin sockets is passed.
         local_cluster::found(&testbed.client, None, Some(listen)).await?;
         match &plan.desk {
             Some(file) => testbed.apply_desk(file).await?,

@@ -1,4 +1,5 @@
 //! The phases of a run: start, steady state, faults, return of the steady state, and the final measurements.
+//! In the *steady state* the lease has a running holder, and the exchange accepts new orders.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -91,6 +92,7 @@ pub(crate) async fn run(plan: &Plan, directory: &Path, format: Format) -> Result
         restarts: BTreeMap::new(),
         tenures: 0,
         abort_checked: Instant::now(),
+        // With the latest possible time, no order is put off as newer than this log.
         older_log: Log { orders: Vec::new(), read_ms: i64::MAX },
         log: None,
         comparison: None,
@@ -344,6 +346,8 @@ impl Trial<'_> {
         Ok(Log { orders: self.observer.orders().await?, read_ms })
     }
 
+    /// Returns the measurements; none before the steady state. With `defaults`, those that protect a desk
+    /// have a limit even if `limits` sets none.
     fn checks(&self, limits: &Limits, defaults: bool, log: Option<&Log>) -> Vec<Check> {
         let Some(steady_ms) = self.steady_ms else { return Vec::new() };
         let evidence = self.observer.evidence.borrow();

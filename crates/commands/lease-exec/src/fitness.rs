@@ -1,4 +1,5 @@
-//! Whether this machine could start its bot. A standby counts only then, and tells the cluster why not.
+//! Whether this machine could start its bot. A standby counts only then, and tells the cluster why not. The
+//! holder is *cut off* while its machine does not reach the exchange.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -32,6 +33,7 @@ pub(crate) struct Needs<'a> {
 }
 
 impl Fitness {
+    /// Returns this machine's announcement to the cluster. An empty `unfit` means that it could start.
     pub(crate) fn standby(&self, holder: &str) -> v1::Standby {
         let unfit = self.files.clone().err().or(self.program_fault.clone()).unwrap_or_default();
         v1::Standby { holder: holder.to_owned(), unfit, reaches_exchange: self.reaches_exchange }

@@ -1,6 +1,6 @@
 //! The guard process of `lease exec`: starts the program once the lease is held, and stops it before the
 //! lease expires, even if the keeper dies or hangs. It contacts no node and depends only on the keeper's
-//! messages, its clock and the program.
+//! messages, its clock and the program. The *keeper* is its parent process, which renews the lease.
 //!
 //! It starts after the lease was acquired. If the program cannot be executed, `lease exec` exits with 126
 //! or 127. If the guard itself fails, it exits, and the keeper kills the program.
@@ -95,6 +95,7 @@ fn become_program(command: &[OsString]) -> Failure {
     )
 }
 
+/// Runs the program until it exits or must be killed, and then reports its exit code to the keeper.
 async fn watch(command: &[OsString], format: Format) -> Result<()> {
     // A service manager signals every process of a service, but the keeper decides which signals reach the
     // program. Catch them instead of ignoring them, because a program inherits ignored signals.
@@ -117,6 +118,7 @@ async fn watch(command: &[OsString], format: Format) -> Result<()> {
     }
 
     let program = spawn(command, stdin, format)?;
+    // Set once a deadline has forced a signal. The keeper then reports the lease as lost.
     let mut overdue = false;
     let mut has_keeper = true;
     loop {

@@ -118,6 +118,8 @@ impl<'a> Holder<'a> {
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
         let lease = self.lease;
+        // The pending report. A node holds its answer back for 2 s unless a hand-over is requested, which
+        // paces the reports.
         let mut report = Box::pin(Fuse::terminated());
         let mut is_report_due = true;
         let mut reported_phase = self.progress.phase();
@@ -152,9 +154,11 @@ impl<'a> Holder<'a> {
                     Ok(valid_until) => self.on_renewal(valid_until),
                     Err(loss) => self.lose(BootTime::now(), loss.to_string()),
                 },
+                // The alarm only wakes the loop, whose start checks the deadlines.
                 expiry = alarm.expired() => Ok(expiry?),
                 answer = &mut report => {
                     // After a request to hand over or a hang, a node would answer each report at once.
+                    // A failed report counts as an empty answer.
                     let answer = answer.unwrap_or_default();
                     is_report_due = !answer.hand_over && reported_phase != v1::BotPhase::Hung;
                     self.on_answer(answer)

@@ -1,5 +1,7 @@
 //! The keeper process of `lease exec`: acquires the lease, puts the state files in place, starts the guard
-//! with the program, and afterwards saves the files and releases the lease.
+//! with the program, and afterwards saves the files and releases the lease. The *guard* is the child process
+//! that runs the program, and ends it if no renewal arrives. The *port* serves the exchange's API to the
+//! program.
 //!
 //! The last check for a signal comes immediately before the program is started.
 //!
@@ -64,7 +66,7 @@ async fn keep(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> 
     let grant = keeper.wait_for_lease(port.as_ref()).await?;
     let end = keeper.hold(&grant, port).await;
 
-    // After a normal end only the guard is left.
+    // Kills every descendant. After a normal end only the guard is left.
     let ended = process_tree::end_all(None);
 
     // The lease is released only if no process of the program is left. Otherwise it must expire.
@@ -81,6 +83,8 @@ async fn keep(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> 
 }
 
 impl Keeper<'_> {
+    /// Waits as a standby until the lease is granted. Fails on a signal, at the end of `--wait`, or if the
+    /// cluster refuses for good.
     async fn wait_for_lease(&mut self, port: Option<&BoundPort>) -> Result<Grant, Failure> {
         let Self { exec, client, stops, files, .. } = self;
         if let Some(port) = port {
@@ -149,6 +153,7 @@ impl Keeper<'_> {
         process_tree::adopt_orphans()?;
         let guard = guard::start(&exec.command, self.format, &environment, &hidden)
             .context("the guard process cannot be started")?;
+        // The guard starts the program only at the first deadlines, which it has not got yet.
         if let Some(signal) = self.stops.arrived().await {
             return Err(stopped(exec, signal).into());
         }
@@ -160,6 +165,7 @@ impl Keeper<'_> {
 
     /// Returns the variables that the program gets, and the names of those that it must not inherit.
     fn variables(&self, grant: &Grant, has_port: bool) -> Result<(Environment, Vec<&'static str>)> {
+        // Counted from the request, so it is not later than the first expiry at the cluster.
         let expires = (grant.sent + self.exec.ttl).duration_since(std::time::UNIX_EPOCH)?;
         let mut environment = vec![
             ("TENURE_LEASE".to_owned(), self.exec.name.clone()),

@@ -80,6 +80,7 @@ impl PortFlags {
         let trader = self.trader.clone().or_else(|| std::env::var("TENURE_TRADER").ok()).or_else(user);
         let [algorithm, trader] =
             [self.algorithm.clone(), trader].map(|name| name.unwrap_or_else(|| strategy.clone()));
+        // All three names are checked by the rules for a strategy's name.
         for (flag, name) in [("--strategy", strategy), ("--algorithm", &algorithm), ("--trader", &trader)] {
             name.parse::<domain::StrategyId>()
                 .map_err(|error| Failure::usage(format!("{flag} {name:?}: {error}")))?;

@@ -2,7 +2,8 @@
 //! to the cluster.
 //!
 //! A fault that all machines share must move nothing. So a bot that waits for its port is not hung, and a
-//! holder without a route gives way only to a standby that has one.
+//! holder without a route gives way only to a standby that has one. The *port* is the local listener that
+//! serves the exchange's API to the bot.
 
 use std::time::Duration;
 
@@ -99,7 +100,8 @@ impl Progress {
             && self.traffic.unread_close_time().is_some_and(|time| time >= UNREAD_CLOSE_MAX)
     }
 
-    /// Returns whether a signal to stop would leave no order unclaimed.
+    /// Returns whether a stop now would leave no order that the bot's state files lack: the bot is idle at
+    /// its port, and has changed a file since its last order. True without state files.
     pub(crate) fn can_stop(&self) -> bool {
         let is_between_turns = || self.traffic.idle_time().is_some_and(|time| time >= QUIET_TIME);
         self.files.as_ref().is_none_or(|files| is_between_turns() && files.follows_all_orders())
@@ -114,10 +116,12 @@ impl Progress {
             files.note_stop();
         }
         if let Some((watchdog, _)) = &mut self.watchdog {
+            // A bot that shuts down gives no signs of life, so it gets the longer timeout of a start.
             watchdog.hear(Sign::Restarting);
         }
     }
 
+    /// Returns the phase for the cluster. `Unspecified` stands for a bot that works.
     pub(crate) fn phase(&self) -> v1::BotPhase {
         match (self.ending, &self.watchdog) {
             (Some((phase, _)), _) => phase,
@@ -146,6 +150,7 @@ impl Progress {
     fn is_waiting_for_port(&self) -> bool {
         let is_backing_off =
             self.traffic.time_since_temporary_error().is_some_and(|time| time < PAUSE_AFTER_TEMPORARY_ERROR);
+        // There is no idle time while a request is pending.
         self.traffic.idle_time().is_none() || is_backing_off
     }
 }

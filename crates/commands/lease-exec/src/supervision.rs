@@ -1,7 +1,8 @@
 //! State machine of the guard: decides when the program is stopped and killed. Without I/O; the time is an
 //! argument.
 //!
-//! Example: a lease of 10 s without a renewal leads to SIGTERM after 6.98 s and SIGKILL after 8.98 s.
+//! Example: a lease of 10 s without a renewal leads to SIGTERM after 6.98 s and SIGKILL after 8.98 s. The
+//! *guard* is the process that runs the program, and the *keeper* renews the lease.
 //!
 //! ```text
 //! Running ── stop_at, or a stop order ──▶ Stopping ── kill_at, or end of the grace period ──▶ Killed
@@ -142,6 +143,7 @@ mod tests {
 
     #[test]
     fn grace_period_ends_before_lease() {
+        // A lease of 10 s has a grace period of 2 s, but SIGKILL comes after 8.98 s at the latest.
         let mut early = supervision();
         assert_eq!(early.stop(start() + ms(1000)), Some(Termination::Stop));
         assert_eq!(early.wakes_at(), Some(start() + ms(3000)));

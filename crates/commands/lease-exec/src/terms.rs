@@ -96,6 +96,7 @@ mod tests {
     #[test]
     fn ten_second_lease_has_expected_deadlines() {
         let leash = Terms::of(TEN).leash_of_request(start());
+        // 10 s, less 20 ms for clock drift, 1 s of slack and 2 s of grace.
         assert_eq!(leash.stop_at, start() + ms(6980));
         assert_eq!(leash.kill_at, start() + ms(8980));
         assert_eq!((leash.grace, leash.slack), (ms(2000), ms(1000)));

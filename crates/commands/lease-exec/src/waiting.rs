@@ -54,6 +54,7 @@ pub(crate) async fn acquire(
     let fitness = &watch::Sender::new(first_check);
     let is_holder_cut_off = &Cell::new(false);
 
+    // `follow` repeats the check of fitness in the background for as long as the wait lasts.
     let waiter = Waiter { client: needs.client, exec, wanted, fitness, is_holder_cut_off };
     tokio::select! {
         grant = waiter.wait(stops) => grant,
@@ -91,7 +92,8 @@ impl Waiter<'_> {
         }
     }
 
-    /// Requests the lease once, if this machine could put its state in place.
+    /// Requests the lease once, if this machine could put its state in place. The outer error ends the wait,
+    /// and an obstacle leads to another attempt.
     async fn attempt(&self, stops: &mut StopSignals) -> Result<Result<Grant, Obstacle>, Failure> {
         if let Err(why) = self.fitness.borrow().files.clone() {
             return Ok(Err(Obstacle::Unfit(why)));
@@ -124,6 +126,7 @@ impl Waiter<'_> {
             _ = stops.next() => return Err(stopped(self.exec, signal)),
         };
         if let Ok(Ok(Acquisition::Granted(lease))) = last {
+            // Not a failure of the program, which never started.
             release(lease, false).await;
         }
         Err(stopped(self.exec, signal))
@@ -142,6 +145,8 @@ impl Waiter<'_> {
             Obstacle::Held(held) => self.client.stand_by_as(held, describe).await,
             Obstacle::Unanswered(_) => sleep(PAUSE_AFTER_ERROR).await,
             Obstacle::Unfit(_) => {
+                // No request was sent, so only the name is known. The call returns at once if the lease is
+                // free, so a machine that is still unfit pauses after it.
                 let unknown = v1::Lease { name: self.exec.name.clone(), ..Default::default() };
                 self.client.stand_by_as(&unknown, describe).await;
                 if self.fitness.borrow().files.is_err() {

@@ -93,6 +93,7 @@ impl Layout {
     /// Returns the settings for the exchange and its gateway account.
     fn trading(&self) -> Result<String> {
         let Some([listen, _]) = self.ports.exchange() else { return Ok(String::new()) };
+        // The first account, `sim`, has no entry here.
         let [_, main] = identity::ACCOUNTS;
         Ok(format!("[venues.sim]\nurl = \"http://{listen}\"\n{}", self.account(main, "sim", "exchange")?))
     }

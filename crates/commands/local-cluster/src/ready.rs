@@ -19,7 +19,8 @@ const READY_WITHIN: Duration = Duration::from_secs(60);
 const RECONCILED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Creates the cluster if it is new. Waits for an active leader and for the exchange, if any. Returns the
-/// leader, and the client that the nodes accept.
+/// leader, and the client that the nodes accept. `ports` and `sockets` reach the same nodes: by TCP, and by
+/// their admin sockets, which need no login.
 pub async fn found<'a>(
     ports: &'a Client,
     sockets: Option<&'a Client>,
@@ -30,6 +31,7 @@ pub async fn found<'a>(
         let (client, answers) = login::ask(ports, sockets).await;
         let statuses: Vec<&v1::StatusResponse> =
             answers.iter().filter_map(|(_, status)| status.as_ref().ok()).collect();
+        // `proven_active` is a leader that a quorum confirms, and that has finished taking over.
         let leader = statuses.iter().find_map(|status| status.proven_active);
         if let Some(leader) = leader
             && is_open(exchange).await

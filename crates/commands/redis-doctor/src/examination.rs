@@ -136,6 +136,7 @@ async fn send_step(connection: &mut Connection, step: &Step, names: &Names) -> s
     if command == "@heard" {
         return connection.next().await;
     }
+    // `EVALSHA/EVAL` and `EVALSHA/LOAD` name the request with which the library goes on after NOSCRIPT.
     let Some(when_unknown) = command.strip_prefix("EVALSHA/") else {
         return connection.call(&words(&step.request, names)).await;
     };

@@ -31,6 +31,7 @@ pub(crate) async fn check_locking(server: &Server, login: &Login) -> Result<(), 
 
     let key = format!("tenure-doctor:{}:rights", uuid::Uuid::now_v7().simple());
     let mut connection = Connection::open(&server.address, login).await?;
+    // The key does not exist, so this tests the permission to write and changes nothing.
     match connection.call(&["DEL", &key]).await? {
         Value::Error(error) if server::is_refusal(&error) => {
             Err(ServerError::TooFewRights { said: error, grant })
@@ -74,6 +75,7 @@ pub(crate) async fn examine_flush(
     Ok(())
 }
 
+/// Finds out whether the user may run a command, without sending it.
 async fn permission(
     connection: &mut Connection,
     server: &Server,

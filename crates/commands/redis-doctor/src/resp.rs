@@ -184,6 +184,7 @@ fn parse(bytes: &[u8], depth: usize) -> io::Result<Option<(Value, usize)>> {
         // Bulk string, verbatim string and bulk error. A negative length is the null of RESP2.
         b'$' | b'=' | b'!' => {
             let Ok(length) = usize::try_from(number()?) else { return Ok(Some((Value::Null, header_bytes))) };
+            // The cap keeps the sums below from overflowing. The 2 in them is the closing CRLF.
             let length = length.min(ANSWER_BYTES_MAX);
             let Some(body) = bytes.get(header_bytes..header_bytes + length + 2) else { return Ok(None) };
             let text = String::from_utf8_lossy(&body[..length]).into_owned();

@@ -82,6 +82,7 @@ pub(crate) fn complete_authority(folder: &Folder) -> Result<()> {
             authority::self_sign(&key, &name, SystemTime::now(), DAY * AUTHORITY_DAYS)?
         }
     };
+    // The first path is the CA's own directory. The other copies are written with the manifests.
     folder.write(&copies[0], &certificate)
 }
 

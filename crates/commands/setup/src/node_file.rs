@@ -81,6 +81,7 @@ pub(crate) fn assign(document: &mut DocumentMut, old: &Config, node: &NodeSettin
     set(&mut document["node"], "id", node.id.cast_signed());
     set(&mut document["node"], "name", node.name.as_str());
 
+    // Gives an address the new host if it had the host of `api`, the old gRPC address.
     let moved = |address: String, api: String, new_host: &str| match address.rsplit_once(':') {
         Some((_, port)) if host(&address) == host(&api) => format!("{}:{port}", bracketed(new_host)),
         _ => address,

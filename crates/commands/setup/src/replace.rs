@@ -134,6 +134,7 @@ async fn replace_member(folder: &Folder, node: &NodeSettings, replace: &Replace)
 
     // The folder's id is behind if this command was interrupted, or if the node was replaced by hand.
     let old = members.iter().find(|member| member.id == node.id || member.name == node.name);
+    // A member at the wanted address is the replacement already, if it is a learner or has another id.
     if let Some(added) = old.filter(|old| old.peer == wanted.peer && (!old.voter || old.id != node.id)) {
         return Ok(added.id);
     }

@@ -184,6 +184,7 @@ impl UserRole {
 }
 
 fn cells(user: &User) -> [String; 6] {
+    // An admin has all leases and accounts, whatever its lists say. An empty prefix matches every lease.
     let is_admin = user.role == "admin";
     let list = |all: bool, names: &[String]| match (all || is_admin, names) {
         (true, _) => "all".to_owned(),
@@ -263,6 +264,7 @@ pub async fn run(client: &Client, command: UserCommand, format: Format) -> Resul
         }
         UserCommand::Enforce { state, dry_run: _, reason } => match state {
             Some(state) => enforce(client, state == OnOff::On, reason, format).await,
+            // The arguments allow a missing state only with --dry-run.
             None => dry_run(client, format).await,
         },
     }

@@ -31,6 +31,7 @@ struct Change {
 }
 
 impl Change {
+    /// A `Tenure` is the record of one change of leader. `reconciled` has the latest first.
     fn new(tenure: v1::Tenure, reconciled: &[Reconciled]) -> Self {
         let cause = match tenure.cause() {
             v1::Cause::Start | v1::Cause::Unspecified => "start",
@@ -49,6 +50,7 @@ impl Change {
             applied_ms: tenure.applied_ms,
             reconciled_ms: tenure.reconciled_ms,
             active_ms: tenure.active_ms,
+            // Every phase counts from the old leader's last sign of life, so the last one is also the total.
             total_ms: tenure.active_ms,
             at: rfc3339(tenure.at_unix_ms),
             accounts: reconciled

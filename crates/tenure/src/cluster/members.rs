@@ -168,6 +168,7 @@ pub async fn init(client: &Client, tokens_above: Option<u64>, format: Format) ->
     let count = found.len() as u64;
     print_as(
         format,
+        // In this JSON, `node` is the number of nodes and not an id.
         &Done { done: "founded, nodes", node: count },
         format!("cluster initialised with {count} nodes"),
     )

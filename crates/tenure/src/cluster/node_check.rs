@@ -78,6 +78,7 @@ fn check_machine(file: &Path) -> Result<(Config, Vec<String>)> {
 }
 
 fn check_certificates(config: &Config) -> Result<()> {
+    // Certificates that systemd provides as credentials exist only once it starts the node.
     if !config.has_tls_credentials() {
         let faults = Security::open(config)?.faults();
         ensure!(faults.is_empty(), "{}", faults.join("\n"));

@@ -45,6 +45,7 @@ pub async fn run(client: &Client, command: NotifyCommand, format: Format) -> Res
 
     let senders = senders(client).await;
     let answers = join_all(senders.iter().map(|sender| test_at(client, sender, request.clone()))).await;
+    // Without any answer no receiver is known, so there is no table to print.
     if answers.iter().all(Result::is_err)
         && let Some(Err(first)) = answers.first()
     {

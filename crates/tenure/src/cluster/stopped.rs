@@ -55,6 +55,7 @@ pub async fn move_member(file: &Path, new: v1::Member) -> Result<u64> {
         let known = known.ok_or_else(|| anyhow!("node {} is not a member", new.id))?;
         let v1::Member { id, name, api, peer, redis, sentinel, http, voter } = new;
         let new = Member { id: NodeId(id), name, api, peer, redis, sentinel, http, voter };
+        // `with` keeps each known value that `new` leaves empty.
         stopped.move_member(&known.with(new))?;
         Ok(stopped.node().0)
     };
@@ -68,6 +69,7 @@ pub async fn move_group(files: &[PathBuf]) -> Result<()> {
     for config in configs.iter().filter(|config| config.node.data.join(IDENTITY).exists()) {
         let store_addresses = async |stopped: StoppedNode| {
             for other in &configs {
+                // Only the addresses are stored, so the `true` for a voter has no effect.
                 stopped.move_member(&other.contact().member(NodeId(other.node.id), true))?;
             }
             Ok(())

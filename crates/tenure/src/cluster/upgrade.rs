@@ -124,6 +124,8 @@ fn table(upgrade: &Upgrade) -> Table {
     }
 
     let mut text = format!("cluster: feature level {}\n\n{members}\n", upgrade.level);
+    // `blocked` is the reason why the level cannot be raised yet. Without a next step the cluster is at the
+    // newest level of its nodes, which can be older than that of this program.
     text += &match (&upgrade.blocked, &upgrade.next) {
         (Some(blocked), Some(next)) => format!("{blocked}\nnext: {next}\n"),
         (_, Some(next)) => {

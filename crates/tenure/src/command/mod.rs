@@ -130,11 +130,13 @@ async fn run_remote(target: &Target, command: Command, format: Format, names: &N
         names.explain(&client, Ok(())).await?;
     }
     let result = ask_cluster(&client, command, format).await;
+    // Warns of names in the arguments that match nothing, and suggests the nearest ones.
     names.explain(&client, result).await
 }
 
 async fn ask_cluster(client: &Client, command: Command, format: Format) -> Result<()> {
     match command {
+        // `run` has handled the other subcommands of `cert`.
         Command::Cert(_) => cert::reload(client, format).await,
         Command::Init { tokens_above } => members::init(client, tokens_above, format).await,
         Command::Member(member) => members::member(client, member, format).await,

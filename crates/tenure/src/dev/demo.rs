@@ -130,6 +130,8 @@ impl Bot<'_> {
         let price = position.price.and_then(|price| price.parse::<f64>().ok());
         let held = position.quantity.parse::<f64>().unwrap_or_default();
 
+        // A position far below the inventory is built up in thirds. An order without a price is a market
+        // order.
         if held < inventory / 2.0 {
             self.submit(symbol, &format!("{:.3}", inventory / 3.0), Side::Buy, None).await?;
         } else if rand::random_bool(0.4) {

@@ -177,6 +177,7 @@ async fn operate(ports: &Client, args: &Dev, layout: &Layout) -> Result<Infallib
         .map(|sockets| ports.at(sockets))
         .transpose()?;
     let exchange = layout.ports.exchange().map(|[listen, _]| listen);
+    // Initialises a new cluster. `client` is that of the admin sockets if the ports demand a login.
     let (leader, client) = local_cluster::found(ports, sockets.as_ref(), exchange).await?;
     let client = login::remind(client, sockets.as_ref()).await;
     if !args.no_desk {

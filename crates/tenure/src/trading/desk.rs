@@ -148,6 +148,8 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
     let tried = send(client, &file, &request).await.map_err(outdated)?;
     require_protection(client, &request).await?;
 
+    // A file of `tenure setup` tracks the revision that it was last applied as, and must not undo later
+    // changes. --expected overrides that, and the example desk is not worth keeping.
     if !is_revision_given
         && let Some(conflict) = file.untracked_changes(request.expected(), &tried.changes)
         && !is_example(client, request.expected.clone()).await
@@ -163,6 +165,7 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
         return print(format, &Applied::new(tried, true));
     }
 
+    // A change is a line of a diff, in which `- ` marks a removal.
     let mut removals: Vec<&str> =
         tried.changes.iter().map(String::as_str).filter(|change| change.starts_with("- ")).collect();
     // The example needs no confirmation: nobody wrote it, and `tenure desk schema` prints it again.
@@ -229,6 +232,7 @@ pub(super) async fn require_futures(client: &Client, part: &str) -> Result<(), F
 async fn is_example(client: &Client, revision: Option<String>) -> bool {
     let request =
         v1::ApplyRequest { configuration: Some(example().into()), dry_run: true, ..Default::default() };
+    // A revision follows from the content, and a dry run returns the one that the desk would get.
     let tried = client.call_any(|c| async { Client::config(c).apply(request.clone()).await }).await;
     tried.is_ok_and(|tried| Some(tried.revision) == revision)
 }

@@ -59,7 +59,8 @@ fn left_line(LeftPosition { account, symbol, position_side, quantity, cause }: &
     format!("left: {quantity} {} on account {account}: {cause}", position_name(symbol, position_side))
 }
 
-/// Fails if a position is still open.
+/// Fails if a position is still open. `rests` are those that the cluster could not close, and `direct` those
+/// of direct accounts, which only their bots can close.
 pub(super) fn all_closed(flatten: &Flatten) -> Result<(), Failure> {
     let (reason, next) = match (&flatten.rests[..], &flatten.direct[..]) {
         ([], []) => return Ok(()),

@@ -71,6 +71,7 @@ async fn warn_of_orders_by_hand(client: &Client, Scope(subject): &Scope) {
 
 fn is_by_hand(order: &v1::Order) -> bool {
     let has_flag = |name| order.flags.iter().any(|flag| flag == name);
+    // A restored order is external too, but the cluster placed it, and lost it from its log in a restore.
     has_flag("external") && !has_flag("restored")
 }
 
@@ -79,6 +80,7 @@ fn is_in_scope(subject: &v1::Subject, order: &v1::Order) -> bool {
         v1::Scope::Unspecified | v1::Scope::All => true,
         v1::Scope::Venue => order.venue == subject.name,
         v1::Scope::Account => order.account == subject.name,
+        // An external order on futures counts for the strategy that owns its symbol.
         v1::Scope::Strategy => *order.owner.as_ref().unwrap_or(&order.strategy) == subject.name,
         v1::Scope::Trader => order.trader == subject.name,
         v1::Scope::Symbol => order.symbol == subject.name,
@@ -86,7 +88,7 @@ fn is_in_scope(subject: &v1::Subject, order: &v1::Order) -> bool {
 }
 
 /// Waits for the mass cancel of an engaged kill switch, and prints its counts. Fails if orders or, after a
-/// flatten, positions are left.
+/// flatten, positions are left. `flattens` is the flag `--flatten`.
 pub(super) async fn follow(
     client: &Client,
     scope: &Scope,
@@ -94,6 +96,7 @@ pub(super) async fn follow(
     flattens: bool,
     format: Format,
 ) -> Result<()> {
+    // A node of an older version engages the switch, and ignores the request to cancel.
     let Some(progress) = &mut switched.mass_cancel else {
         format.one(&switched, |_| format!("{scope}: engaged"))?;
         return Err(Failure::new(

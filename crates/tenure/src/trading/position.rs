@@ -168,6 +168,7 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
 
 /// Returns the positions, followed by the margins of those on futures.
 fn tables(positions: &[Position]) -> String {
+    // Only a futures position has `funding`.
     if positions.iter().all(|position| position.funding.is_none()) {
         return table(positions).to_string();
     }
@@ -201,6 +202,7 @@ fn futures_table(positions: &[Position]) -> Table {
         (&one.account, &one.symbol, one.position_side) == (&next.account, &next.symbol, next.position_side)
     };
     for position in positions.chunk_by(is_same).map(|rows| &rows[0]) {
+        // A Spot position has none.
         let Some(funding) = &position.funding else { continue };
         let mut cells = vec![
             position.account.clone(),

@@ -189,6 +189,7 @@ async fn question_to_accept(client: &Client, id: u64) -> Result<String> {
 
     let Finding { account, expected, actual, what, .. } = &finding;
     let subject = subject(&finding);
+    // A finding of an event, such as a liquidation, has no amounts.
     let effect = if actual.is_empty() {
         format!("It no longer limits {subject} to reducing orders: {what}")
     } else {

@@ -168,6 +168,7 @@ pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Fo
             (scope, request)
         }
         KillSwitchCommand::Release { scope, reason } => {
+            // A release is a request whose `engaged` is false, the default.
             (scope, v1::SetKillSwitchRequest { reason: Some(audit_reason(reason)), ..Default::default() })
         }
     };
@@ -326,7 +327,7 @@ impl<T> EffectiveSwitch<T> {
 }
 
 /// Returns the switch of a scope, or its default state if it was never set. Fails if the desk has nothing of
-/// that name.
+/// that name. `switched` has all switches that are set.
 async fn effective_switch<T>(
     client: &Client,
     scope: &Scope,

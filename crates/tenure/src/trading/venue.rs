@@ -57,6 +57,7 @@ pub async fn run(client: &Client, command: VenueCommand, format: Format) -> Resu
     };
     let results = match config {
         Some(file) => {
+            // The filter selects the accounts to check: here all in the file.
             let checked = Inspector::of_file(&file)?.check(venue, Box::new(|_| true)).await;
             checked.map_err(failure)?.into_iter().map(CheckResult::from).collect()
         }

@@ -53,6 +53,7 @@ pub(super) async fn run(client: &Client, command: Configure, format: Format) -> 
         account: account.to_string(),
         ..Default::default()
     };
+    // A request without confirmed differences only compares.
     let (node, found) = compare(client, &request).await?;
 
     if found.is_empty() && !format.is_json() {
@@ -76,6 +77,7 @@ pub(super) async fn run(client: &Client, command: Configure, format: Format) -> 
         let request =
             v1::ConfigureVenueRequest { confirmed: part.into(), reason: reason.clone(), ..request.clone() };
         match call(&node, request).await {
+            // Only the results for this part are kept, so that no setting is listed twice.
             Ok(answered) => changes.extend(answered.into_iter().filter(|change| is_about(change, part))),
             Err(status) => {
                 failure = Some(refusal(status));

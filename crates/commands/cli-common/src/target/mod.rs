@@ -217,6 +217,7 @@ impl Variables {
         // stays. But if they name other endpoints, their login is that of another cluster.
         let context_has_login = context.token_file.is_some() || context.tls_certificate.is_some();
         if !context_has_login && ignored.is_empty() {
+            // The CA is no part of the login, so the context's applies.
             let tls = TlsFlags { tls_authority: None, ..self.tls.clone() };
             return (Self { tls, has_token: self.has_token, ..Self::default() }, ignored);
         }

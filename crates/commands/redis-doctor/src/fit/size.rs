@@ -202,6 +202,7 @@ fn of_length(memory: usize, elements: usize) -> Option<Verdict> {
 }
 
 /// Returns the verdict if the value is certainly small enough, or has more memory than any value that fits.
+/// `bytes_max` is the most that it can take in Tenure, and `memory` is its memory in Redis.
 fn of_bounds(bytes_max: usize, memory: usize, elements_max: usize) -> Option<Verdict> {
     if bytes_max <= VALUE_BYTES_MAX {
         return Some(Verdict::Fits);
@@ -273,14 +274,17 @@ mod tests {
 
     #[test]
     fn memory_decides_beyond_its_bounds() {
+        // A value has at most 64 KiB, and a string that fits needs at most three times that in Redis.
         let string = |memory| of_memory(Kind::String, memory);
         assert_eq!(around(65_536, string), [Some(true), None]);
         assert_eq!(around(196_608, string), [None, Some(false)]);
 
+        // 64 KiB divided by `EXPANSION_MAX`; 192 KiB plus 416 bytes for each of 2,048 elements.
         let set = |memory| of_memory(Kind::Set, memory);
         assert_eq!(around(3_449, set), [Some(true), None]);
         assert_eq!(around(1_048_576, set), [None, Some(false)]);
 
+        // 64 KiB less 72 bytes for each element; 192 KiB plus 416 bytes for each.
         let ten_elements = |memory| of_length(memory, 10);
         assert_eq!(around(64_816, ten_elements), [Some(true), None]);
         assert_eq!(around(200_768, ten_elements), [None, Some(false)]);

@@ -75,6 +75,7 @@ impl Exchange {
         // The node's own rule decides whether an address is that of a test exchange.
         let [test, live] =
             [false, true].map(|live| Venue { kind, url: url.into(), live, ..Venue::default() });
+        // `endpoints` refuses a real exchange unless `live` is set, and an invalid address in any case.
         let settings = match test.endpoints() {
             Ok(_) => test,
             Err(error) if live.endpoints().is_err() => return Err(Failure::usage(error)),
@@ -95,6 +96,7 @@ impl Exchange {
         }
 
         let venues = Venues::from([(self.name.clone(), self.settings.clone())]);
+        // This is no node, so the inspector gets neither a node's name nor a replica.
         let inspector =
             Inspector::new(String::new(), Arc::new(Exchanges::of(&venues, &Accounts::new())?), None);
         let listed = inspector.symbols(self.name.parse()?, names).await;
@@ -102,7 +104,8 @@ impl Exchange {
         Ok(listed.map_err(|status| Failure { next, ..Failure::from_status(status) })?)
     }
 
-    /// Reads the account with a key. Returns the error of that, which can be due to this machine's address.
+    /// Reads the account with a key. Returns `None` if that works, or else the error, which can be due to
+    /// this machine's address.
     pub(super) async fn try_key(&self, account: &str, key: &Key) -> Result<Option<ReadError>> {
         let endpoints = self.settings.endpoints().map_err(anyhow::Error::msg)?;
         let transport = exchanges::transport(&self.settings, endpoints)?;

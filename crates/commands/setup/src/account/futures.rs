@@ -41,6 +41,7 @@ enum MarginType {
 impl Flags {
     /// Returns the lines with the futures settings of a new account; `None` on Spot.
     pub(super) fn lines(&self, market: Market) -> Result<Option<String>, Failure> {
+        // Spot has no such settings, so any of the flags is a mistake.
         if market == Market::Spot {
             return self.refuse_on_spot().map(|()| None);
         }

@@ -1,7 +1,8 @@
 //! `tenure setup account`: adds an account at an exchange to the desk file, and its API key to the folder of
 //! each node.
 //!
-//! It asks no cluster. It checks everything before its first write, and never prints a key. In reading order:
+//! It needs no cluster, and asks a running one only for its feature level. It checks everything before its
+//! first write, and never prints a key. In reading order:
 //! * `exchange`: the venue and its symbols; `futures`: the settings of a futures account; `key_file`: the key
 //!   as the user has saved it;
 //! * `node_files`: the tables and key files of the nodes.

@@ -122,6 +122,8 @@ pub(super) fn choose_key(
         return Err(conflict(message, "leave --key-file out, and store the key there"));
     }
 
+    // The holders are directories, each with a copy of the key. A run that was interrupted can have left them
+    // different.
     let mut stored = Vec::new();
     for holder in holders {
         stored.extend(stored_key(holder, account)?);

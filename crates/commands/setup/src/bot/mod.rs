@@ -96,6 +96,7 @@ pub(crate) fn run(bot: &Bot, format: Format) -> Result<()> {
         changes.extend(login.create(&directory).await?);
         Ok(changes)
     })?;
+    // So far each note describes a change of the cluster.
     let has_changed_cluster = !notes.is_empty();
 
     folder.write(directory.join(SETTINGS), &toml::to_string(&Settings { command: bot.command.clone() })?)?;
@@ -103,6 +104,7 @@ pub(crate) fn run(bot: &Bot, format: Format) -> Result<()> {
         directory.join(unit::name(&bot.name)),
         &unit::text(&bot.name, bot.trader(), &bot.command_line()),
     )?;
+    // Adds the CA's certificate and the manifest, which marks the folder as complete.
     folder.seal(&directory, Kind::Bot, &bot.name)?;
 
     notes.push(format!(
@@ -138,6 +140,7 @@ impl Bot {
 
         // The unit has a working directory of its own, and no shell.
         let program = &self.command[0];
+        // A plain name is searched in `PATH`. `env` would take a word with `=` for a variable.
         let is_on_path = names::check("", program).is_ok();
         if program.contains('=') || !(program.starts_with('/') || is_on_path) {
             return Err(Failure::usage(

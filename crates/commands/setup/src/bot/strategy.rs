@@ -56,6 +56,7 @@ impl<'a> Strategy<'a> {
         let mut notes = vec![format!("the desk has the new strategy {}", bot.name)];
         let has_new_standby = file.add_standby(&bot.name)?;
         if let Some(strategy) = desk.strategies.iter_mut().find(|strategy| strategy.id == bot.name) {
+            // The cluster follows only a `standbys_min` that this run has added to the file, and only from 0.
             if !has_new_standby || strategy.standbys_min > 0 {
                 return Ok(Self { folder, client, change: None, notes: Vec::new() });
             }
@@ -63,6 +64,7 @@ impl<'a> Strategy<'a> {
             notes = vec![format!("the strategy {} now has standbys_min = 1", bot.name)];
         } else if file.strategy(&bot.name).is_none() {
             file.add_bot(&bot.name, &bot.account)?;
+            // Below this feature level the cluster would refuse the new strategy's `protect_positions`.
             if !client.has_level(domain::level::PROTECTION.0).await.map_err(Failure::from)? {
                 notes.push(file.postpone_protection()?);
             }
@@ -97,6 +99,7 @@ impl<'a> Strategy<'a> {
         let applied = self.client.call(async |node| Client::config(node).apply(request.clone()).await).await;
         let revision = applied.map_err(super::login::repeatable)?.revision;
 
+        // The file notes the new revision, or `desk apply` would take this change for one made elsewhere.
         file.follow(request.expected(), &revision);
         self.folder.write(desk_file::NAME, file.text())?;
 
@@ -136,6 +139,7 @@ fn check_compatible(strategy: &v1::Strategy, bot: &Bot) -> Result<()> {
 fn check_owner(desk: &v1::Configuration, file: &DeskFile, bot: &Bot) -> Result<()> {
     let is_futures =
         desk.accounts.iter().any(|account| account.id == bot.account && account.futures.is_some());
+    // A strategy without a list of symbols trades all of them.
     let wants_all = file.strategy(&bot.name).is_some_and(|strategy| strategy.symbols.is_empty());
     let owner = desk.strategies.iter().find(|strategy| strategy.accounts.contains(&bot.account));
     let Some(v1::Strategy { id, .. }) = owner.filter(|_| is_futures && wants_all) else { return Ok(()) };

@@ -1,5 +1,6 @@
 //! The difference between an installation and its machine. Finding it changes nothing, so every refusal
-//! leaves the machine as it was.
+//! leaves the machine as it was. The *record* is the file in which the last installation has noted the hashes
+//! of its files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt;
@@ -38,6 +39,8 @@ pub(crate) struct Changes<'a> {
 }
 
 impl<'a> Changes<'a> {
+    /// Compares the installation with the machine. Refuses a masked or missing unit, and a directory that has
+    /// another user's files.
     pub(crate) fn find(
         installation: &'a Installation,
         manifest: &Manifest,
@@ -142,6 +145,7 @@ impl<'a> Changes<'a> {
         }
     }
 
+    /// Finds the commands that the units need, and records the units that the operator must restart.
     fn compare_units(&mut self, installation: &'a Installation, machine: &Machine) -> Result<()> {
         let Some(systemd) = &machine.systemd else { return Ok(()) };
         let has_new_files = self.has_new_files();
@@ -198,6 +202,7 @@ fn check_loaded(unit: &str, state: &UnitState, installation: &Installation) -> R
 fn needs_change(directory: &Directory, machine: &Machine) -> Result<bool> {
     let place = machine.path(&directory.path);
     let Ok(found) = place.metadata() else { return Ok(true) };
+    // Only root can change an owner. For any other user, a directory that exists needs no change.
     if machine.settable(directory.owner).is_none_or(|owner| owner.uid == found.uid()) {
         return Ok(false);
     }

@@ -1,4 +1,5 @@
-//! The context that the operator's folder adds. It is never selected.
+//! The context that the operator's folder adds. It is never selected. A *context* is a saved name for a
+//! cluster, with its endpoints, its CA and a login.
 //!
 //! Under `sudo` both the invoking user and root get it: only root can read the backups, and a restore needs
 //! the context too. The CA's certificate and the token are copied beside the contexts, so the context
@@ -45,6 +46,7 @@ pub(super) fn changes(source: &Source, machine: &Machine, options: &Install) -> 
 /// Returns the directories of the contexts as their users see them, each with its user if that is not this
 /// process's.
 fn stores(machine: &Machine) -> Result<Vec<(PathBuf, Option<Owner>)>> {
+    // Below another root directory (`--root`), this process's own home means nothing.
     let own = match machine.root {
         Some(_) => Path::new("/root").join(STORE),
         None => Store::of_user()?.directory().to_owned(),

@@ -103,6 +103,7 @@ pub(crate) fn install(options: &Install, machine: &Machine) -> Result<Installed>
         Vec::new()
     };
 
+    // The operator's folder installs backup timers only where it can. Otherwise a note gives the reason.
     let mut installed = match puller::why_not(manifest, machine, options) {
         Some(note) => Installed::nothing(manifest, note, options.dry_run),
         None => install_services(&source, machine, options)?,
@@ -126,6 +127,7 @@ pub(crate) fn install(options: &Install, machine: &Machine) -> Result<Installed>
                 .into();
     }
     if !options.dry_run {
+        // The copied folder has secrets, so it is closed to other users.
         installed.report.notes.extend(source.protect());
     }
     Ok(installed)

@@ -111,6 +111,7 @@ fn add_data_directory(
         "# Written by `tenure setup install` for node.data.\n[Unit]\nRequiresMountsFor={data}\n\n[Service]\nReadWritePaths={data}\n"
     );
     installation.directories.push(Directory { path: data.into(), owner: user, mode: PRIVATE_DIRECTORY });
+    // At the front, so that the config file stays the last one that is written.
     installation.files.insert(0, File { path: DATA_DROP_IN.into(), text, owner: Owner::ROOT, mode: 0o644 });
     Ok(())
 }
@@ -128,6 +129,7 @@ fn check_occupant(
     let name = &source.manifest.name;
     let id = config.node.id;
     let data = &config.node.data;
+    // Only `setup install` writes a record. `installed` is the text of the config file on this machine.
     let record = Record::read(&source.manifest, machine)?;
     let occupied = |what: String| {
         let message = format!("{what}; nothing was changed");
@@ -148,6 +150,8 @@ fn check_occupant(
         _ => {}
     }
 
+    // A replacement has the name of its predecessor and a new id, so the name alone does not exclude that the
+    // old node still runs.
     let old = installed.and_then(|text| Config::from_toml(text).ok());
     if let Some(old) = old.as_ref().filter(|old| is_running && old.node.id != id) {
         let message =
@@ -313,6 +317,7 @@ fn check_start(source: &Source, config: &Config, machine: &Machine, is_running: 
         } else {
             preflight::check_start(&config).map_err(anyhow::Error::msg)?
         };
+        // Certificates that systemd provides as credentials exist only once it starts the node.
         if !config.has_tls_credentials() {
             let faults = Security::open(&config)?.faults();
             anyhow::ensure!(faults.is_empty(), "{}", faults.join("\n"));
@@ -352,6 +357,7 @@ fn restart_cause(
         return Some(format!("[{section}] has changed"));
     }
 
+    // A reload applies only some edits of venues and accounts.
     if let (Ok(old), Ok(new)) = (Config::from_toml(old_text), Config::from_toml(new_text))
         && let Some(edit) = exchanges::needs_restart(&old, &new).into_iter().next()
     {

@@ -12,6 +12,7 @@ use crate::install::Systemd;
 
 const CONFIG: &str = "etc/tenure/node.toml";
 
+/// Makes the machine's data directory look like that of a node with this id.
 fn give_data(host: &Host, node_id: u64) {
     let data = host.path("var/lib/tenure");
     fs::create_dir_all(&data).unwrap();

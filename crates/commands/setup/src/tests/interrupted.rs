@@ -103,6 +103,8 @@ fn comparable(desk: &Desk, files: Files) -> Files {
     files.iter().map(replace).collect()
 }
 
+/// Fails unless both machines have the same files and units. `has_changed`: the last installation had work to
+/// do.
 fn assert_same(host: &Host, reference: &Host, has_changed: bool) {
     assert_eq!(differing(&host.files(), &reference.files()), [""; 0]);
     assert_eq!(host.systemd.enabled, reference.systemd.enabled);

@@ -122,6 +122,7 @@ impl PointView {
             time: point.time.to_string(),
             serial: point.serial,
             index: point.index,
+            // The states since the point before can be restored only if no log entry between them is missing.
             since_serial: before.filter(|_| point.gap.is_none()).map(|before| before.serial),
             bytes: point.bytes(),
             gap: point.gap,

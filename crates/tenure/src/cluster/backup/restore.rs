@@ -3,7 +3,8 @@
 //! It computes the wanted state on this machine and sends it to one node, which initialises the cluster with
 //! the others. Nothing is changed before the operator has confirmed. The token epoch of the new cluster is
 //! durable in the directory of the backups before any node gets the state. An interrupted restore can be
-//! repeated.
+//! repeated. The *epoch* is the high part of a fencing token, and a *serial* is the sequence number of a
+//! change.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -176,6 +177,7 @@ pub async fn rehearse(
     replayed: Replayed,
     reason: v1::Reason,
 ) -> Result<v1::RestoreResponse, Failure> {
+    // `None`: no token of the operator raises the epoch, only those that the backups know.
     let beginning = repository.next_beginning(None).map_err(failure)?;
     let head = head(ClusterId(rand::random()), empty_nodes(client).await?, &replayed, beginning, reason);
     send(client, head, repository, replayed).await
@@ -333,6 +335,7 @@ async fn refuse_if_alive(
 }
 
 /// Makes the first token and the first order id of the new cluster durable in the directory of the backups.
+/// If that cannot be written, only `above`, the value of `--tokens-above`, lets the restore go on.
 fn begin(
     repository: &Repository,
     directory: &Path,

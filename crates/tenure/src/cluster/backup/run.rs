@@ -4,7 +4,8 @@
 //! the leader is not disturbed. Without a quorum it takes the node with the longest log, and warns. If a node
 //! cannot give something, or the connection breaks, the next node is asked; what is stored already is not
 //! fetched again. If the process is killed, the backups of earlier runs stay as they are. A proven backup is
-//! recorded in the cluster, for its metrics.
+//! recorded in the cluster, for its metrics. A *history file* is a sealed file of closed orders and audit
+//! records.
 
 use std::cmp::Reverse;
 use std::path::Path;
@@ -92,6 +93,7 @@ pub async fn run(
                     point.time,
                     size(point.bytes())
                 );
+                // Below this feature level the cluster has no records of jobs.
                 if !point.unproven && point.level >= level::RELIABILITY.0 {
                     record(client, address, &line, started.elapsed()).await;
                 }
@@ -293,7 +295,8 @@ impl From<backup::Error> for Fault {
     }
 }
 
-/// Copies what the directory lacks from one node. Returns the restore point before, and the new one.
+/// Copies what the directory lacks from one node. Returns the restore point before, and the new one. Fails
+/// with [`Fault::Incomplete`] if the point was written without a history file that a silent member may have.
 async fn back_up(
     client: &Client,
     repository: &Repository,
@@ -301,6 +304,7 @@ async fn back_up(
     sources: &Sources,
 ) -> Result<(Option<Point>, Point), Fault> {
     let described = opened(node.describe_backup(DescribeBackupRequest {})).await?;
+    // A node that joined later does not know the replaced clusters, so the list is that of all sources.
     let offer = offer(
         DescribeBackupResponse { replaced: sources.replaced.clone(), ..described },
         sources.are_proven,

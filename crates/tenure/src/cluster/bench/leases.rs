@@ -86,6 +86,7 @@ impl LeaseWork {
             name: self.name.clone(),
             holder: self.holder.clone(),
             ttl_ms: TTL_MS,
+            // A release that failed leaves the lease with this holder, and must not block the next grant.
             take_over: true,
             request_id: request_id(),
         };

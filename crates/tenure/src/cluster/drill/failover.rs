@@ -67,6 +67,7 @@ pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<
     let mut drill = Drill::begin(client, Kind::Failover, reason, format).await?;
     let Drill { client, cluster, reason, lock, steps, .. } = &mut drill;
     let route = route(cluster);
+    // The route ends with the present leader, and needs at least two voters.
     let [_, .., first_leader] = route[..] else {
         let message = "the cluster has one voter, so leadership cannot move";
         return drill.refuse(Failure::new(Exit::Refused, "UNHEALTHY", message, "tenure member list")).await;
@@ -127,6 +128,7 @@ async fn lead(
     failover: &Failover,
 ) -> Result<Turn, Failure> {
     let renewals = watch::Sender::new(Renewals::default());
+    // Renews the drill's lease in a loop and times each renewal. It ends only if the lease is lost.
     let probe = lock.probe(client, &renewals);
     let turn = async {
         let started = Instant::now();
@@ -191,6 +193,7 @@ async fn keep_leading(client: &Client, node: u64, duration: Duration) -> Result<
             sleep(WATCH_INTERVAL).await;
         }
     };
+    // The timeout is the good case: the watch ends only with a failure.
     if let Ok(deposed) = timeout(duration, watch).await {
         return Err(deposed);
     }

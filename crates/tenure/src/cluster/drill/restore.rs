@@ -169,7 +169,9 @@ impl Rehearsal<'_> {
         scratch: &mut Scratch,
     ) -> Option<()> {
         let started = Instant::now();
+        // Taken before the replay, whose duration is no data loss.
         let now = Timestamp(host::wall_ms());
+        // `require` records an error as a failed step, and returns `None`.
         let point = self.steps.require("backup", point.map_err(unusable))?;
         let source = repository.clone();
         let replayed = in_background(move || source.replay(Target::Latest).map_err(unusable)).await;
@@ -188,7 +190,8 @@ impl Rehearsal<'_> {
         self.steps.require("nodes", Err(exit))
     }
 
-    /// Restores the state to the throw-away nodes, and checks the cluster that they form.
+    /// Restores the state to the throw-away nodes, and checks the cluster that they form. `ports` reaches
+    /// them by TCP, and `sockets` by their admin sockets, which need no login after the restore.
     async fn restore(
         &mut self,
         repository: Repository,

@@ -73,6 +73,7 @@ pub async fn digest(client: &Client) -> Result<String, Failure> {
 }
 
 /// Checks that each node has all `files` of the backup's history, and that they match their hash chain.
+/// `missing` is the number of them that the restore could not send.
 pub async fn history(client: &Client, files: u64, missing: u64) -> Result<String, Failure> {
     if missing > 0 {
         let message = format!("{missing} of {files} history files are damaged or missing in the backup");

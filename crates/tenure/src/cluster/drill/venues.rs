@@ -22,6 +22,7 @@ type Answer = Result<v1::CheckVenueResponse, Status>;
 /// ask a node: that is no fault of the node.
 pub async fn ask(client: &Client, cluster: &Diagnosis, nodes: &[&Node]) -> Result<Vec<Answer>, Failure> {
     let voters = connect(client, nodes).await?;
+    // `None` checks all venues of the node.
     let answers = join_all(voters.channels().map(|(_, channel)| ask_node(channel, None))).await;
 
     for (node, answer) in nodes.iter().zip(&answers) {

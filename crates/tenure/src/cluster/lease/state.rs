@@ -238,7 +238,8 @@ fn read_export(file: &Path) -> Result<Vec<v1::StateEntry>> {
         entries.push(entry);
     }
 
-    // The head of a state file then follows its blocks.
+    // A state file is stored as blocks and a head that names them. In the order of the keys, the head is
+    // written after its blocks.
     entries.sort_by(|one, other| one.key.cmp(&other.key));
     match entries.windows(2).find(|pair| pair[0].key == pair[1].key) {
         Some(pair) => {
@@ -289,6 +290,8 @@ async fn replace(
         }
     };
 
+    // An imported state file gets this grant's token, so that it counts as newer than the copies on all
+    // machines.
     entries.iter_mut().for_each(|entry| state_file::adopt(entry, lease.token()));
 
     let request = v1::WriteStateRequest { name: name.into(), token: lease.token(), ..Default::default() };

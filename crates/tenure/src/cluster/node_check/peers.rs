@@ -45,6 +45,7 @@ struct Peer {
 /// Rejects endpoints that cannot be those of this node's cluster.
 pub(super) fn check_endpoints(config: &Config, endpoints: &[String]) -> Result<(), Failure> {
     let is_local = |address: &String| host_ip(address).is_some_and(|ip| ip.is_loopback());
+    // Without --endpoints they are those of `tenure dev`, on loopback, which a production node cannot mean.
     if !config.is_on_loopback() && endpoints.iter().all(is_local) {
         let message = format!(
             "--peers needs the gRPC addresses of all nodes, and the endpoints are {}",
@@ -98,6 +99,7 @@ async fn check_node(
 
     // Try the addresses that the node advertises: peers and clients will use those, and not the endpoint.
     let v1::Member { api, peer: peers, redis, sentinel, http, .. } = &peer.member;
+    // The last argument of `try_redis` is whether the listener should ask for a password.
     let (by_api, by_peers, tls_error, by_redis, by_sentinel, clock) = tokio::join!(
         identify(security, login, api),
         try_peers(security, peer.member.id, peers),

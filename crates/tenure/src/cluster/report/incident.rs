@@ -76,7 +76,8 @@ pub(super) async fn latest_period(
 
 /// Returns the start and the duration of the incident that ended last.
 fn latest_incident(period: &v1::AvailabilityResponse) -> Option<(i64, u64)> {
-    // Without a quorum, the outage that matters has no record yet.
+    // Time without records counts after a restore, and at the end of a log without a quorum (`unconfirmed`):
+    // that outage has no record yet.
     let is_incident =
         |gap: &&v1::Outage| gap.cause == "restore" || (gap.cause == "unconfirmed" && !period.quorum);
     let outages = period.outages.iter().chain(period.unknown.iter().filter(is_incident));
@@ -97,6 +98,7 @@ fn latest_incident(period: &v1::AvailabilityResponse) -> Option<(i64, u64)> {
 impl Incident {
     pub(super) fn new(records: &Records) -> Self {
         let impact = Reliability::new(records);
+        // The empty prefix selects all audit records of the period.
         let timeline_omitted = records.audits_of("").count().saturating_sub(TIMELINE_AUDITS_MAX);
         Self { summary: summary(&impact), impact, timeline: timeline(records), timeline_omitted }
     }
@@ -163,6 +165,7 @@ fn summary(impact: &Reliability) -> String {
         sentences.push("No outage of leases is recorded in this period.".into());
     }
 
+    // `unrecorded` is the time before the first record, which is no part of an incident.
     for unknown in impact.unknown.iter().filter(|gap| gap.cause != "unrecorded") {
         let length = duration(unknown.duration_ms);
         let cause = sections::explanation(&unknown.cause);

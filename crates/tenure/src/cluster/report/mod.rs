@@ -85,6 +85,7 @@ pub async fn run(client: &Client, command: ReportCommand, format: Format) -> Res
                 Some(since) => check_period(since, options.until).map(|()| (since, options.until))?,
                 None => incident::latest_period(client, options.until).await?,
             };
+            // The timeline needs the audit records of every action.
             let records = records::read(client, from_ms, to_ms, |_| true).await?;
             let report = Incident::new(&records);
             options.print(format, &report, &report.document(&records), &records.gaps)

@@ -121,7 +121,8 @@ fn failover_time(records: &Records, outages: &[Outage]) -> Verdict {
     let failures = || outages.iter().filter(|outage| !outage.planned);
     let to_ms = records.leases.to_unix_ms;
 
-    // An outage can still go on, or lie partly outside the period.
+    // An outage can lie partly outside the period, or still go on: `unconfirmed` is the time after the node's
+    // last log entry.
     let is_whole =
         !records.cuts_outage() && records.leases.unknown.iter().all(|gap| gap.cause != "unconfirmed");
     let Some(longest_ms) = failures().map(|outage| outage.least_recovery_ms(to_ms)).max() else {

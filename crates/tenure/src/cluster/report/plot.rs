@@ -29,6 +29,7 @@ struct Drawing<'a> {
 pub(super) fn states(leases: &v1::AvailabilityResponse) -> Option<Plot> {
     let (from_ms, time) = time_axis(leases)?;
 
+    // The band takes the upper 55 units. It begins as all up, and the other states are drawn over it.
     let mut shapes = path("up", "M0 0H100V55H0Z", "up");
     for (periods, state) in [(&leases.unknown, "unknown"), (&leases.outages, "down")] {
         for period in periods.iter().filter(|period| period.at_unix_ms >= from_ms) {
@@ -56,6 +57,7 @@ pub(super) fn error_budget(leases: &v1::AvailabilityResponse) -> Option<Plot> {
     let values = Axis::of_durations(left_ms.saturating_sub_unsigned(leases.downtime_ms).min(0), left_ms);
     let point = |at_ms, left_ms| format!("{:.2} {:.2}", time.percent(at_ms), 100.0 - values.percent(left_ms));
 
+    // The line is level between outages, and falls by the duration of each.
     let mut line = format!("M{}", point(from_ms, left_ms));
     for outage in &leases.outages {
         line += &format!("L{}", point(outage.at_unix_ms, left_ms));
@@ -93,6 +95,7 @@ pub(super) fn recoveries(leases: &v1::AvailabilityResponse, outages: &[Outage]) 
 
         let x = time.percent(outage.at_ms);
         let y = 100.0 - values.percent(took_ms(outage).cast_signed());
+        // A mark is a line of almost no length, so that it keeps its shape when the plot stretches.
         shapes += &path(class, &format!("M{x:.2} {y:.2}h.001"), &title);
     }
 

@@ -92,6 +92,7 @@ pub(super) async fn read(
             "No quorum: the time since the last log entry at {address} is unknown, and may be an outage."
         ));
     }
+    // An unknown feature level adds no note.
     let level = FeatureLevel(node.map_or(u32::MAX, |node| node.level));
     if level < level::RELIABILITY {
         gaps.push("Outages are recorded from feature level 5 on: see tenure upgrade status.".into());

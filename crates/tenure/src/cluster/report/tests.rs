@@ -84,6 +84,8 @@ fn trading_recovers_with_next_reconciliation() {
         day(&[(1_000, 700, "crash", 2), (3_000, 900, "timeout", 3), (200_000, 5_000, "quorum", 3)], audits);
     records.accounts.push(account("added", true));
     let report = report(&records);
+    // `main` reopens at 4.5 s, after both failovers. The third outage keeps its leader, so it costs only its
+    // own 5 s.
     let trading = |index: usize| &report["outages"][index]["trading"];
     assert_eq!(*trading(0), json!([{"account": "main", "recovered_ms": 3_500}]));
     assert_eq!(*trading(1), json!([{"account": "main", "recovered_ms": 1_500}]));

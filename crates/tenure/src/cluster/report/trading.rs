@@ -28,7 +28,8 @@ pub(super) fn recoveries(records: &Records, outage: &v1::Outage) -> Vec<Recovery
     let reconciled = || records.audits.iter().flatten().filter(|record| record.action == RECONCILED);
     let has_new_leader = records.tenure_after(outage).is_some();
 
-    // Only an account that was reconciled before the outage can recover from it.
+    // Only an account that was reconciled before the outage can recover from it. `outage.term` is the term in
+    // which it ended, so under the same leader the time must decide.
     let is_earlier = |record: &&v1::AuditRecord| {
         record.term < outage.term || (!has_new_leader && record.at_ms <= outage.at_unix_ms)
     };
@@ -68,7 +69,7 @@ pub(super) fn recoveries(records: &Records, outage: &v1::Outage) -> Vec<Recovery
 }
 
 /// Extends the time in which an account recovered by that in which a symbol still waited for the same
-/// failover.
+/// failover. `from_ms` is the start of the outage. Returns `None` while a symbol still waits.
 fn until_last_symbol(records: &Records, account: &str, from_ms: i64, mut recovered_ms: u64) -> Option<u64> {
     let stops = records
         .leases

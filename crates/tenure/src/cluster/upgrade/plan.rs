@@ -72,6 +72,7 @@ fn next(cluster: &Diagnosis, nodes: &[&Node], to: &str, is_finished: bool) -> (O
     if !cluster.quorum || cluster.active.is_none() {
         return step("wait for an active leader: tenure status".into(), "the cluster has none at the moment");
     }
+    // `up` is false if the node has acknowledged no entry to the leader in the last 3 s.
     if let Some(behind) = nodes.iter().find(|node| node.up == Some(false)) {
         return step(
             format!("wait until {} has caught up: tenure status", behind.name),

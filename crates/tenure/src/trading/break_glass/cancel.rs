@@ -141,6 +141,7 @@ async fn cancel_all(
 
         // Once a pause is demanded, the gate stops every cancel that has not left: more would lead to a ban.
         let gate = || pause.get().map_or(Ok(()), |_| Err(NotSentReason(String::new())));
+        // A cancel is normally numbered by its serial in the log. These are in no log, so they pass 0.
         let cancels = own
             .iter()
             .map(|open| async move { (open, exchange.cancel(&open.order, Serial(0), &gate).await) });

@@ -77,7 +77,7 @@ pub(in crate::trading) async fn count_protective_stops(
     is_covered: impl Fn(&v1::Order) -> bool,
 ) -> Result<usize, Failure> {
     count_open_orders(client, request, |order| {
-        // An OCO list is one stop.
+        // An OCO list counts once, by its stop leg, whose id is also that of the list.
         let is_stop_leg = order.list_id.is_none_or(|stop| stop == order.order_id);
         is_protective_stop(order) && is_stop_leg && is_covered(order)
     })
@@ -118,7 +118,8 @@ async fn cancel_each(
                 Ok(order) => canceled.push(order),
                 // The order was closed after the list was made.
                 Err(failure) if ["ORDER_STATE", "UNKNOWN_ORDER"].contains(&failure.reason.as_str()) => {}
-                // A stop that must stay keeps no other order open.
+                // A stop that must stay is refused. The other orders are still canceled, and the first
+                // refusal is returned.
                 Err(failure) if failure.exit == Exit::Refused => result = result.and(Err(failure)),
                 Err(failure) => return Err(failure),
             }

@@ -78,6 +78,8 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
                 account,
                 strategy,
                 after_serial: after.unwrap_or(0),
+                // The node then also writes when nothing has changed, so that a silent stream is known to be
+                // broken.
                 progress: true,
                 include_owned,
             };
@@ -132,6 +134,7 @@ fn print_submitted(submitted: &Submitted, format: Format) -> Result<()> {
 fn ensure_authorized(order: &View, waits_for: &[Denial]) -> Result<(), Failure> {
     let View { order_id, status, reason, .. } = order;
     match status {
+        // A held order: a temporary condition blocks it, and `waits_for` lists those.
         Some("INTENT") => {
             let reasons: Vec<(String, String)> = waits_for
                 .iter()
@@ -211,7 +214,7 @@ fn new_order(order: NewOrder) -> v1::NewOrder {
     }
 }
 
-/// Acknowledges an unclaimed order, and prints it.
+/// Acknowledges an unclaimed order, one that no bot knows, and prints it as it was before.
 async fn acknowledge(client: &Client, id: args::OrderName, reason: String, format: Format) -> Result<()> {
     client.require_state_level("an acknowledgement").await?;
     let order = read::get(client, read::which(Some(id), None)).await?;
@@ -275,6 +278,7 @@ async fn replace(client: &Client, new: Replace, waiting: &Waiting, format: Forma
 /// Returns the warning for a replaced order that is a leg of an OCO list.
 fn other_leg_warning(old: &View) -> Option<String> {
     let other = old.other_leg_id?;
+    // A list has the id of its stop leg.
     let role = if old.list_id == Some(other) { "stop" } else { "target" };
     Some(format!(
         "order {} is a leg of an OCO list: its {role}, order {other}, is canceled too and is not replaced",

@@ -80,6 +80,7 @@ fn request(list: NewOco) -> v1::OcoRequest {
 
 fn print(list: &SubmittedOco, format: Format) -> Result<()> {
     format.one(list, table::oco)?;
+    // Both legs are authorised together, so the stop stands for the list.
     Ok(ensure_authorized(&list.stop, &list.waits_for)?)
 }
 

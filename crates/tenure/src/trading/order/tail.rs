@@ -51,7 +51,7 @@ pub(super) async fn wait<const N: usize>(
         Ok::<(), Failure>(())
     };
 
-    // After a timeout an order shows what it lacks.
+    // A timeout is no error here: `ensure_reached` reports it, with the state that the order lacks.
     timeout(waiting.wait_timeout, follow_all).await.unwrap_or(Ok(()))?;
     orders.iter().try_for_each(|order| ensure_reached(order, waiting))
 }

@@ -1,7 +1,9 @@
 //! The end of every exchange drill, also of one that failed or was interrupted: no open order, no position,
 //! the first leader.
 //!
-//! It must never call an order closed without the word of the exchange, from the log or from a query.
+//! It must never call an order closed without the word of the exchange, from the log or from a query. The
+//! *trader* sends requests through the cluster's log, and the *witness* asks the exchange directly. An order
+//! is *doubtful* until it is proven closed.
 
 use cli_common::failure::Failure;
 use tenure_client::{Client, request_id};
@@ -53,6 +55,7 @@ impl Trial {
             }
         }
 
+        // There is no step if leadership never moved. The two `transpose` calls carry that `None` through.
         let give_back = async { self.return_leadership().await.transpose() };
         if let Some(returned) = lock.unless_stopped(give_back).await.transpose() {
             steps.judge("return", returned);
@@ -80,12 +83,13 @@ impl Trial {
     /// Cancels the orders through the cluster. Every leader repeats such a cancel, also after the drill has
     /// ended.
     async fn cancel_in_log(&mut self) {
+        // A transfer of leadership that a signal has interrupted is finished first.
         self.hand_over.settle().await;
         let _ = timeout(CLUSTER_CANCELS_WITHIN, self.trader.cancel_all()).await;
     }
 
     /// Returns whether an order is certainly not open. Otherwise cancels it at the exchange, which needs no
-    /// lease and no quorum.
+    /// lease and no quorum. `is_fenced` means that the release of the drill's trading lease is confirmed.
     async fn close(&mut self, key: &str, is_fenced: bool) -> bool {
         // An order that was last seen closed needs no new read, which could fail without a quorum.
         let known = self.trader.orders().find(|order| order.key == key).cloned().unwrap_or_default();
@@ -109,6 +113,7 @@ impl Trial {
         let answer = self.witness.ask(Probe::Order(ids(&order))).await;
         match answer.ok().and_then(|mut answer| answer.orders.pop()) {
             Some(shown) if is_closed(shown.status()) => true,
+            // The query has shown nothing, so the status in the log counts.
             None if is_closed(order.status()) => true,
             // That includes an order whose cancel the exchange has confirmed, and which it still shows as
             // open.

@@ -53,6 +53,7 @@ impl Trial {
         if let Some(returned) = self.return_leadership().await {
             returned?;
         }
+        // A BUY below the market, which stays open through the transfer.
         let order = self.rest().await?;
 
         let started = Instant::now();
@@ -66,6 +67,7 @@ impl Trial {
             .await?;
         let took_ms = started.elapsed().as_millis();
 
+        // `trader` shows the order as the log has it, and `witness` as the exchange has it.
         require(&self.trader.read(&order.key).await?, OrderStatus::Open)?;
         self.witness.shows(&order, OrderStatus::Open).await?;
         require(&self.trader.cancel(&order.key).await?, OrderStatus::Canceled)?;

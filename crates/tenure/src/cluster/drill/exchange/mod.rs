@@ -187,6 +187,7 @@ pub async fn run(client: &Client, exchange: Exchange, format: Format) -> Result<
         let answers = venues::ask(client, cluster, &voters).await?;
         Ok((answers, plan::make(client, &exchange, cluster.level, &mut witness).await?))
     };
+    // `answers` are the results of `venue check` at each voter.
     let (answers, (plan, trader)) = match lock.guard(prepare).await {
         Ok(prepared) => prepared,
         Err(failure) => return drill.refuse(failure).await,
@@ -223,6 +224,7 @@ impl Trial {
 
     /// Runs the checks. One that fails ends only those that need its result.
     async fn check_all(&mut self, lock: &mut Lock, steps: &mut Steps) {
+        // `guard` fails on a signal or on the loss of the drill's lease, and that ends all checks.
         if let Err(stopped) = lock.guard(self.subscribe().map(Ok)).await {
             return steps.judge("events", Err(stopped));
         }
@@ -301,6 +303,7 @@ impl Trial {
 /// triggered.
 fn was_reached(order: &v1::Order) -> bool {
     let has_traded = number(&order.filled_quantity) > Decimal::ZERO;
+    // An immediate-or-cancel order is meant to trade or expire.
     order.time_in_force() != v1::TimeInForce::Ioc && (has_traded || order.status() == OrderStatus::Expired)
 }
 

@@ -1,7 +1,9 @@
 //! The checks with orders that are not meant to trade: place, query, cancel, replace, amend, OCO and the
 //! window.
 //!
-//! Each places its own orders, so that one deviation fails one check.
+//! Each places its own orders, so that one deviation fails one check. `trader` sends orders through the
+//! cluster's log. `witness` sends *probes*: requests that a node passes to the exchange outside the log. The
+//! *window* is the time after its timestamp in which the exchange accepts a request.
 
 use cli_common::failure::Failure;
 use domain::level::ORDER_LISTS;
@@ -163,7 +165,7 @@ impl Trial {
             self.witness.shows(leg, OrderStatus::Open).await?;
         }
 
-        // The leader would cancel a leg that stays open, and so hide it.
+        // The cancel bypasses the log: the leader would cancel a leg that stays open, and so hide it.
         let answer = self.witness.ask(Probe::Cancel(ids(&legs[0]))).await?;
         expect("the cancel of the stop leg", answer.cancel, ProbeResult::Executed)?;
         for leg in &legs {

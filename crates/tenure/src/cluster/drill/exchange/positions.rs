@@ -28,6 +28,7 @@ impl Trial {
         let key = sale.key.clone();
         let placed = self.trader.place(sale).await;
 
+        // `place` fails for a rejected order, which is the expected result here. So the log decides.
         match self.trader.read(&key).await {
             Ok(order) if matches!(order.status(), OrderStatus::Rejected | OrderStatus::Expired) => {
                 Ok(Verdict::Holds(format!("without a position, reducing {}", describe(&order))))
@@ -60,6 +61,7 @@ impl Trial {
             if position <= Decimal::ZERO {
                 return;
             }
+            // `limit` supplies the key and the shared fields. Its type and its price are replaced.
             let sale = v1::NewOrder {
                 r#type: OrderType::Market.into(),
                 price: None,

@@ -127,6 +127,8 @@ mod tests {
 
     #[test]
     fn smallest_order_can_be_sold_again() {
+        // Orders rest 2 % from the market, and take the book 0.5 % beyond it. The quantity is 5.25 (the
+        // minimum notional with its margin) divided by 98, rounded up, plus one step for the fee.
         let prices = choose(["99.99", "100.01", "100", "", ""], 0).unwrap();
         let found =
             [prices.quantity, prices.resting, prices.stop, prices.buying.unwrap(), prices.selling.unwrap()];
@@ -147,6 +149,7 @@ mod tests {
 
     #[test]
     fn prices_stay_within_percent_filter() {
+        // Prices keep 0.5 % away from the exchange's limits of 99 and 101.
         let narrow = choose(["99.99", "100.01", "100", "99", "101"], 0).unwrap();
         assert_eq!((narrow.resting, narrow.stop), (number("99.5"), number("100.49")));
         assert!(choose(["99.99", "100.01", "100", "100", "120"], 0).is_err());

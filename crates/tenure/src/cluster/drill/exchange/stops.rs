@@ -2,7 +2,8 @@
 //! and countdown.
 //!
 //! Each stop is a BUY whose order is immediate-or-cancel below the market. So a trigger leaves neither an
-//! order nor a position.
+//! order nor a position. `trader` sends orders through the cluster's log, and `witness` asks the exchange
+//! directly. The *countdown* is the exchange's dead man's switch.
 
 use std::time::Instant;
 
@@ -42,7 +43,8 @@ impl Trial {
         let stop = v1::ProbeOrder { stop_price: Some(prices.stop.to_string()), ..order };
         let answer = self.witness.ask(Probe::LateOrder(stop)).await?;
 
-        // The stop is not in the log, so the cleanup does not know it.
+        // If the exchange takes the stop, the node tries to cancel it. The stop is not in the log, so the
+        // cleanup does not know it.
         let may_be_open = answer.cancel.is_some_and(|cancel| cancel.result() != ProbeResult::Executed);
         if let Err(mut failure) = expect("a stop after its window", answer.placement, ProbeResult::TooLate) {
             if may_be_open {
@@ -66,6 +68,7 @@ impl Trial {
         };
 
         let client_order_id = Some(stop.client_order_id.clone());
+        // Without `is_stop`, the query looks among ordinary orders.
         let as_order = v1::ExchangeOrderId { client_order_id, ..Default::default() };
         let what = format!("the triggered order of stop {} under the stop's client order id", stop.order_id);
         let shown =
@@ -100,12 +103,14 @@ impl Trial {
 
         // The service for stops can act later than the matching engine.
         sleep(COUNTDOWN).await;
+        // 0 turns the countdown off. The result of the wait is examined only after that.
         self.witness.ask(Probe::CountdownMs(0)).await?;
         if closed?.status() == OrderStatus::Filled {
             return Err(failed("the order was filled before the countdown ended", "run the drill again"));
         }
 
-        // Unlike a query, the answer to a cancel does not lag.
+        // Unlike a query, the answer to a cancel does not lag. A refusal shows that the countdown has closed
+        // the stop.
         let cancel = self.witness.ask(Probe::Cancel(ids(&stop))).await?.cancel;
         if cancel.as_ref().is_some_and(|cancel| cancel.result() == ProbeResult::Refused) {
             self.witness.shows(&stop, OrderStatus::Canceled).await?;
@@ -158,7 +163,8 @@ impl Trial {
         }
     }
 
-    /// Waits until one of these stops has triggered; `None` if none does in time.
+    /// Waits until one of these stops has triggered; `None` if none does in time. Fails if a stop has closed
+    /// or disappeared without a trigger in the log.
     async fn first_triggered(&mut self, keys: &[String]) -> Result<Option<v1::Order>, Failure> {
         let started = Instant::now();
         while started.elapsed() < TRIGGER_WITHIN {

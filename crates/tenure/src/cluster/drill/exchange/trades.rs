@@ -1,7 +1,8 @@
 //! The checks with a purchase and its sale: the list of trades, balances, fees, rounding and events.
 //!
 //! They compare the log with the exchange, over all fills of the drill. That includes resting orders that the
-//! market has reached.
+//! market has reached. `trader` has the orders as the log shows them, and `witness` asks the exchange
+//! directly.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -234,6 +235,7 @@ impl Trial {
     }
 
     /// Waits until the balances that the fills have changed agree with the log, and returns their assets.
+    /// Fails if they still differ once they show the last fill, or at the timeout.
     async fn compare_balances(&mut self, opening: &Differences) -> Result<BTreeSet<String>, Failure> {
         let v1::Instrument { base, quote, .. } = &self.plan.instrument;
         let fee_assets = self.fills().filter_map(fee).map(|(_, asset)| asset);
@@ -243,7 +245,8 @@ impl Trial {
         let assets = BTreeSet::from_iter(fee_assets.chain(base).chain([&**quote]).map(str::to_owned));
         let last_fill_ms = self.fills().filter_map(|fill| fill.time_ms).max();
 
-        // The log has a fill unrounded until it learns the exchange's amount.
+        // The log has a fill unrounded until it learns the exchange's amount. So each fill can differ by one
+        // unit of the last decimal place.
         let tolerance = Decimal::new(1, AMOUNT_PLACES) * Decimal::from(self.fills().count());
 
         let mut queries = Queries::begin();

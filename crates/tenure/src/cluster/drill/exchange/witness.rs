@@ -144,7 +144,8 @@ impl Witness {
         .await
     }
 
-    /// Repeats a query until it shows `what`, a change that the exchange has already confirmed.
+    /// Repeats a query until it shows `what`, a change that the exchange has already confirmed. `find` picks
+    /// it from an answer. After [`SHOWN_WITHIN`] it fails with the last cause.
     pub async fn until<T>(
         &mut self,
         what: &str,
