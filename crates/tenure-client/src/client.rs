@@ -24,8 +24,8 @@ use crate::v1::order_service_client::OrderServiceClient;
 use crate::v1::venue_service_client::VenueServiceClient;
 use crate::{Channel, ConnectOptions, Error, Reason, is_unreachable, v1};
 
-/// A client of one cluster. Any node answers any request except a relayed read, so it need not find the
-/// leader. Clones share their connections.
+/// A client of one cluster. Any node answers any request except a read that it relays to an exchange, so it
+/// need not find the leader. Clones share their connections.
 #[derive(Clone)]
 pub struct Client {
     pub(crate) nodes: Arc<Nodes>,
@@ -51,6 +51,7 @@ impl Client {
         if endpoints.is_empty() {
             return Err(Error::no_endpoints());
         }
+        // `false`: no keepalives, which could close the connection under a call that still runs.
         Self::open(&endpoints, options, false)
     }
 
@@ -75,8 +76,8 @@ impl Client {
         Ok(Self { nodes, lease_nodes, seen_level: Arc::default(), options })
     }
 
-    /// Sends a call to one node, which has just answered a probe. A frozen node delays it by 0.5 s, and never
-    /// gets it. Use it for every call that can resume trading.
+    /// Sends a call to one node, which has just answered a probe, a request without any effect. A frozen node
+    /// delays it by 0.5 s, and never gets it. Use it for every call that can resume trading.
     ///
     /// The next node is tried only if this one certainly did nothing: it was unreachable, it refuses all
     /// calls now, its version does not support this one, or it has no quorum and another node has.

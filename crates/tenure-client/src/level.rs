@@ -46,7 +46,8 @@ impl Client {
         if self.has_level(STATE_LEVEL).await? { Ok(()) } else { Err(state_level_too_low(part).into()) }
     }
 
-    /// Refuses these parts of a request unless the cluster has [`ORDER_OPTIONS_LEVEL`].
+    /// Refuses a request unless the cluster has [`ORDER_OPTIONS_LEVEL`]. `parts` names the fields or features
+    /// that need that level, for the error. Without any, the request passes and no node is asked.
     pub(crate) async fn require_level(&self, parts: &[&str]) -> Result<(), Error> {
         if parts.is_empty() || self.has_level(ORDER_OPTIONS_LEVEL).await? {
             return Ok(());

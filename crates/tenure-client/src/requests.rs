@@ -1,4 +1,8 @@
 //! Orders and switches. Each method chooses the failover that is safe for its request.
+//!
+//! The cluster sends the orders of a *gateway* account to the exchange. For a *direct* account it only
+//! authorises them, and the bot sends them. *Flatten* closes positions. The *feature level* is a number that
+//! an operator raises once all nodes are upgraded.
 
 use bytes::Bytes;
 use tenure_proto::level::{AMENDMENT, FUTURES_LEVEL, OCO_LIST, flatten_level_too_low};
@@ -177,6 +181,7 @@ impl Client {
     pub async fn set_breaker(&self, request: v1::SetBreakerRequest) -> Result<v1::SetBreakerResponse, Error> {
         let request = &v1::SetBreakerRequest { request_id: or_new(request.request_id), ..request };
         let call = |node| async move { Self::config(node).set_breaker(request.clone()).await };
+        // Opening the breaker only stops trading, so several nodes can get it. A reset goes to one.
         if request.forced_open { self.call_any(call).await } else { self.call(call).await }
     }
 }

@@ -33,6 +33,7 @@ impl Client {
 
     /// Does the same as [`Self::watch_orders`] with all filters of a request, such as `include_owned`.
     pub async fn watch_orders_with(&self, request: v1::WatchOrdersRequest) -> Result<OrderWatch, Error> {
+        // In a request, 0 stands for no start.
         let after = Some(request.after_serial).filter(|serial| *serial > 0);
         self.open_order_watch(request, after).await
     }
@@ -49,6 +50,7 @@ impl Client {
             // Take a fixed start: a watch that breaks before its first change must not miss any when it is
             // reopened. A node of 0.3.0 sends no progress message with that start.
             None => {
+                // Only the header of the answer is needed: it has the present sequence number.
                 let request = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
                 self.list_orders(request).await?.header.unwrap_or_default().serial
             }
@@ -188,6 +190,7 @@ impl<R: Watched> Resuming<R> {
             let Some((stream, index)) = &mut self.open else {
                 match self.reopen().await {
                     Ok(()) => {}
+                    // No node has accepted the watch in this round.
                     Err(error @ Error::NotExecuted { unreachable: Some(_), .. }) => {
                         if !is_outage_reported {
                             is_outage_reported = true;
@@ -252,7 +255,8 @@ impl<R: Watched> Resuming<R> {
     }
 }
 
-/// Whether another node, or the same node later, may continue the watch.
+/// Whether another node, or the same node later, may continue the watch. A status without a reason code, as
+/// from a broken connection, counts as transient.
 fn is_transient(status: &Status) -> bool {
     matches!(
         tenure_proto::reason_of(status),

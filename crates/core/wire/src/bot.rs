@@ -49,6 +49,9 @@ pub(crate) fn message(action: &BotAction) -> Kind {
     }
 }
 
+/// Decodes a write to the state of a lease. `guard` is a key with the revision that its value must have,
+/// `clear` deletes all values first, and `claimed` are orders that the bot's files now contain or that its
+/// successor has been shown.
 pub(crate) fn write_of(message: log::WriteState) -> Result<Action, DecodeError> {
     let log::WriteState { lease, token, guard, clear, change, claimed } = message;
     let write = StateWrite {

@@ -4,6 +4,8 @@
 //!
 //! `kind::Action` is the protobuf `oneof` of all commands. It is flat, while `domain` groups the commands on
 //! orders, trading, bots and users. `once` is the idempotency key by which a retried command runs only once.
+//!
+//! A *tenure* is the record of one change of the leader.
 
 use domain::orders::OrderId;
 use domain::orders::command::OrderAction;
@@ -375,6 +377,8 @@ impl TryFrom<kind::Action> for Action {
                 level: recorded("RaiseLevel.level", level)?,
                 audit: audit_of("RaiseLevel.audit", audit)?,
             },
+            // An epoch is the upper bits of fencing tokens. Each survivor of a cluster has a share, every
+            // `of`-th epoch, so that two separate recoveries never grant the same token.
             kind::Action::BeginEpoch(log::BeginEpoch { after, number, of, audit }) => Self::BeginEpoch {
                 after: epoch_of("BeginEpoch.after", after)?,
                 share: EpochShare {

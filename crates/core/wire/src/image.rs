@@ -54,6 +54,7 @@ pub fn encode_state(image: &Image, digest: Digest) -> impl Iterator<Item = Bytes
     let outcomes = image.outcomes.iter().map(|(id, row)| Row::Outcome(outcome_row(*id, row)));
     let tenures = image.tenures.iter().map(|tenure| Row::Tenure(tenure.into()));
     let sealed = image.sealed.iter().map(|sealed| Row::Sealed(sealed.into()));
+    // The tail is the open history file.
     let records = image.tail.iter().map(|record| Row::Record(record.into()));
     let scripts = image.scripts.iter().map(|script| Row::Script(script_row(script)));
     let first_rows =
@@ -113,6 +114,7 @@ pub(crate) fn head(image: &Image, counts: RowCounts, digest: Digest) -> log::Hea
         digest: u128_bytes(digest.0),
         voters: ids(voters),
         learners: ids(learners),
+        // Every id that was ever a member or reserved, so that none is reused.
         known: ids(known),
         checkpoint_index: *index,
         reports: reports.iter().map(|(node, digest)| report_digest(*node, *index, *digest)).collect(),
@@ -177,6 +179,7 @@ pub(crate) fn key_row(key: &Key, entry: &Entry) -> log::KeyRow {
 /// Encodes a deduplication entry: the outcome that a retry of the request `id` gets.
 pub(crate) fn outcome_row(id: RequestId, row: &StoredOutcome) -> log::OutcomeRow {
     let StoredOutcome { made, answer, until, fingerprint, is_lasting } = row;
+    // `made` is the position at which the command ran. `false`: the stored outcome is not a repeated one.
     let outcome = Some(outcome_parts(*made, false, answer));
     let fingerprint = fingerprint_to_wire(*fingerprint);
     log::OutcomeRow {
@@ -346,6 +349,7 @@ impl StateDecoder {
             reports.insert(NodeId(node), u128_of("ReportDigest.digest", &digest)?);
         }
 
+        // The log index up to which each voter last reported its log as durable.
         let mut durable = BTreeMap::new();
         for log::DurableLog { node, index } in head.durable {
             ascending("Head.durable", durable.last_key_value().map(|(node, _)| node), &NodeId(node))?;

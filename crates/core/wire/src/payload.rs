@@ -223,6 +223,7 @@ pub(crate) fn format_of(action: &Action) -> u32 {
             7
         }
         Action::Order(order) if matches!(**order, OrderAction::StopStep(_)) => 7,
+        // The order also writes the state of its lease, or reports on the files of its bot.
         Action::Order(order) if order.submit().is_some_and(|submit| submit.state != BotState::default()) => 7,
         Action::Trading(trading) if is_trading_of_level_7(trading) => 7,
         Action::Bot(_) => 7,

@@ -25,6 +25,7 @@ pub fn of_order(reason: &OrderReason) -> Reason {
         OrderReason::Fenced { .. } => Reason::Fenced,
         OrderReason::Killed(_) => Reason::Killed,
         OrderReason::Mode(..) | OrderReason::Unclaimed(_) | OrderReason::StateUnsaved => Reason::Mode,
+        // A restriction acts like the mode `reduce-only`: waiting does not end it, so the bot must not retry.
         OrderReason::Closed(block) if block.cause.is_restriction() => Reason::Mode,
         OrderReason::BreakerOpen => Reason::BreakerOpen,
         OrderReason::Unreconciled | OrderReason::Closed(_) => Reason::Unreconciled,
@@ -51,7 +52,8 @@ mod tests {
 
     use super::*;
 
-    /// Orders in the history have the code of the state, refusals that of this table.
+    /// Orders in the history show `OrderReason::code`, and refusals show the code from `of_order`. The two
+    /// must agree.
     #[test]
     fn order_reasons_have_one_code() {
         let (scope, allowed, found) = (LimitScope::Account, Decimal::ONE, Decimal::ZERO);

@@ -1,4 +1,7 @@
 //! Conversions of the records of outages, backups and drills.
+//!
+//! `Uptime` holds the outages. Its `interruption` is the end of a term whose next leader is not recorded yet,
+//! and `ahead_ms` is how far the wall clocks of members are ahead of the leader's.
 
 use std::collections::BTreeMap;
 

@@ -66,6 +66,7 @@ pub struct StoredRow {
 /// Encodes the changed rows, and the head, which always changes: it contains the digest of the resulting
 /// state. A row that is `None` in `changes` becomes a deletion.
 pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item = StoredRow> + '_ {
+    // `single` is the state without its rows, so their counts come separately.
     let head = Row::Head(head(&changes.single, changes.counts, digest));
     let keys = changes.keys.iter().map(|(key, entry)| {
         stored_row(KEYS, key_bytes(key), entry.as_ref().map(|entry| Row::Key(key_row(key, entry))))
@@ -103,6 +104,7 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         trading.flat_map(move |records| long_row_writes(TRADING, 0, trading_parts(records), old_parts));
     let orders = changes.orders.iter().flat_map(|(id, order)| match order {
         Some(order) => long_row_writes(ORDERS, id.0.0, order_parts(order), order_parts_max(order.bytes())),
+        // The size of a removed order is not known here. The largest removed one bounds its parts.
         None => long_row_writes(
             ORDERS,
             id.0.0,
@@ -114,6 +116,7 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         .access
         .iter()
         .flat_map(move |access| long_row_writes(ACCESS, 0, access_parts(access), old_parts));
+    // `changes.reliability` becomes two rows: the periods without trading here, and all else below.
     let stops = changes
         .reliability
         .iter()

@@ -6,7 +6,8 @@ use mlua::{LuaString, MultiValue, Value as LuaValue};
 
 use crate::number::{TEXT_DIGITS, format, to_integer};
 
-/// Error message for the script. The prelude raises it with the line of the script's call.
+/// Error message for the script. `prelude.lua`, which wraps the functions in Rust, raises it with the line of
+/// the script's call.
 pub(crate) struct ScriptError(pub(crate) String);
 
 impl ScriptError {

@@ -130,7 +130,8 @@ impl Results<'_> {
     /// Converts a table. A field such as `err`, `ok` or `map` marks the type of the reply, and the first one
     /// that is found decides. A table without such a field is an array.
     fn table(&mut self, table: &Table, depth: usize) -> Result<Value, ConversionError> {
-        // Each table costs a dozen lookups, and a result can contain the same table many times.
+        // Each table costs a dozen lookups, and a result can contain the same table many times. So the limits
+        // of time and steps still apply.
         if let Some(limit) = self.watch.check() {
             return Err(ConversionError::Limit(limit));
         }

@@ -7,6 +7,8 @@
 //!   `x41`.
 //! - Operators that only Luau has, such as `+=`, are rejected with the error of Lua 5.1. Luau's keywords are
 //!   not checked: a script that uses them is not valid Lua, and no client sends one.
+//!
+//! The *prelude* is `prelude.lua`, the Lua code that builds the environment of scripts.
 
 use std::fmt::Write;
 
@@ -82,6 +84,7 @@ impl Translator<'_> {
             b'0'..=b'9' => return self.number(),
             b'.' if rest.get(1).is_some_and(u8::is_ascii_digit) => return self.number(),
             b'.' if rest.starts_with(b"...") => self.copy(3),
+            // `..=` is an operator that only Luau has. The last arm rejects it.
             b'.' if rest.starts_with(b"..") && rest.get(2) != Some(&b'=') => {
                 self.offset += 2;
                 self.translated.extend_from_slice(JOIN);

@@ -53,7 +53,8 @@ impl Engine {
     }
 
     /// Runs a script and returns its result. A script can return an error as its result: that is a
-    /// [`Value::Error`], not an [`Error`].
+    /// [`Value::Error`], not an [`Error`]. Fails with a syntax error, an error that the script has not
+    /// caught, an exceeded limit, or an internal error.
     pub fn run(
         &mut self,
         script: &Script,
@@ -67,8 +68,8 @@ impl Engine {
         machine.watch.start(&limits);
         let outcome = run(machine, &chunk, inputs, &limits, commands);
 
-        // The guard keeps the first limit that the run exceeded. It overrides any outcome, because the script
-        // may have caught the limit's error.
+        // The guard, `machine.watch`, keeps the first limit that the run exceeded. It overrides any outcome,
+        // because the script may have caught the limit's error.
         if let Err(ConversionError::Limit(limit)) = outcome {
             machine.watch.end(limit);
         }

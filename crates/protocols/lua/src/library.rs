@@ -13,7 +13,7 @@ use crate::watch::LimitGuard;
 
 /// The reason why a call failed.
 pub(crate) enum CallError {
-    /// Error of the library, such as a wrong argument. The prelude raises it with the line of the script.
+    /// Error of the library, such as a wrong argument. `prelude.lua` raises it with the line of the script.
     Refused(ScriptError),
     /// Error of Lua itself, mostly out of memory.
     Lua(mlua::Error),

@@ -24,6 +24,7 @@ pub(crate) fn library(lua: &Lua, watch: &Arc<LimitGuard>) -> mlua::Result<Table>
 /// Implements `cmsgpack.pack(…)`, which returns one string with all its arguments, one after the other.
 fn pack(lua: &Lua, values: MultiValue, budget: Budget) -> Result<Vec<LuaValue>, CallError> {
     if values.is_empty() {
+        // Redis reports this as an error in argument #0.
         return Err(Arguments::new("pack", values).wrong(0, "MessagePack pack needs input.").into());
     }
     let packed = write::values(&values, budget)?;

@@ -35,6 +35,7 @@ impl Random {
     /// with one, and an integer from `m` to `n` with two.
     pub(crate) fn call(&mut self, values: MultiValue) -> Result<LuaValue, ScriptError> {
         let mut arguments = Arguments::new("random", values);
+        // As in Redis, a call with wrong arguments also advances the sequence.
         let fraction = self.fraction();
 
         let (low, high, high_position) = match arguments.count() {

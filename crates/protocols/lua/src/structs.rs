@@ -11,6 +11,9 @@
 //! | `s` | string | all, and a zero byte |
 //! | `x` | none | 1 |
 //! | `>` `<` `![n]`, space | none | big endian, little endian, alignment of `n` or 8, ignored |
+//!
+//! `budget.spend(n)` fails once the run has exceeded a limit. `n` is the size of the output that is built
+//! outside the Lua state.
 
 use std::sync::Arc;
 

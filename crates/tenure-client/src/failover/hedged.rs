@@ -1,6 +1,8 @@
 //! Hedged calls: while a node is silent, another one gets a copy of the request, and the first answer counts.
 //!
 //! It must never report an order as refused or not executed while another copy of it can still be executed.
+//!
+//! A *stop* here is a request that stops trading, such as a kill switch, and not a stop order.
 
 use std::time::Duration;
 
@@ -92,6 +94,7 @@ impl Nodes {
                     }
                     next = hedge.after_silence();
                 }
+                // Every node was asked, and every copy has failed.
                 else => break,
             }
         }

@@ -20,6 +20,7 @@ impl Nodes {
         F: Fn(Channel) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
+        // `turns` has the index of every node, beginning at the one that answered last.
         let mut unasked: Vec<usize> = self.turns().collect();
         let mut failed: Option<Error> = None;
         let mut next = self.first_to_answer(&unasked).await;
@@ -30,7 +31,8 @@ impl Nodes {
                 Ok(Ok(response)) => return Ok(response),
                 Ok(Err(error)) => error,
                 Err(_) => {
-                    // The silent node may still execute the call, so no other node must get it.
+                    // The silent node may still execute the call, so no other node must get it. Later calls
+                    // begin at another one.
                     self.avoid(index);
                     return Err(Error::timeout());
                 }

@@ -60,6 +60,7 @@ impl Nodes {
                     pending.extend(idle.pop_front().map(ask));
                     next_at = Instant::now() + HEDGE_AFTER;
                 }
+                // No copy is pending, and no further one is allowed.
                 else => return Err(failed.unwrap_or_else(Error::no_endpoints)),
             }
         }

@@ -2,6 +2,9 @@
 //!
 //! The guard compares its deadline with the clock itself, so it is right also while the task does not run.
 //! Both read the clock under the lock of the state: no late answer can extend a lease that was seen as lost.
+//!
+//! The optional *watchdog* gives the lease up when the bot stops calling `alive`. A *hand-over* is an
+//! operator's request that the holder releases the lease for a standby.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -108,6 +111,7 @@ impl LeaseGuard {
         if let Some(watchdog) = &self.grant.watchdog {
             watchdog.note_sign();
             if watchdog.is_asked_to_give_way() {
+                // `false`: a hand-over is no failure of the bot.
                 self.grant.give_up("an operator has asked for a hand-over", false);
             }
         }
@@ -213,7 +217,8 @@ impl Grant {
             _ = state.wait_for(State::is_refused) => None,
         };
         if let Some(silence) = silence {
-            // The report comes first, because a program that learns of the loss ends this task.
+            // The report comes first, because a program that learns of the loss ends this task. `true` marks
+            // the release as a failure of the bot.
             self.report_hang(silence).await;
             self.give_up(&format!("the bot has given no sign of life for {silence:?}"), true);
         }
@@ -234,8 +239,8 @@ impl Grant {
             if answer.is_ok_and(|answer| answer.hand_over) {
                 watchdog.ask_to_give_way();
 
-                // A node usually holds its answer back, which paces this loop. From now on it answers at
-                // once.
+                // A node usually holds its answer back, which paces this loop. While a hand-over is requested
+                // it answers at once, so the loop must pause by itself.
                 sleep(REPORT_INTERVAL).await;
             }
         }

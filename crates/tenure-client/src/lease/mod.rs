@@ -78,6 +78,7 @@ impl Client {
         let response = timeout(options.attempt_timeout(), asking).await.map_err(|_| no_answer())??;
 
         let lease = response.lease.unwrap_or_default();
+        // The answer also has a token if the lease is held already, so `acquired` decides.
         Ok(match lease.token {
             Some(token) if response.acquired => Acquisition::Granted(LeaseGuard::start(
                 self.lease_nodes.clone(),
@@ -109,8 +110,9 @@ impl Client {
             let asking = self.lease_nodes.hedged(Hedge::AnyNode { pause: STAND_BY_RETRY_AFTER }, call);
             lease = match timeout(ACQUIRE_PAUSE_MAX, asking).await {
                 Ok(Ok(answer)) => answer.lease.unwrap_or_default(),
-                // A node before 0.4.0 lists no standbys.
+                // The announcement has failed, for example at a node before 0.4.0, which lists no standbys.
                 Ok(Err(_)) => return self.wait_to_acquire(held).await,
+                // No node has answered in time.
                 Err(_) => return,
             };
 

@@ -18,6 +18,7 @@ impl Client {
             name: lease.into(),
             prefix: key.into(),
             limit: 1,
+            // Without it, the values that hold state files would be left out.
             with_files: true,
             ..Default::default()
         };

@@ -70,6 +70,7 @@ impl Ledger {
 
     /// Records the result of a request. Does nothing if its row is already dropped.
     pub(crate) fn executed(&mut self, number: u64, at_ms: i64, status: u16, code: Option<i64>) {
+        // Numbers start at 1, and the dropped rows had the lowest ones.
         let forgotten = self.forgotten();
         let index = number.checked_sub(forgotten + 1).and_then(|index| usize::try_from(index).ok());
         if let Some(row) = index.and_then(|index| self.requests.get_mut(index)) {

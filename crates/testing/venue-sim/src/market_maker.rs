@@ -4,6 +4,9 @@
 //! It runs once per interval, and returns commands for the engine. A halted market rejects them, and the next
 //! interval tries again. The price is a random walk under the seed and stays between half and twice the
 //! opening price.
+//!
+//! `lots(amount, price, step)` divides `amount` by `price`, and rounds the result down to a multiple of
+//! `step`.
 
 use std::collections::BTreeMap;
 
@@ -104,6 +107,7 @@ impl MarketMaker {
     /// price follows them.
     fn trade(&mut self, symbol: &Symbol, price: Decimal) -> Option<NewOrder> {
         let side = if self.rng.below(2) == 0 { Side::Buy } else { Side::Sell };
+        // Twice the minimum, so that the order stays above it when its quantity is rounded down.
         let twice_notional_min = add(symbol.notional_min, symbol.notional_min);
         let quantity = lots(twice_notional_min, price, symbol.lot.step).max(symbol.lot.min);
         let order = self.new_order(symbol, side, price, quantity)?;
@@ -192,8 +196,8 @@ mod tests {
             let mut house = MarketMaker::new(Quoting::default(), Random::new(1, 1));
             let last = (0..STEPS_AN_HOUR).fold(Decimal::ZERO, |_, _| house.next_price(&symbol));
 
-            // Rounding down at each step loses up to 18 % an hour. The random steps move the price by about 1
-            // %.
+            // Rounding down at each step loses up to 18 % an hour. The random steps move the price by about
+            // 1 %. The bound of 5 % lies between the two.
             let change = sub(last, symbol.opening_price).abs();
             assert!(change < basis_points_of(symbol.opening_price, 500), "{}: {last}", symbol.name);
         }

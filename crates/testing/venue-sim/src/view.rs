@@ -100,6 +100,7 @@ impl View {
         if self.closed.len() > self.rows_max {
             let oldest = self.closed.pop_front().and_then(|key| self.orders.remove(&key));
             let oldest = oldest.expect("an order closes once, and is kept until then");
+            // A newer order can have taken over the client order id. Its entry must stay.
             if self.by_client_id.get(&client_id_key(&oldest)) == Some(&oldest.id) {
                 self.by_client_id.remove(&client_id_key(&oldest));
             }
@@ -340,8 +341,8 @@ mod tests {
         }
     }
 
-    /// The account's orders 1, 3 and 5 fill under one client order id, in a view with room for two. The first
-    /// order and its fill must be dropped.
+    /// The account's orders 1, 3 and 5 fill under one client order id, in a view with room for two. The even
+    /// ids go to the market maker. The first order and its fill must be dropped.
     #[test]
     fn oldest_closed_rows_are_dropped_and_counted() {
         let mut engine = Engine::new(Product::Spot, vec![Symbol::btcusdt()], &["a"], Commission::default());

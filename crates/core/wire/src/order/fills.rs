@@ -21,7 +21,8 @@ pub(super) fn summed_fills(fills: &Fills) -> Option<log::SummedFills> {
     (fills.layout == Layout::Summed).then(|| log::SummedFills { disputed: disputed.collect(), overflow })
 }
 
-/// Decodes the fills of an order. The presence of `summed` decides their layout.
+/// Decodes the fills of an order. The presence of `summed` decides their layout. `conflict` is whether a fill
+/// was reported with different values.
 pub(super) fn fills_of(
     trades: Vec<log::Trade>,
     conflict: bool,

@@ -4,6 +4,9 @@
 //!
 //! A *resolution* is an operator's decision about an order that the reports of the venue leave unresolved.
 //! `Presence` is whether the venue still has an order that is open by its reports.
+//!
+//! `missing` is the executed quantity whose fills are no longer awaited. `accepted` has the contradictions
+//! between reports that the operator has accepted, each with the number of its instances.
 
 use domain::orders::Contradiction;
 use domain::orders::command::OrderAction;

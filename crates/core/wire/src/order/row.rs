@@ -5,6 +5,9 @@
 //! *Evidence* is the join of all reports about an order. An order has two: `venue` from the exchange and from
 //! trusted bots, and `hints` from other bots. A *tombstone* keeps the idempotency key of an archived order,
 //! so that it is never placed twice. A *watermark* stands for the evicted keys of a strategy.
+//!
+//! An *external* order is one that the venue showed, and that was not submitted here. `chain` is the place of
+//! an order among conditional replacements, and `oco` names its OCO list by the id of the stop leg.
 
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
 use domain::orders::external::External;

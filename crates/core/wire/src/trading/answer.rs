@@ -22,6 +22,7 @@ impl From<&TradingAnswer> for log::TradingAnswer {
                 Kind::Misconfigured(log::Problems { problems: problems.iter().map(problem).collect() })
             }
             TradingAnswer::Switched(switched) => Kind::Switched(log::Switched::from(*switched).into()),
+            // These three refusals are stored as values of the enum `Switched` too.
             TradingAnswer::Unknown => Kind::Switched(log::Switched::Unknown.into()),
             TradingAnswer::Stale => Kind::Switched(log::Switched::Stale.into()),
             TradingAnswer::Unexplained => Kind::Switched(log::Switched::Unexplained.into()),

@@ -4,6 +4,9 @@
 //!
 //! A *difference* is a balance that the log expects, with the other one that the venue shows. It becomes a
 //! *finding* when it lasts and no trade or transfer explains it.
+//!
+//! *Provisional* opening balances were read while the account was trading. Until they are confirmed, a
+//! difference corrects them.
 
 use std::collections::BTreeMap;
 

@@ -17,6 +17,8 @@ use crate::sorted_rows::ascending_map;
 use crate::trading::position::{key_of, key_row};
 use crate::{DecodeError, log};
 
+/// Encodes the recent grants of a strategy's lease. `failures` are the ends of the last failed ones, and
+/// `looping_until` is the time at which a crash loop ends unless another one fails.
 pub(super) fn grants_row((strategy, grants): (&StrategyId, &Grants)) -> log::GrantsRow {
     let Grants { present, ended_at, failures, looping_until } = grants;
     log::GrantsRow {

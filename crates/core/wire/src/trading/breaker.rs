@@ -1,6 +1,9 @@
 //! Conversions of circuit breakers.
 //!
 //! Invalid data is a [`DecodeError`].
+//!
+//! `openings` counts the consecutive openings by failed orders. `trials` is the number of orders that may
+//! still pass while the breaker is half-open.
 
 use domain::trading::breaker::{Breaker, BreakerTransition, Phase};
 use domain::trading::command::TradingAction;

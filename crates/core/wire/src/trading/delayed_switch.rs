@@ -3,7 +3,8 @@
 //! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 //!
 //! A *delayed* kill switch is one that a node has kept until it had a quorum again. `Releases` has the serial
-//! at which the kill switch of each scope was last released, with which a delayed one is compared.
+//! at which the kill switch of each scope was last released, with which a delayed one is compared. Its `seen`
+//! is the last serial that the node had applied when it got the request.
 
 use bytes::Bytes;
 use domain::Serial;

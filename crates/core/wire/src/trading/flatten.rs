@@ -4,7 +4,8 @@
 //!
 //! Such a kill switch is a *flatten*. A *rest* is the part of a position that it could not close. On Spot it
 //! *lifts* a stop order: it cancels it to free the coins for the sale, and places it again if the position
-//! remains. A `StopStep` is the command for either.
+//! remains. A `StopStep` is the command for either: with `lift_for` it lifts the stop. A *round* is one
+//! attempt to close a position.
 
 use domain::Serial;
 use domain::orders::command::{Close, StopStep};

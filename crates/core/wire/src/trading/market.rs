@@ -70,6 +70,7 @@ pub(crate) fn prices_of(rows: Vec<log::MarketPrice>) -> Result<MarketPrices, Dec
     Ok(MarketPrices(ascending_map("TradingRow.market_prices", rows.into_iter().map(price_of))?))
 }
 
+/// Encodes the last trade that a trusted bot has reported. It counts only for the bot's account.
 pub(super) fn reported_trade_row(
     ((account, symbol), last): (&(AccountId, Symbol), &LastTrade),
 ) -> log::ReportedTradeRow {

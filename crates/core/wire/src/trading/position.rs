@@ -3,6 +3,8 @@
 //! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 //!
 //! A position belongs to a *holder*: a strategy, or one of two that stand for none, `ByHand` and `Restored`.
+//! The first has the orders that were not placed through this cluster, the second those that it placed after
+//! the backup from which it was restored.
 
 use std::collections::BTreeMap;
 

@@ -3,7 +3,9 @@
 //! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 //!
 //! A *watch* is the recent history of the stop orders and exits of one open position. The *covered* part of a
-//! position is the one that confirmed stop-loss orders would close.
+//! position is the one that confirmed stop-loss orders would close. An *exit clock* paces a strategy's
+//! allowance for exits, like a rate limit. *Old fees* are fees in the base asset that a position's exits have
+//! taken from the holdings.
 
 use domain::orders::report::Text;
 use domain::trading::PositionKey;

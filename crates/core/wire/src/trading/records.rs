@@ -4,7 +4,8 @@
 //!
 //! A `Subject` is the scope of a kill switch or a trading mode. There are two kinds of circuit breakers:
 //! `Switches::breakers` are those that an operator has forced open, and the *turned* ones are those that open
-//! and close by themselves.
+//! and close by themselves. The *clock* of a rate limit is the time at which the messages so far would be
+//! over at an even pace.
 
 use domain::image::TradingRecords;
 use domain::orders::reason::Mode;

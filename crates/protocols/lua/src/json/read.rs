@@ -58,6 +58,8 @@ impl Reader<'_> {
     /// Parses the value that begins with `token`, inside `depth` arrays and objects. `null` becomes
     /// `cjson.null`, because a table cannot hold nil.
     fn value(&mut self, token: Token, depth: usize) -> Result<LuaValue, CallError> {
+        // Only time is checked, with 0 bytes: the values are created in the Lua state, which limits their
+        // memory.
         self.budget.spend(0)?;
         match token.kind {
             Kind::Text(text) => Ok(LuaValue::String(self.lua.create_string(text)?)),

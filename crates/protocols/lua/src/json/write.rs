@@ -17,6 +17,7 @@ pub(super) fn document(value: &LuaValue, settings: Settings, budget: Budget) -> 
 struct Writer<'a> {
     json: Vec<u8>,
     settings: Settings,
+    /// Stops the call when the run is out of time, or `json` exceeds the memory limit.
     budget: Budget<'a>,
 }
 

@@ -35,6 +35,7 @@ fn stack_overflow() -> CallError {
 struct Reader<'a> {
     lua: &'a Lua,
     rest: &'a [u8],
+    /// Checks the limits of the run. It is told 0 bytes, because Lua counts the memory of the results.
     budget: Budget<'a>,
 }
 

@@ -21,6 +21,7 @@ pub(super) fn values(values: &MultiValue, budget: Budget) -> Result<Vec<u8>, Cal
 
 struct Writer<'a> {
     packed: Vec<u8>,
+    /// Applies the run's time limit to the loops here, and the memory limit to `packed`.
     budget: Budget<'a>,
 }
 

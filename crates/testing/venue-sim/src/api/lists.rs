@@ -47,6 +47,7 @@ pub(crate) fn place(venue: &mut Venue, request: &RequestContext<'_>) -> Result<E
 pub(crate) fn place_older(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
     let params = request.params;
     let basis = OrderBasis::of(venue, request)?;
+    // These are the names of the stop leg's parameters, not their values.
     let FieldNames { price, time_in_force, .. } = order_fields::STOP;
     let has_limit = params.raw(price).is_some();
     if has_limit && params.raw(time_in_force).is_none() {
@@ -71,6 +72,7 @@ pub(crate) fn cancel(venue: &mut Venue, request: &RequestContext<'_>) -> Result<
     let command = Command::CancelList { account, symbol, which, cancel_id: cancel_id.clone() };
     Ok(Box::new(move |venue| {
         let outcome = venue.command(Product::Spot, command).map_err(Refusal::of_cancel)?;
+        // The legs of a list share one row, so there is exactly one.
         Ok(canceled(venue, &outcome, &cancel_id).remove(0))
     }))
 }
@@ -107,6 +109,7 @@ fn submit(
     Ok(Box::new(move |venue| {
         let outcome = venue.command(Product::Spot, Command::PlaceList(Box::new(list)));
         let legs = outcome.map_err(Refusal::of_order)?.orders;
+        // There are no fills: the engine rejects a list with a leg that would trade at once.
         let reports: Vec<Value> = legs.iter().map(|leg| wire::placed(leg, &[], response_type)).collect();
         let list = venue.list_of(&legs[0]).expect("an open list is stored");
         Ok(wire::list_with_reports(list, reports))

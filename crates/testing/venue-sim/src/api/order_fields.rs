@@ -202,6 +202,7 @@ fn trigger(
     order_type: OrderType,
 ) -> Result<(Decimal, Option<i64>), Refusal> {
     let has_stop_price = params.raw(names.stop_price).is_some();
+    // A trailing stop needs no stop price. An order that is no stop must not have one.
     let stop_price = if_wanted(params, names.stop_price, order_type.has_stop() && has_stop_price)?;
     let trailing_delta = params.number(names.trailing_delta)?;
     match (order_type.has_stop(), trailing_delta) {
@@ -231,6 +232,7 @@ fn quantities(params: &Params, order_type: OrderType) -> Result<(Decimal, Decima
     let by_quote = params.raw("quoteOrderQty").is_some();
     let by_base = params.raw("quantity").is_some();
     if order_type != OrderType::Market {
+        // Refuses `quoteOrderQty`, which only a market order can have.
         if_wanted(params, "quoteOrderQty", false)?;
         return Ok((if_wanted(params, "quantity", true)?, Decimal::ZERO));
     }

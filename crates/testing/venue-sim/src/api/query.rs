@@ -123,6 +123,7 @@ pub(crate) fn my_allocations(venue: &mut Venue, request: &RequestContext<'_>) ->
     let params = request.params;
     let symbol = symbol(venue, request)?;
     let mut span = Span::of(params, "fromAllocationId")?;
+    // Unlike in the other listings, the limit keeps the oldest rows also if the request sets no bound.
     span.from_oldest |= span.to_ms.is_none();
     let (first, order_id) = (params.id("fromAllocationId")?, params.id("orderId")?);
     span.refuse_with(first.or(order_id))?;

@@ -78,6 +78,7 @@ pub(crate) fn cancel(venue: &mut Venue, request: &RequestContext<'_>) -> Result<
         } else {
             venue.command(product, command)
         };
+        // There is exactly one row: that of the order, or of its list.
         Ok(canceled(venue, &outcome.map_err(Refusal::of_cancel)?, &cancel_id).remove(0))
     }))
 }

@@ -94,6 +94,7 @@ pub(crate) fn user_assets(venue: &mut Venue, request: &RequestContext<'_>) -> Re
 pub(crate) fn key_permissions(venue: &Venue, request: &RequestContext<'_>) -> Value {
     let key = request.known_key();
     json!({
+        // Binance allows withdrawals only with a key that is restricted to IP addresses.
         "ipRestrict": key.may_withdraw,
         "createTime": venue.begun_ms(),
         "enableReading": true,

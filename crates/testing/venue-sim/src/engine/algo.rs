@@ -22,8 +22,8 @@ use crate::wire_enum::words;
 /// The number above which algo ids begin, so that none is also an order id.
 pub(super) const ALGO_IDS_BASE: u64 = 1_000_000_000_000;
 
-/// The largest distance of the last price from the mark price at which a stop with `priceProtect` triggers: 5
-/// %.
+/// The largest distance of the last price from the mark price at which a stop with `priceProtect` triggers:
+/// 5 %.
 const TRIGGER_PROTECT: Decimal = Decimal::from_parts(5, 0, 0, false, 2);
 
 words! {
@@ -135,6 +135,7 @@ impl MarketExecutor<'_> {
             reject_reason: None,
         };
         self.market.algos.insert(id, algo);
+        // The status is `New` already. This call reports it.
         self.set_algo_status(id, AlgoStatus::New);
         Ok(())
     }
@@ -159,6 +160,7 @@ impl MarketExecutor<'_> {
                 let order_id = order.id;
                 self.algo_mut(id).triggered = Some(order.clone());
                 self.set_algo_status(id, AlgoStatus::Triggered);
+                // `true`: the order is active at once, unlike a pending stop.
                 self.admit(order, true);
                 self.execute_plan(order_id, plan);
             }
@@ -188,6 +190,7 @@ impl MarketExecutor<'_> {
         new.terms.reduce_only |= new.terms.close_position;
         let mut order = Order::new(self.market.next_order_id(), new, self.at_ms);
         order.algo_id = Some(algo_id);
+        // A reduce-only order shrinks to the position, and one with `closePosition` gets its quantity here.
         if !self.cut_to_position(&mut order) {
             return Err(Rejection::NothingToReduce);
         }

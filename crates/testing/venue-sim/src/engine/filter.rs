@@ -57,6 +57,7 @@ pub(crate) fn check_amounts(new: &NewOrder, market: &Market, at_ms: i64) -> Resu
     // An order by quote amount and a stop that closes the whole position have no quantity yet.
     if new.quote_quantity.is_zero() && !new.terms.close_position {
         within(new.quantity, &symbol.lot, "LOT_SIZE")?;
+        // On futures this limit also applies to a stop that will place a market order.
         if new.order_type == OrderType::Market || (is_futures && !new.order_type.has_price()) {
             within(new.quantity, &symbol.market_lot, "MARKET_LOT_SIZE")?;
         }

@@ -157,10 +157,12 @@ impl MarketExecutor<'_> {
             ..NewOrder::of_house(&close.symbol, side, price, quantity)
         };
         let order = Order { forced: Some(kind), ..Order::new(id, new, self.at_ms) };
+        // The counterpart is the market maker's opposite order. `true`: the forced order is active at once.
         let counter_id = self.admit_counterpart(&order, quantity);
         self.admit(order, true);
 
-        // Both sides are settled, but the trade is not published: it does not move the last price.
+        // Both sides are settled, but the trade is not published: it does not move the last price. The flag
+        // is whether the side is the maker.
         let trade = Trade {
             id: self.market.next_trade_id(),
             symbol: close.symbol.clone(),

@@ -82,7 +82,9 @@ pub struct Amendment {
 }
 
 impl Engine {
-    /// Executes a command, and returns the ids of the orders that its outcome has.
+    /// Executes a command, and returns the ids of the orders that its outcome has. Where an arm has `??`, the
+    /// first error is an unknown symbol and the second a rejection by the market. `closable` fails if the
+    /// market accepts no cancels, and `executor.trigger()` fires the stops whose price is reached.
     pub(super) fn execute_futures(
         &mut self,
         at_ms: i64,
@@ -116,6 +118,8 @@ impl Engine {
                 })?;
             }
             FuturesCommand::Amend(amendment) => {
+                // An order can be amended if it could be cancelled. Futures have no lists, so there is one
+                // id.
                 let id = self.cancellable(&amendment.account, &amendment.symbol, &amendment.which, None)?[0];
                 self.execute_on(&amendment.symbol, at_ms, |executor| executor.modify(id, &amendment))??;
                 return Ok(vec![id]);
@@ -158,6 +162,7 @@ impl Engine {
             self.markets.values().try_for_each(|market| market.check_no_position(&account))?;
         }
 
+        // An unknown account has no rejection of its own: it counts as one without a balance.
         self.accounts.get_mut(&account).ok_or(Rejection::InsufficientBalance)?.modes = modes;
         self.events.push(Event::Modes { account, at_ms, before, modes });
         Ok(())
@@ -194,7 +199,8 @@ impl Engine {
         }
 
         // The margin is computed from the stored leverage. So the new one is stored first, and taken back if
-        // it does not fit.
+        // it does not fit. If the symbol uses no margin, the change passes even with a negative available
+        // balance.
         self.market_mut(&symbol)?.positions.insert(account.clone(), Positions { leverage, ..before });
         let needs_margin = !self.margin(&account, &symbol).initial().is_zero();
         if is_lower && needs_margin && self.available(&account).is_sign_negative() {

@@ -2,6 +2,8 @@
 //!
 //! [`MarketExecutor`] calls them where spot locks and pays balances. A failed check is a [`Rejection`] and
 //! changes nothing.
+//!
+//! `HOUSE` is the market maker's account. A *plan* has the trades that an order would make at once.
 
 use rust_decimal::Decimal;
 
@@ -34,13 +36,15 @@ impl MarketExecutor<'_> {
         after.initial() <= before.initial() || after.available(wallet) >= Decimal::ZERO
     }
 
-    /// Cuts a reduce-only order to the quantity that it can still reduce. Returns false if that is zero.
+    /// Cuts a reduce-only order to the quantity that it can still reduce. Returns false if that is zero. A
+    /// stop with `closePosition` gets all of that quantity. Any other order stays as it is, and gives true.
     pub(super) fn cut_to_position(&self, order: &mut Order) -> bool {
         if !order.terms.reduce_only && !order.terms.close_position {
             return true;
         }
 
-        // A resting exit must not keep a stop or a market order from closing the position.
+        // A resting exit must not keep a stop or a market order from closing the position. So these two can
+        // take all of it, and other orders only the part that no other reduce-only order claims.
         let has_priority = order.algo_id.is_some() || order.order_type == OrderType::Market;
         let quantity_max =
             if has_priority { self.market.closable_by(order) } else { self.market.reducible_by(order) };
@@ -110,6 +114,7 @@ impl MarketExecutor<'_> {
         let is_filled = quantity <= order.executed;
         let plan = if is_filled { Plan::default() } else { Plan::of(&order, self.market) };
         if is_filled || (order.only_makes() && !plan.steps.is_empty()) {
+            // A futures cancel has no client id of its own.
             self.cancel(&[id], "");
             return Ok(());
         }

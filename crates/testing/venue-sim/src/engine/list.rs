@@ -84,7 +84,8 @@ impl MarketExecutor<'_> {
             return Err(Rejection::WouldMatchImmediately);
         }
 
-        // At most one leg trades, so the list locks only what the greater one needs.
+        // At most one leg trades, so the list locks only what the greater one needs. A buy without a limit
+        // price counts at its stop price.
         let needs = |leg: &Order| Market::needs(leg, Market::cost_max(leg.stop_price, leg.quantity));
         let greater = needs(&stop_loss).max(needs(&take_profit));
         if !self.lock(&mut take_profit, greater) {
@@ -113,6 +114,7 @@ impl MarketExecutor<'_> {
             } else {
                 self.market.book.insert(&leg);
             }
+            // The flag is whether the leg is active at once.
             self.admit(leg, !is_stop);
         }
         Ok(ids)

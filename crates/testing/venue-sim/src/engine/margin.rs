@@ -1,9 +1,8 @@
 //! The margin of futures positions and orders, and the price at which it is used up.
 //!
 //! The engine rejects a new order that the margin does not cover. Example: with a leverage of 10, a long
-//! position worth 200 needs
-//! 20. A sell order worth 300 could turn it into a short position worth 100, which needs no more, so the
-//!     order needs no margin.
+//! position worth 200 needs a margin of 20. A sell order worth 300 could turn it into a short position worth
+//! 100, which needs no more, so the order needs no margin.
 //!
 //! A *cross* position is covered by the whole wallet, an *isolated* one only by the part that is set aside
 //! for it. *Initial* margin is needed to open a position; at the *maintenance* margin it is liquidated.
@@ -143,7 +142,8 @@ impl Positions {
             return Decimal::ZERO;
         }
 
-        // The surplus is linear in the price. Both cross positions of a contract change it.
+        // The surplus is linear in the price. Both cross positions of a contract change it. The slope is the
+        // profit per unit of price, less the growth of the maintenance margin.
         let slope_of = |quantity: Decimal| sub(quantity, mul(quantity.abs(), MAINTENANCE_RATE));
         let (surplus, slope) = if self.is_isolated() {
             (self.isolated_surplus(side, mark), slope_of(position.quantity))
@@ -158,6 +158,7 @@ impl Positions {
 
     /// Returns the balance of an isolated position above its maintenance margin.
     pub(super) fn isolated_surplus(&self, side: PositionSide, mark: Decimal) -> Decimal {
+        // The default stands for no open orders.
         let margin = Margin::of(self, side, mark, Default::default());
         sub(add(margin.isolated_wallet, margin.unrealized), margin.maintenance)
     }

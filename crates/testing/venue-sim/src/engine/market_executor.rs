@@ -2,6 +2,10 @@
 //!
 //! The engine creates a [`MarketExecutor`] for each command. A new order passes the filters, then its balance
 //! or margin check, then it trades. A failed check is a [`Rejection`] and changes no balance.
+//!
+//! A *plan* has the trades that an order would make at once. A *list* is an OCO pair of two *legs*. An *algo
+//! order* is a futures stop, which places an order of its own when it triggers. The *house* is the market
+//! maker.
 
 use std::collections::BTreeMap;
 
@@ -61,6 +65,7 @@ impl MarketExecutor<'_> {
 
         let mut order = Order::new(self.market.next_order_id(), new, self.at_ms);
         let is_stop = order.order_type.has_stop();
+        // A reduce-only order shrinks to what it can close. For a stop that happens at its trigger.
         if !is_stop && !self.cut_to_position(&mut order) {
             return Err(self.reject(order, Rejection::NothingToReduce));
         }
@@ -193,6 +198,7 @@ impl MarketExecutor<'_> {
             Step::Prevent { maker, price, mode } => {
                 let match_id = self.market.next_match_id();
                 let [taker_left, maker_left] = [taker, maker].map(|id| self.market.open[&id].remaining());
+                // The mode names the order that expires. With `ExpireBoth` both conditions hold.
                 if mode != SelfTradePrevention::ExpireMaker {
                     self.prevent(
                         taker,
@@ -227,6 +233,7 @@ impl MarketExecutor<'_> {
             at_ms: self.at_ms,
             is_buyer_maker,
         };
+        // The flag is whether the side is the maker.
         self.settle(taker, &trade, false);
         self.settle(maker, &trade, true);
         self.publish(trade);
@@ -307,7 +314,8 @@ impl MarketExecutor<'_> {
             return Fill::of(order, trade, is_maker);
         }
 
-        // The commission is paid in the fee asset if the account has enough, otherwise from the proceeds.
+        // The commission is paid in the fee asset if the account has enough and it does not round to zero
+        // there, otherwise from the proceeds.
         let fee_asset = self.charges.fee_asset.as_deref();
         let in_fee_asset = fee_asset.map(|asset| (asset, share(trade.quote, rate * FEE_ASSET_PER_QUOTE)));
         let affordable = in_fee_asset.filter(|(asset, fee)| !fee.is_zero() && account.of(asset).free >= *fee);
@@ -342,6 +350,7 @@ impl MarketExecutor<'_> {
         if order.remaining().is_zero() {
             self.close(id, OrderStatus::ExpiredInMatch, Execution::TradePrevention, with);
         } else {
+            // The smaller order frees a part of its lock. A buy without a limit price keeps all of it.
             let needs = Market::needs(&order, order.locked);
             assert!(self.lock(&mut order, needs), "a smaller order needs no more balance");
             self.market.amend(order.clone());
@@ -372,6 +381,7 @@ impl MarketExecutor<'_> {
             return Err(Rejection::DuplicateOrder);
         }
         let mut order = Order { quantity, client_order_id, updated_ms: self.at_ms, ..before.clone() };
+        // The second argument counts only for a market buy, which never rests.
         order.locked = Market::needs(&order, Decimal::ZERO);
         let account = self.accounts.get_mut(&order.account).expect("an order has an account");
         account.unlock(self.market.pays(order.side), sub(before.locked, order.locked));
@@ -403,6 +413,7 @@ impl MarketExecutor<'_> {
     /// Expires every order of the market, and returns their ids.
     pub(crate) fn expire_all(&mut self) -> Vec<u64> {
         let ids = self.market.open.keys().copied().collect();
+        // The expiry of a leg also closes the other one, so the loop cannot follow `ids`.
         while let Some(id) = self.market.open.keys().next().copied() {
             self.expire(id, ExpiryReason::ExchangeCanceled);
         }

@@ -221,6 +221,8 @@ impl Engine {
                 let market = self.closable(&symbol)?;
                 let list = market.lists.values().find(|list| which.selects(&account, list));
                 let legs = market.open_legs(list.ok_or(Rejection::UnknownList)?.id);
+                // A stored list has an open leg. Cancelling that takes the other along, unless a deviation
+                // leaves it.
                 let ids = self.canceled_with(market, &market.open[&legs[0]]);
                 self.execute_on(&symbol, at_ms, |executor| executor.cancel(&ids, &cancel_id))?;
                 Ok(ids)

@@ -108,6 +108,7 @@ impl Plan {
             if mode == SelfTradePrevention::ExpireMaker {
                 return ControlFlow::Continue(());
             }
+            // With the other modes the taker expires, with all that it still wanted.
             self.prevented = wanted;
             return ControlFlow::Break(());
         }

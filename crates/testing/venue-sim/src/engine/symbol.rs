@@ -94,6 +94,7 @@ impl Symbol {
         Symbol {
             opening_price: Decimal::new(5, 2),
             notional_min: Decimal::new(1, 4),
+            // The opening price of 0 is replaced above, because this argument takes only integers.
             ..Symbol::spot("ETH", "BTC", 0, (1, 5), (1, 4), 100_000)
         }
     }
@@ -138,7 +139,8 @@ impl Symbol {
         Symbol {
             market_lot: Range { max: Decimal::from(lot_max / 8), ..spot.lot },
             notional_max: spot.price.max * spot.lot.max,
-            // Only the direction in which an order would trade is limited.
+            // Only the direction in which an order would trade is limited. The other two factors exclude no
+            // price.
             percent: PercentBySide {
                 bid_up: up,
                 bid_down: Decimal::ZERO,

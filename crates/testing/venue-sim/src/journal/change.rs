@@ -84,9 +84,11 @@ impl Recorder {
         self.orders.push(order.clone());
     }
 
-    /// Returns the changes since the last call; `None` if there are none.
+    /// Returns the changes since the last call; `None` if there are none. `truth` is the view without a lag,
+    /// which supplies the balances and positions of the changed accounts.
     pub(crate) fn take(&mut self, engine: &Engine, truth: &View) -> Option<Change> {
         let marks = engine.marks();
+        // Lists and income need no check: they never change without an order or an account.
         let is_idle = self.orders.is_empty()
             && self.trades.is_empty()
             && self.algo_orders.is_empty()

@@ -72,7 +72,8 @@ impl Journal {
     }
 
     /// Writes the changes since the last call. They must not reach a client before it returns, nor after an
-    /// error.
+    /// error. Rewrites the whole journal if it has grown too long, or if the control API has wiped or aged
+    /// rows, which an appended line cannot express.
     pub fn append_changes(&mut self, venue: &mut Venue) -> io::Result<()> {
         if venue.take_needs_rewrite() {
             return self.rewrite(venue);

@@ -129,6 +129,7 @@ async fn accept<F: Future<Output = ()> + Send + 'static>(
     loop {
         let connection = tokio::select! {
             biased;
+            // Finished tasks are removed first, so that the limit below counts only open connections.
             Some(_) = connections.join_next() => continue,
             next = incoming.next() => match next {
                 Some(connection) => connection?,

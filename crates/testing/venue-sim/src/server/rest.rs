@@ -42,6 +42,7 @@ async fn handle(hub: Arc<Hub>, call: Call) -> Response {
     let arrival = hub.with(|venue, now_ms| venue.arrive(now_ms, &call));
     let execute = || hub.with(|venue, now_ms| venue.execute(now_ms, &arrival, &call));
     match &arrival.act {
+        // The exchange applies these two faults itself, within `execute`.
         None | Some(RequestAct::Answer(_) | RequestAct::Rewrite(_)) => to_response(execute()),
         Some(RequestAct::DropRequest) => abandoned(),
         Some(RequestAct::DropResponse) => {

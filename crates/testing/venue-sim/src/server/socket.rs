@@ -77,6 +77,7 @@ pub(super) async fn raw(
 ) -> Response {
     let by_query = uri.query().and_then(|query| query_value(query, "listenKey=")).map(str::to_owned);
     let streams = streams.map(|Path(streams)| streams).or(by_query).unwrap_or_default();
+    // `false`: the messages have no envelope with the name of their stream.
     listen(hub, address, product(&uri), false, streams, upgrade)
 }
 
@@ -158,6 +159,7 @@ async fn run_connection(
             () = &mut blocked => return,
             frame = frames.next() => match frame {
                 Some(Frame::Text(text)) => Message::Text(text.into()),
+                // The frames end when the hub drops a client whose queue is full.
                 Some(Frame::Close) | None => Message::Close(None),
             },
             Some(answered) = answers.next() => match answered {

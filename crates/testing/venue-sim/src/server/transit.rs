@@ -45,7 +45,8 @@ pub(super) async fn carry(
     carried.await.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
 }
 
-/// Returns the answer of the network if the request does not reach the exchange.
+/// Returns the answer of the network if the request does not reach the exchange. `Block::Connections` has no
+/// answer: the server closes such a connection itself.
 fn blocked(network: &Network, address: &str, head: &Parts) -> Option<Response> {
     let page = |status: StatusCode| (status, Html(format!("<h1>{status}</h1>"))).into_response();
     let lacks_length = head.method == Method::POST && !head.headers.contains_key(header::CONTENT_LENGTH);

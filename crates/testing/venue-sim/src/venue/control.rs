@@ -297,6 +297,7 @@ impl Venue {
 
         self.allows_self_trades = settings.allow_self_trades.unwrap_or(self.allows_self_trades);
         match settings.quoting {
+            // `house` is the market maker. One that already runs keeps its prices and parameters.
             Some(true) if self.spot.house.is_none() => self.quote(Quoting::default()),
             Some(false) => self.stop_quoting(),
             _ => {}

@@ -88,6 +88,7 @@ impl Venue {
     /// place. The fault also decides whether and when the request is executed.
     fn answer(&mut self, now_ms: i64, arrival: &Arrival, call: &Call) -> RawAnswer {
         self.advance(now_ms);
+        // Binance's test network has neither the wallet's paths nor those of futures.
         if self.is_test_network && call.path.as_deref().is_some_and(|path| !path.starts_with(SPOT_PATH)) {
             return RawAnswer::Proxy { status: 404, text: "Not Found".into(), retry_at_ms: None };
         }
@@ -107,6 +108,7 @@ impl Venue {
                 }
                 RawAnswer::Exchange(result)
             }
+            // There is no fault, or one that the server applies to the connection.
             _ => RawAnswer::Exchange(self.charge_and_execute(arrival, call)),
         }
     }
@@ -136,6 +138,7 @@ impl Venue {
             Ok(Handled::ForEngine(_)) if self.late.waiting.len() >= LATE_REQUESTS_MAX => {
                 Err(Refusal::overloaded())
             }
+            // The client gets the script's answer now. The ledger gets the result when the step has run.
             Ok(Handled::ForEngine(step)) => {
                 let delay_ms = i64::try_from(delay.ms).unwrap_or(i64::MAX);
                 self.late.numbers += 1;

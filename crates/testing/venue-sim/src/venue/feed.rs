@@ -213,6 +213,7 @@ impl Venue {
                 Value::Null
             }
             Some("LIST_SUBSCRIPTIONS") => json!(listener.streams),
+            // The only property is `combined`, so its name in the first parameter is not read.
             Some("SET_PROPERTY") => match request["params"][1].as_bool() {
                 Some(is_combined) => {
                     listener.is_combined = is_combined;

@@ -237,6 +237,7 @@ impl Venue {
         let income =
             NewIncome { id: tran_id, account: account.into(), symbol, kind, amount: signed_amount(&amount)? };
         let command = FuturesCommand::PayIncome(income).into();
+        // `Venue::command` would always send the events, so they are published separately below.
         self.futures.engine.apply(self.now_ms, command).map_err(|rejection| rejection.to_string())?;
 
         let audience =
@@ -245,14 +246,15 @@ impl Venue {
         Ok(json!({"wallet": show(self.futures.engine.wallet(account))}))
     }
 
-    /// Makes all futures orders, algo orders, trades and income older, so that a test reaches the limits of
-    /// the exchange's memory.
+    /// Makes all futures orders, algo orders, trades and income older, so that a test reaches the ends of the
+    /// retention periods of queries.
     pub fn age_records(&mut self, body: &str) -> Result<Value, String> {
         let Age { ms } = read(body)?;
         if !(0..=AGEING_MS_MAX).contains(&ms) {
             return Err(format!("ms {ms} must be from 0 to {AGEING_MS_MAX}"));
         }
         self.futures.age(ms);
+        // An appended line cannot express this change, so the journal is written anew.
         self.needs_rewrite = true;
         Ok(json!({"ms": ms}))
     }

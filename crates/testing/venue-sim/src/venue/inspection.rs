@@ -1,6 +1,9 @@
 //! The read side of the control API: the accounts with their keys, and the ledger of what really happened.
 //!
 //! It serves `GET /identity`, `GET /usage` and `GET /ledger`.
+//!
+//! `truth` is the view of orders and trades that has no lag. *Forgotten* rows were dropped beyond the row
+//! limit.
 
 use std::collections::BTreeMap;
 
@@ -71,6 +74,7 @@ impl Venue {
         for Identity { account, .. } in &self.accounts {
             extend(&mut ledger["accounts"][account], shown_futures_account(engine, account));
         }
+        // The positions of the default account are repeated at the top level.
         ledger["positions"] = json!({ACCOUNT: ledger["accounts"][ACCOUNT]["positions"]});
         ledger
     }

@@ -139,6 +139,7 @@ impl Venue {
         let now_ms = self.now_ms;
         self.segment_mut(product).move_price(now_ms, &symbol, price);
         self.publish_events(product);
+        // The mark price follows the last price, so the move can have used up the margin of a position.
         self.liquidate_uncovered();
         Ok(json!({"last_price": self.engine(product).last_price(&name).map(show)}))
     }
@@ -178,6 +179,7 @@ impl Venue {
         let Wipe { symbol, restart_ids } = read(body)?;
         let symbols = self.symbols_named(Product::Spot, symbol.as_deref())?;
         self.spot.wipe(self.now_ms, &symbols);
+        // The journal still has the wiped rows, and must be written anew.
         self.needs_rewrite = true;
         if restart_ids {
             for symbol in symbols.iter().cloned() {

@@ -161,6 +161,7 @@ impl Venue {
     pub(super) fn key_of(&self, call: &Call) -> Result<Key, Refusal> {
         let api_key = match (&call.api_key, call.session) {
             (Some(api_key), _) => api_key,
+            // Over WebSocket the key is a parameter. Over REST it is a header.
             (None, Some(_)) => return Err(Refusal::missing("apiKey")),
             (None, None) => return Err(Refusal::bad_api_key()),
         };

@@ -228,7 +228,8 @@ impl Venue {
         venue.spot.engine.set_rounding(options.quote_rounding);
         venue.futures.engine.rules = options.futures_rules;
 
-        // The journal comes first, because only accounts that it does not know get the initial deposits.
+        // The journal comes first, because only accounts that it does not know get the initial deposits. Spot
+        // accounts have no settings, hence the empty map.
         venue.spot.resume(&restored.spot)?;
         venue.futures.resume(&restored.futures)?;
         venue.spot.fund_new_accounts(now_ms, &options.accounts, &DEPOSITS, &BTreeMap::new());

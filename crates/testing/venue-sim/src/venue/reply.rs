@@ -95,6 +95,7 @@ impl Venue {
     /// Closes the WebSocket API connections of a banned client. The server closes the connection of the
     /// request itself after the answer.
     fn close_if_banned(&mut self, status: u16, call: &Call) {
+        // Each product has its own bans, and the WebSocket API belongs to spot.
         if status == BANNED && call.product == Product::Spot {
             self.sessions.close_address(&call.address, call.session);
         }
@@ -127,6 +128,7 @@ impl Venue {
     pub(super) fn envelope(&mut self, call: &Call, answered: RawAnswer, id: &Value) -> Value {
         let result = match answered {
             RawAnswer::Exchange(result) => result,
+            // A WebSocket cannot carry the HTML page of a proxy, so it becomes an unknown error.
             RawAnswer::Proxy { status, retry_at_ms, .. } => {
                 let msg = "An unknown error occurred while processing the request.";
                 Err(Refusal { retry_at_ms, ..Refusal::new(status, -1000, msg) })

@@ -310,7 +310,7 @@ impl Segment {
     }
 
     /// Takes a spot order out of the count of unfilled orders after its first fill. Futures count every
-    /// order.
+    /// order. A fill is the first one if it is all that the order has executed.
     fn count_fill(&mut self, now_ms: i64, event: &Event) {
         if self.product == Product::Spot
             && let Event::Report(report) = event

@@ -82,6 +82,7 @@ impl Venue {
     pub fn change_wallet(&mut self, body: &str) -> Result<Value, String> {
         let Request { account, events, change } = read(body)?;
         let account = self.key_of_account(account.as_deref())?.account;
+        // Whether Binance promises an event for this kind of change.
         let is_promised =
             matches!(change, Change::Deposit { .. } | Change::Withdrawal { .. } | Change::Settle { .. });
         let Booking { mut changes, movement } = self.booking(account, change)?;

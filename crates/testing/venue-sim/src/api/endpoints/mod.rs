@@ -73,6 +73,7 @@ pub(crate) enum Operation {
 impl Operation {
     /// Returns whether the operation changes orders. The ledger records each such request.
     pub(crate) fn is_of_orders(self) -> bool {
+        // On spot, these are exactly the operations that have weight only if they are refused.
         self.weighs_only_if_refused() || matches!(self, Operation::Futures(act) if act.is_of_orders())
     }
 
@@ -220,6 +221,8 @@ impl Endpoint {
 
     /// Returns whether the endpoint reads this parameter.
     pub(crate) fn reads(&self, name: &str) -> bool {
+        // Some operations read more than their row lists. `ABOVE`, `BELOW`, `LIMIT` and `STOP` have the
+        // parameters of one leg of an OCO list each.
         let is_of_operation = match self.operation {
             Operation::CancelReplace => REPLACE.contains(&name),
             Operation::TestOrder => name == "computeCommissionRates",

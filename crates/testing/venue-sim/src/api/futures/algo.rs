@@ -2,6 +2,10 @@
 //!
 //! An algo order cannot be amended. After its trigger it can no longer be cancelled here, only its triggered
 //! order can.
+//!
+//! `algo.stop` has the terms of an algo order, and `algo.triggered` is the order that it has placed. Queries
+//! read one of two views that lag behind the engine: *memory* for single and open orders, *database* for
+//! listings.
 
 use serde_json::{Value, json};
 
@@ -32,6 +36,7 @@ pub(super) fn place(venue: &mut Venue, request: &RequestContext<'_>) -> Result<E
     if !stop.order_type.has_stop() {
         return Err(Refusal::bad_order_type());
     }
+    // The last argument is whether it only reduces a position. A throttled exchange accepts no other.
     count_order(venue, request, stop.terms.reduce_only || stop.terms.close_position)?;
 
     Ok(Box::new(move |venue| {

@@ -70,6 +70,7 @@ pub(super) fn trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<
     let fills = venue.database(Product::Futures).fills_from(&symbol, first.unwrap_or(0));
     let listed = fills.filter(|fill| {
         let is_named = fill.account == request.account() && order_id.is_none_or(|id| id == fill.order_id);
+        // `true`: a fill is kept as long as an order with fills.
         let is_visible =
             is_retained(fill.at_ms, true, now_ms) && (rules.forced_trades_listed || !fill.is_forced);
         is_named && is_visible && listing.contains(fill.at_ms)
@@ -92,6 +93,7 @@ pub(super) fn incomes(venue: &mut Venue, request: &RequestContext<'_>) -> Result
     let symbol = requested_symbols(venue, request)?.and_then(|mut names| names.pop());
     let kind = params.text("incomeType")?;
     let now_ms = venue.now_ms();
+    // `false`: income cannot be listed from an id on, so the default time range applies.
     let mut listing = Listing::of(params, now_ms, false, INCOME_ROWS_DEFAULT)?;
     // Unlike orders and trades, income without an end is listed up to the present.
     if params.raw("endTime").is_none() {
@@ -100,6 +102,7 @@ pub(super) fn incomes(venue: &mut Venue, request: &RequestContext<'_>) -> Result
 
     let page = params.id("page")?.filter(|_| venue.futures_rules().income_pages);
     let pages_before = usize::try_from(page.unwrap_or(1).saturating_sub(1)).unwrap_or(usize::MAX);
+    // Pages count from the oldest row.
     listing.from_oldest |= page.is_some();
 
     let listed = venue.database(Product::Futures).income().filter(|income| {
@@ -132,7 +135,8 @@ fn is_order_retained(order: &Order, now_ms: i64) -> bool {
     order.status.is_open() || is_retained(order.created_ms, !order.executed.is_zero(), now_ms)
 }
 
-/// Returns whether queries still find a closed record.
+/// Returns whether queries still find a closed record. One with fills is kept longer; trades and income count
+/// as such.
 pub(super) fn is_retained(created_ms: i64, has_fills: bool, now_ms: i64) -> bool {
     let age_ms_max = if has_fills { FUTURES_HISTORY_MS_MAX } else { UNFILLED_ORDER_AGE_MS_MAX };
     now_ms - created_ms <= age_ms_max

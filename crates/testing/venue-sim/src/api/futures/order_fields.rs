@@ -63,6 +63,7 @@ pub(super) fn side(params: &Params) -> Result<Side, Refusal> {
     Side::parse(params.need("side")?).ok_or_else(Refusal::bad_side)
 }
 
+/// Parses `price`. It is required if `is_wanted`, and otherwise forbidden and returned as zero.
 pub(super) fn price(params: &Params, is_wanted: bool) -> Result<Decimal, Refusal> {
     amount(params, "price", is_wanted, (-4001, "Price less than 0."))
 }
@@ -150,6 +151,7 @@ fn time_in_force(params: &Params, order_type: OrderType) -> Result<TimeInForce, 
         (Some(word), _) => word,
     };
     let known = TimeInForce::parse(word).ok_or_else(Refusal::bad_time_in_force)?;
+    // A stop without a limit price places a market order, so its time in force is checked and then ignored.
     Ok(if order_type.has_price() { known } else { TimeInForce::Gtc })
 }
 

@@ -116,6 +116,7 @@ fn state(venue: &Venue, symbol: &Symbol, kind: &str) -> Option<Value> {
         }
         "depth5" | "depth10" | "depth20" => {
             let changes = engine.depth(&symbol.name, kind.strip_prefix("depth")?.parse().ok()?)?;
+            // The best levels are sent in the format of a change, as if one update had set them all.
             let before = changes.update_id.saturating_sub(1);
             Some(depth_message(&DepthChange { symbol: &symbol.name, before, changes: &changes }, now_ms))
         }

@@ -83,6 +83,7 @@ pub(super) fn amend(venue: &mut Venue, request: &RequestContext<'_>) -> Result<E
         symbol: symbol(venue, request)?,
         which,
         side: order_fields::side(params)?,
+        // `true`: price and quantity are both required, even if only one changes.
         price: order_fields::price(params, true)?,
         quantity: order_fields::quantity(params, true)?,
         reduce_only: params.flag("reduceOnly")?.unwrap_or(false),
@@ -162,6 +163,7 @@ pub(super) fn cancel_batch(venue: &mut Venue, request: &RequestContext<'_>) -> R
     })?;
 
     let wanted = [by_id, by_client_id].concat();
+    // `BATCH_MAX` is the limit for new orders. A batch of cancels can be twice as long.
     if wanted.is_empty() || wanted.len() > BATCH_MAX * 2 {
         return Err(Refusal::new(400, -4083, "Invalid number of batch cancel orders."));
     }
@@ -189,6 +191,7 @@ pub(super) fn cancel_all(venue: &mut Venue, request: &RequestContext<'_>) -> Res
     let command = Command::CancelAll { account, symbol, cancel_id: String::new() };
     let product = request.product;
     Ok(Box::new(move |venue| match venue.command(product, command) {
+        // The engine reports `UnknownOrder` if nothing was open.
         Ok(_) | Err(Rejection::UnknownOrder) => Ok(cancelled_all()),
         Err(rejection) => Err(Refusal::of_cancel(rejection)),
     }))

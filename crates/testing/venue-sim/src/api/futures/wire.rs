@@ -34,7 +34,7 @@ const TYPES: [(OrderType, &str); 6] = [
     (OrderType::TakeProfit, "TAKE_PROFIT_MARKET"),
 ];
 
-/// Returns the name of an order type on futures.
+/// Returns the name of an order type on futures. Only spot's `LIMIT_MAKER` is not in the table.
 pub(super) fn word(order_type: OrderType) -> &'static str {
     TYPES.iter().find(|(known, _)| *known == order_type).map_or("LIMIT", |(_, word)| word)
 }
