@@ -41,7 +41,7 @@ pub(crate) struct RequestBatch {
 enum BatchKind {
     Write,
     Read,
-    /// Also a script, `SCRIPT LOAD`, an edit, and a count on all nodes.
+    /// Also a script, `SCRIPT LOAD`, a read-modify-write such as `APPEND`, and `PUBSUB NUMSUB`.
     Transaction,
     Subscription,
     /// A blocking pop or a login, which is alone in its batch.
@@ -260,7 +260,8 @@ async fn propose<G: Group>(group: &G, actions: Vec<Action>) -> Vec<Result<Answer
     results
 }
 
-/// Whether an action can make the group refuse its whole proposal with this failure.
+/// Whether an action can make the group refuse its whole proposal with this failure. `LevelTooLow` means that
+/// the cluster's feature level, its log format, is too old for the action.
 fn is_cause(action: &Action, failure: Failure) -> bool {
     match failure {
         Failure::DiskLow => !action.frees_space(),
@@ -306,7 +307,8 @@ async fn read<G: Group>(mut requests: VecDeque<Planned>, group: &G, node: &Node,
     executed.rest = requests;
 }
 
-/// Executes the requests one after the other: each depends on the result of the one before.
+/// Executes the requests one after the other: each depends on the result of the one before. Stops at a login,
+/// and when the replies reach [`UNREAD_BYTES_SOFT`].
 async fn transact<G: Group>(
     mut requests: VecDeque<Planned>,
     group: &G,
@@ -345,7 +347,8 @@ async fn transact<G: Group>(
 /// messages published long ago. Without a quorum nothing is published, so it can begin.
 ///
 /// No other task runs between the changes and their acknowledgements: earlier messages are written before
-/// them, and later ones after them.
+/// them, and later ones after them. On a node that is out of service, a new subscription gets an error and
+/// closes the connection.
 async fn subscribe<G: Group>(requests: VecDeque<Planned>, group: &G, node: &Node, executed: &mut Executed) {
     let begins = |planned: &Planned| matches!(planned.plan, Plan::Subscription { begins: true, .. });
     let round_failure = if requests.iter().any(begins) { group.read().await.err() } else { None };
@@ -371,10 +374,12 @@ async fn subscribe<G: Group>(requests: VecDeque<Planned>, group: &G, node: &Node
     }
 }
 
-/// Executes a walk. Each step reads a state that is at least as new as the quorum round.
+/// Executes a walk: a listing such as `KEYS`, in steps between which other tasks run. Each step reads a state
+/// that is at least as new as the quorum round.
 async fn execute_walk(mut walk: Walk, reading: &impl StateReader) -> Reply {
     loop {
         let step = reading.look(|view| walk.ahead(view));
+        // `Err` is no failure: it carries the reply of the finished walk.
         walk = match walk.go(step) {
             Ok(walk) => walk,
             Err(reply) => return reply,

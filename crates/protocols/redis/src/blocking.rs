@@ -81,6 +81,7 @@ impl BlockingPop {
             // All lists are empty, or another client was faster. Look again after the next entry.
             let _blocked = node.metrics.block_client();
             match future::select(&mut ended, applied.next()).await {
+                // The timeout or an interruption came first.
                 Either::Left((Either::Left((reply, _)) | Either::Right((reply, _)), _)) => return reply,
                 Either::Right((Some(()), _)) if group.is_cut_off() => {
                     // Only a closed connection makes a client try another node.
@@ -119,7 +120,8 @@ impl BlockingPop {
         if self.target.is_some() { Reply::Null } else { Reply::NullArray }
     }
 
-    /// Returns `None` if another client was faster.
+    /// Converts the answer to a pop (`Values`) or a move (`Value`) into the reply. Returns `None` if another
+    /// client was faster.
     pub(crate) fn reply(&self, key: &Key, answer: &Answer) -> Result<Option<Reply>, Error> {
         match answer {
             Answer::Values(None) => Ok(None),

@@ -89,6 +89,7 @@ impl Client {
         let database = self.database.load(Relaxed);
         let protocol = self.protocol.load(Relaxed);
         let Self { id, address, local, .. } = self;
+        // Redis's flags: `P` for a subscriber, `N` for none.
         let flags = if self.is_subscriber() { 'P' } else { 'N' };
         let [sub, psub, ssub] = Family::ALL.map(|family| self.subscriptions(family));
         format!(

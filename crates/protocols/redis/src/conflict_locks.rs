@@ -2,7 +2,8 @@
 //!
 //! Transactions, scripts and edits run without a lock at first. After a conflict they queue here for the keys
 //! that they read, instead of running in vain again and again. After [`TURN_WAIT_MAX`] they go on without the
-//! locks. This only saves work: correctness depends on the guards in the log alone.
+//! locks. This only saves work: correctness depends on the guards in the log alone. A [`Guard`] is a
+//! proposal's condition that a key or a database has not changed since it was read.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -41,6 +42,7 @@ impl<'t> ConflictGuard<'t> {
     /// the writer goes on without the locks: a holder may itself be waiting for a leader.
     pub(crate) async fn wait(&mut self, guards: &[Guard], sleep: &Sleep) {
         let indices: BTreeSet<usize> = guards.iter().map(lock_index).collect();
+        // A writer that conflicts again keeps its locks, and so its place in the queue.
         if indices == self.indices {
             return;
         }

@@ -40,6 +40,7 @@ pub(crate) struct Connection<G, S> {
     group: G,
     node: Arc<Node>,
     client: Arc<Client>,
+    /// Set at the first request, so that a listener at its limit does not close this connection as idle.
     requested: Requested,
     session: Session,
     reader: ReadHalf<S>,
@@ -122,6 +123,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
             // Backpressure: a client that does not read its replies is not read from, and gets no messages.
             let has_room = self.output.len() < UNREAD_BYTES_SOFT;
             let may_read = self.accepts_input() && has_room;
+            // Replies in the middle of a pipeline are held back, unless they are many.
             let must_write = self.due_bytes > 0 || self.output.len() >= FLUSH_BYTES;
             // `draining` stays true, so without this condition its arm would be ready in every iteration.
             let may_stop = !self.input_ended;
@@ -244,6 +246,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
             Err(ProtocolError { text, is_limit }) => {
                 self.node.metrics.protocol_errors.add(1);
                 let error = Error::Protocol(text);
+                // A request that is only too large also counts as a refused write.
                 if is_limit {
                     self.session.record_oversized(&self.node, self.decoder.command(), error.clone());
                 }
@@ -259,6 +262,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
     /// Takes over the replies of an executed batch, and queues the requests that it has left.
     fn finish_batch(&mut self, executed: Executed) {
         let Executed { output, rest, end, last, protocol, verdict, .. } = executed;
+        // After a login this is the result of the password check, with which its request is planned again.
         self.session.verdict = verdict;
         self.protocol = protocol;
         self.output.unsplit(output);
@@ -270,7 +274,8 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
 
         self.executed = end;
 
-        // The batch may have dropped requests, whose client would take later replies for theirs.
+        // Nothing is executed after the last reply. The batch may have dropped requests, and the client would
+        // take later replies for theirs.
         if last {
             self.closing = true;
             self.backlog.clear();

@@ -61,6 +61,7 @@ impl Evaluation {
             let (ScriptResult { reply, refused_writes }, effects) = self.run(node, &reading).await?;
 
             let guards = effects.guards.clone();
+            // `None` means that a guard did not hold, and nothing was done.
             if commit(group, &*reading, effects, "eval").await?.is_some() {
                 for refused in refused_writes {
                     refused.record(node, self.session.client.address);
@@ -160,6 +161,7 @@ impl Program {
         let loaded = scripts.get(sha).ok_or(Error::NoScript)?;
         let source = Script::new(Bytes::copy_from_slice(loaded.source()));
         let script = script::Script::read(source.map_err(|error| Error::Custom(error.to_string()))?);
+        // The script is cached only if `scripts` and the cache know the same last `SCRIPT FLUSH`.
         node.scripts().put_as_of(scripts.flushed(), script.clone());
         Ok(script.source)
     }
@@ -209,6 +211,7 @@ impl<L: StateReader> Commands for ScriptCommands<'_, '_, L> {
         to_lua_value(reply, resp3)
     }
 
+    /// Returns whether the user may run a command, or `None` if the command is unknown.
     fn is_allowed(&mut self, request: &[Bytes]) -> Option<bool> {
         let (name, arguments) = request.split_first()?;
         let spec = &command::COMMANDS.0[command::COMMANDS.find(name)?];
@@ -257,6 +260,7 @@ impl<L: StateReader> ScriptCommands<'_, '_, L> {
 
     /// Executes a command on the copies.
     fn run(&mut self, request: QueuedRequest) -> Result<Reply, Interruption> {
+        // This answers every command that reads.
         if let Some(reply) = self.overlay.look_at(&request)? {
             return Ok(reply);
         }
@@ -382,8 +386,7 @@ mod tests {
         bench.model.interfere(2, set(b"k", b"2"));
         assert_eq!(bench.eval(script, &["k", "copy"], &[]), r"$1\r\n2\r\n");
         assert_eq!(bench.say("GET copy"), r"$1\r\n2\r\n");
-        // One more conflict, because the key `copy` was absent and removals are recorded only from the first
-        // guard.
+        // The other client writes before each of the first two proposals, so the third attempt succeeds.
         assert_eq!(bench.node.metrics.script_conflicts.get(), 2);
 
         // If that happens at every attempt, the script gives up without effect.

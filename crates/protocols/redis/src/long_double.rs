@@ -122,7 +122,7 @@ fn fraction(bits: u64, shift: u64) -> String {
     let divisor = u32::try_from(shift).ok().and_then(|shift| 1_u128.checked_shl(shift));
     let (quotient, remainder_to_half) = match divisor {
         Some(divisor) => (scaled >> shift, (scaled & (divisor - 1)).cmp(&(divisor >> 1))),
-        // The divisor has more than 128 bits, so the number rounds to 0.
+        // The divisor does not fit into 128 bits, so the number rounds to 0.
         None => (0, Ordering::Less),
     };
     let rounds_up = match remainder_to_half {
@@ -226,6 +226,7 @@ fn rounded(whole: &BigUint, place: i64, is_inexact: bool) -> Magnitude {
         None => (1 << 63, place + dropped + 1),
     };
 
+    // One more than the exponent of the highest bit that is set.
     let end = place + i64::from(64 - kept.leading_zeros());
     if kept > 0 && end > PLACE_END { Magnitude::Infinite } else { Magnitude::Finite(kept, place) }
 }

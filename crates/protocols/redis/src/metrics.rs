@@ -331,6 +331,7 @@ mod tests {
         }
 
         assert_eq!(metrics.command_stats()[0].micros, 6_000);
+        // Three replies in 1.5 s are 2 a second. That result is repeated until a second has passed.
         assert_eq!([1_500, 2_499, 2_500].map(|now| metrics.replies_per_second(ms(now))), [2, 2, 0]);
     }
 }

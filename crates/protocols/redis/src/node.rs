@@ -38,7 +38,9 @@ pub(crate) struct Node {
     scripts: Mutex<Cache>,
     /// Checks that a new script compiles.
     pub(crate) compiler: Mutex<lua::Engine>,
+    /// Threads that run scripts and transactions.
     pub(crate) lanes: WorkerPools,
+    /// Locks at which writers queue after a conflict.
     pub(crate) turns: ConflictLocks,
     /// Number of seeds that were handed out.
     seeds: AtomicU64,

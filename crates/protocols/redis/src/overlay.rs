@@ -26,8 +26,9 @@ pub(crate) struct Overlay<'a, L> {
     /// Returns whether the time limit has not passed yet.
     in_time: &'a dyn Fn() -> bool,
     round: Round,
+    /// The copies: a partial state to which the writes of this run are applied.
     scratch: Scratch,
-    /// Serial at which each key was copied, and each database as a whole.
+    /// Serial (sequence number of the state) at which each key was copied, and each database as a whole.
     copied: BTreeMap<Key, Serial>,
     databases: BTreeMap<u8, Serial>,
     written: BTreeSet<Key>,
@@ -115,6 +116,7 @@ impl<'a, L: StateReader> Overlay<'a, L> {
                 Kind::Server => {
                     self.reading.look(|view| on_view(Ok(&View { scripts: self.scripts(), ..*view })))
                 }
+                // These can read any key, so the whole database is copied.
                 Kind::Listing | Kind::Script => {
                     self.copy_all(request.database)?;
                     on_view(Ok(&self.view()))
@@ -170,6 +172,7 @@ impl<'a, L: StateReader> Overlay<'a, L> {
             Err(error) => return Ok(error.into()),
         };
         let answers = self.write(write.as_slice())?;
+        // The reply becomes an error if the write was refused.
         Ok(edit.told(&answers, reply).into())
     }
 
@@ -233,6 +236,7 @@ impl<'a, L: StateReader> Overlay<'a, L> {
         loop {
             self.check_time()?;
             let step = walk.ahead(&self.view());
+            // The walk ends with its reply in `Err`.
             walk = match walk.go(step) {
                 Ok(walk) => walk,
                 Err(reply) => return Ok(reply),

@@ -46,7 +46,8 @@ pub(crate) enum Plan {
     /// Execute the requests queued since `MULTI`.
     Transaction(Transaction),
     /// Change subscriptions, or query them. A new subscription gets every message decided after its
-    /// acknowledgement, and none that was known to be decided before the request.
+    /// acknowledgement, and none that was known to be decided before the request. `begins` is set for one,
+    /// and makes a quorum round come first.
     Subscription { begins: bool, client: Arc<Client>, ask: OnRegistry },
     /// Count subscribers on all nodes.
     Counting(Counting),
@@ -63,7 +64,7 @@ impl Plan {
     }
 
     /// Proposes one action. `reply` returns `None` for an answer that `command` cannot get, and for a refusal
-    /// without a reply of its own.
+    /// without a reply of its own. Both become error replies here.
     pub(crate) fn write(
         command: &'static str,
         action: Action,
@@ -117,7 +118,7 @@ pub struct View<'a> {
     pub wall_zero: WallClockOffset,
     pub leader: NodeId,
     pub term: u64,
-    /// The node that has tenure in this term.
+    /// The leader of this term, once it has completed its failover.
     pub active: Option<NodeId>,
 }
 
@@ -219,6 +220,7 @@ impl Walk {
         let last = names.last().map(|(name, _)| name.clone());
 
         for (name, kind) in names {
+            // A lease is a key, so `has_lease` is whether the client may see this key.
             if self.read_scope.has_lease(&name) && !self.visitor.meet(name, kind) {
                 return Err(self.visitor.reply());
             }
@@ -325,6 +327,7 @@ impl View<'_> {
     pub(crate) fn remaining_ms(&self, key: &Key) -> Option<Option<u64>> {
         match self.entry(key) {
             Some(entry) => Some(entry.remaining_ms(self.clock)),
+            // A virtual key has no entry, and never expires.
             None => self.exists(key).then_some(None),
         }
     }

@@ -74,6 +74,7 @@ impl Edit {
         let mut conflict_guard = ConflictGuard::new(&node.turns);
         for _ in 0..TRANSACTION_ATTEMPTS_MAX {
             let reading = group.read().await?;
+            // `as_of` is the sequence number of the state that was read.
             let (current, as_of) = reading.look(|view| (view.value(&self.key), view.state.serial()));
             let Edited { write, reply } = self.of(current)?;
 

@@ -102,7 +102,7 @@ impl Attempt {
         };
         let age = Duration::from_millis(ttl_ms.saturating_sub(remaining_ms));
 
-        // A renewal changes the revision, but not the token.
+        // The token and the revision are equal after the first `SET`. A renewal changes only the revision.
         let is_unchanged = entry.token.serial() == entry.revision;
         let has_value = matches!(&entry.value, Value::String(value) if *value == self.value);
         age <= REDLOCK_AGE_MAX && is_unchanged && has_value
@@ -183,6 +183,7 @@ mod tests {
         assert_eq!(is_due.filter(|is_due| *is_due).count(), 1, "old sightings do not count");
     }
 
+    /// At this interval the oldest sighting leaves the window just when a warning would be due.
     #[test]
     fn rare_sightings_give_no_warning() {
         let redlock = Redlock::default();

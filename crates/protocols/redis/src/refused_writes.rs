@@ -163,6 +163,7 @@ impl RefusedWrites {
 
     pub(crate) fn reset(&self) {
         for counter in self.0.lock().values_mut() {
+            // The time of the last log line stays, so that a reset does not lift the rate limit of the log.
             *counter = Counter { logged_ms: counter.logged_ms, ..Counter::default() };
         }
     }
@@ -170,6 +171,7 @@ impl RefusedWrites {
     /// Counts a refusal. Returns the new count if a log line is due.
     fn add(&self, command: &'static str, reason: RefusalReason, now_ms: i64) -> Option<u64> {
         let mut counters = self.0.lock();
+        // A command that only reads has no counter.
         let counter = counters.get_mut(&(command, reason))?;
         counter.count += 1;
         counter.refused_ms = Some(now_ms);

@@ -2,6 +2,9 @@
 //!
 //! Each command is checked before its handler runs, also in transactions and scripts. Listings and messages
 //! are filtered. The decision is made by the crate `access`; errors have the texts of Redis 7.2.
+//!
+//! A lease is a key, so that crate calls every key a lease. A user's prefixes for keys apply to channels too.
+//! The *virtual* keys under `tenure:` are read-only, and report on the cluster.
 
 use access::gate::DEFAULT_USER;
 use access::{Caller, Login, ReadScope, Refused};
@@ -32,6 +35,7 @@ impl Session {
             Some(subcommand) => (subcommand.needs, format!("{}|{}", spec.name, subcommand.name).into()),
             None => (spec.needs, spec.name.into()),
         };
+        // The request's name and permission are for errors and for the audit history.
         let caller = Caller { request: name, admitted: Some(needs), ..self.caller() };
         let refused = |refused| error(&caller, refused);
         node.options.gate.admit(&caller, needs).map_err(refused)?;
@@ -190,7 +194,8 @@ fn error(caller: &Caller, refused: Refused) -> Error {
 }
 
 /// Returns the name that must be in the scope of a subscriber: the key of a keyspace channel, else the
-/// channel itself. Every user may subscribe to keyevent channels; their messages are filtered.
+/// channel itself. Returns `None` for a keyevent channel: every user may subscribe to it, and its messages
+/// are filtered.
 fn scope_of(channel: &[u8]) -> Option<&[u8]> {
     if channel.starts_with(KEYEVENT) {
         return None;

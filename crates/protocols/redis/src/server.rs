@@ -195,7 +195,8 @@ impl<G: Group> Server<G> {
         let mut connection =
             Connection::new(self.group.clone(), self.node.clone(), entered.client.clone(), stream, requested);
 
-        // The certificate of an unknown user does not replace the password in the config file.
+        // A certificate logs in only a user that exists. That of an unknown one does not replace the password
+        // in the config file.
         let gate = &self.node.options.gate;
         if let Some(login) = gate.login(identity.as_ref(), None)
             && gate.access().users.contains_key(&login.user)

@@ -135,6 +135,7 @@ impl Session {
     /// Plans one request. Its changes to the session apply to the requests after it.
     pub(crate) fn plan(&mut self, node: &Node, request: Vec<Bytes>) -> Planned {
         let bytes = request.iter().map(Bytes::len).sum();
+        // The index of the command in the table, or `None` if it is unknown.
         let place = request.first().and_then(|name| node.commands.find(name));
 
         // A request with a password is planned a second time, after its verification. Only commands that are
@@ -160,6 +161,7 @@ impl Session {
                 self.call(node, place, arguments).unwrap_or_else(|error| Plan::Local(error.into()))
             }
             None => {
+                // As in Redis, an unknown command makes an open transaction fail.
                 self.break_queue();
                 node.metrics.unknown_commands.add(1);
                 self.record(node, RefusedWrite::of_unknown(&name));
@@ -208,6 +210,7 @@ impl Session {
             self.break_queue();
             return Err(refused);
         }
+        // A RESP2 subscriber may send only a few commands. The error names the subcommand too.
         if self.is_listening() && !spec.is_for_listeners {
             let subcommand = spec.subcommand(&arguments)?.map(|subcommand| format!("|{}", subcommand.name));
             return Err(Error::OnlyForListeners(spec.name.to_owned() + &subcommand.unwrap_or_default()));
@@ -301,6 +304,7 @@ impl Session {
         // Permissions may have changed since the request was queued, and a script can call any command.
         let permitted = self.permit(node, spec, &arguments);
         let plan = match permitted.and_then(|()| self.handle(node, spec, Arguments::new(arguments))) {
+            // `SCRIPT LOAD` and `SCRIPT FLUSH` become writes of the transaction.
             Ok(Plan::Loading(loading)) => loading.into_write(),
             Ok(plan) => plan,
             Err(error) => Plan::Local(error.into()),

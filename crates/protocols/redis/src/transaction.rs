@@ -7,7 +7,8 @@
 //!   guards: the log applies them only if no key that it read has changed. After a conflict it runs again, up
 //!   to [`TRANSACTION_ATTEMPTS_MAX`] times; then the client gets `TRYAGAIN` and nothing was done.
 //!
-//! A watched key is a guard with an earlier read. If it has changed, `EXEC` returns null.
+//! A guard has the *serial*, the sequence number of the state, at which its key was read. A watched key is a
+//! guard with an earlier read. If it has changed, `EXEC` returns null.
 //!
 //! Nothing here waits while the state is locked, and the replies to writes come only from the log's answers.
 
@@ -140,7 +141,7 @@ impl Transaction {
         }
     }
 
-    /// Returns `None` if a watched key has changed.
+    /// Returns the requests with their results, or `None` if a watched key has changed.
     async fn try_execute<G: Group>(
         self,
         group: &G,
@@ -181,6 +182,7 @@ async fn write<G: Group>(
     watched: Vec<Guard>,
 ) -> Result<Option<TransactionResult>, Error> {
     let mut actions = Vec::new();
+    // Each action gets one answer, so a request needs only the number of its actions to find its own.
     let mut results = Vec::with_capacity(parts.len());
     for part in parts {
         let own_actions: &[Action] = match &part.plan {
@@ -262,6 +264,7 @@ fn run_attempt<L: StateReader>(
                 overlay.count(&reply)?;
                 (Some(reply), refused_writes)
             }
+            // A request that reads gets its reply now. For any other this is `None`.
             _ => (overlay.look_at(part)?, Vec::new()),
         };
         let answers = overlay.actions().len() - actions_before;
@@ -330,7 +333,8 @@ impl TransactionResult {
 }
 
 /// Proposes the effects of a run on copies. Returns `None` if a guard does not hold; then nothing was done.
-/// Without writes, the guards are only compared with the state.
+/// Without writes, the guards are only compared with the state, and there are no answers. `command` is the
+/// name for errors.
 pub(crate) async fn commit<G: Group>(
     group: &G,
     reading: &G::Reading,
@@ -401,7 +405,7 @@ mod tests {
     use crate::testing::{Bench, set};
 
     /// Returns the replies to `EXEC` and `GET n` when another client sets `k` between read and proposal,
-    /// `times` times.
+    /// `times` times. With `watch`, `k` is watched first.
     fn exec_while(times: usize, watch: bool) -> (String, String) {
         let mut bench = Bench::new(Options::default());
         bench.say("SET k 1");
@@ -454,7 +458,8 @@ mod tests {
         assert_eq!(result, r"*2\r\n+OK\r\n:2\r\n");
     }
 
-    /// The state records removals only from the first guard in the log.
+    /// The state records removals only from the first guard in the log on. Until then it cannot show that an
+    /// absent key is unchanged, so the first `EXEC` returns null.
     #[test]
     fn watch_on_absent_key_fails_once() {
         let mut bench = Bench::new(Options::default());
@@ -479,6 +484,7 @@ mod tests {
         assert!(bench.say("EXEC").starts_with('-'));
     }
 
+    /// Three values of 60,000 bytes exceed the limit of 128 KiB.
     #[test]
     fn exec_limits_answers_to_writes() {
         let mut bench = bench_with_long_value();
@@ -489,6 +495,7 @@ mod tests {
         assert!(bench.say("EXEC").starts_with("-ERR the results of the writes in the transaction or script"));
     }
 
+    /// 200 values of 60,000 bytes exceed the limit of 8 MiB.
     #[test]
     fn exec_limits_replies_to_reads() {
         let mut bench = bench_with_long_value();

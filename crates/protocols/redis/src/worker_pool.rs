@@ -56,6 +56,7 @@ impl WorkerPools {
         work: impl Fn(&mut Engine, &dyn Fn() -> bool) -> Result<T, Interruption> + Clone + Send + 'static,
     ) -> Result<T, Error> {
         match self.quick.run(work.clone()).await {
+            // Only this case goes on to the slow lane.
             Err(Interruption::Time) => metrics.scripts_slow.add(1),
             Err(Interruption::Error(error)) => return Err(error),
             Ok(done) => return Ok(done),

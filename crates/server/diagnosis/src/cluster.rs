@@ -35,6 +35,7 @@ pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
     let is_serving = outage.is_none();
 
     let mut problems = Vec::from_iter(outage);
+    // A leader is active once it has completed its failover.
     if view.leader.is_some() && view.active.is_none() {
         problems.push(Code::LeaderNotActive.warning("the new leader is not active yet", "tenure history"));
     }
@@ -85,7 +86,7 @@ fn slow_leader(view: &v1::Diagnosis) -> Vec<Problem> {
 }
 
 /// Returns the problem of a state that nears its capacity. A node that has just started may not know the
-/// smallest voter yet, so the lowest capacity counts.
+/// smallest voter yet, so the lowest capacity counts, and among equals the largest state.
 fn low_memory(view: &v1::Diagnosis) -> Option<Problem> {
     let reports = view.nodes.iter().filter_map(|node| node.status.as_ref()?.memory.as_ref());
     let memory = reports.min_by_key(|memory| (memory.capacity_bytes, Reverse(memory.state_bytes)))?;
@@ -135,6 +136,7 @@ fn tolerance(view: &v1::Diagnosis, of_nodes: &[Problem]) -> Option<Problem> {
 /// Returns the problem of a cluster that has shrunk below the voters that tolerate a failure, unless an
 /// operator has accepted that.
 fn too_few_voters(view: &v1::Diagnosis, voters: usize) -> Option<Problem> {
+    // The flag is set only if the cluster has had a third voter.
     if !leader(view)?.status.as_ref()?.lacks_voters {
         return None;
     }
@@ -176,6 +178,7 @@ fn node_faults(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
             "check that disk; the node ends its process after 60 s",
         ));
     }
+    // `up` is the leader's view of the node, and `None` if no leader reports it.
     if voter && node.up == Some(false) {
         faults.push(Code::NodeNotReplicating.warning(
             format!("{name} acknowledges no log entries: its disk hangs, or the other nodes cannot reach it at {peer}"),
@@ -251,7 +254,8 @@ fn node_problems(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
     problems.into_iter().map(|problem| about(&name, problem)).collect()
 }
 
-/// Returns the problem of an unfinished upgrade, if there is one.
+/// Returns the problem of an unfinished upgrade, if there is one: the versions differ, or the cluster's
+/// feature level (its log format) is lower than all nodes can read.
 pub(crate) fn upgrade(view: &v1::Diagnosis) -> Option<Problem> {
     let versions: BTreeSet<&str> = view.nodes.iter().filter_map(|node| node.version.as_deref()).collect();
     if versions.len() > 1 {

@@ -22,6 +22,7 @@ fn is_confirmed(survey: &Survey, fault: &v1::LatentFault) -> bool {
     if fault.tls {
         return true;
     }
+    // A fault without a peer concerns the node's own certificates or files.
     let Some(peer) = fault.peer else { return true };
 
     // Any other failed connection counts only if the peer answers, and already ran at the time of the check.

@@ -5,6 +5,8 @@
 //! why an account or a symbol takes no orders. A *route* (`Way`) is a node's connectivity to an exchange. A
 //! problem that follows from another is marked with [`caused_by`], so that one fault of an exchange does not
 //! look like many.
+//!
+//! A *verdict* says whether an account can trade, and its *obstacles* are the reasons why it cannot.
 
 use std::collections::BTreeMap;
 
@@ -94,7 +96,8 @@ impl<'a> Causes<'a> {
             return Some(cause);
         }
 
-        // A breaker that an operator has forced open is no fault of the exchange.
+        // The view lists only breakers that are not closed. One that an operator has forced open is no fault
+        // of the exchange.
         let mut breakers = self.view.breakers.iter();
         let is_failing =
             breakers.any(|breaker| breaker.venue == *venue && breaker.state() != BreakerState::ForcedOpen);

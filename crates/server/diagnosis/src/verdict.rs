@@ -6,7 +6,8 @@
 //! has ordered it.
 //!
 //! Each node makes the verdicts from its state with [`of_state`]. A diagnosis takes the newest, and adds what
-//! only the answers of all nodes show: that the cluster commits nothing.
+//! only the answers of all nodes show: that the cluster commits nothing. The *desk* is the configured set of
+//! venues, accounts and strategies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -139,7 +140,7 @@ impl<'a> AccountDesk<'a> {
             }
 
             for symbol in venue.symbols.keys().filter(|symbol| strategy.may_trade(symbol)) {
-                // One symbol without a stop is enough for the account to trade.
+                // One symbol without a stop is enough for the account to trade: `?` then returns no obstacle.
                 let obstacles = self.state.symbol_obstacles(&self.account.id, symbol);
                 let symbol_stop = obstacles.into_iter().find(stops)?;
                 is_planned &= symbol_stop.is_planned();
@@ -158,6 +159,7 @@ impl<'a> AccountDesk<'a> {
     fn failing_orders(&self) -> Vec<v1::Obstacle> {
         let mut obstacles = Vec::new();
         for (kind, streak) in self.state.trading().failures.stops(&self.account.id) {
+            // `kind` is a symbol with an order type, or `None` if all orders of the account fail.
             let orders = kind.map_or("orders".into(), |(symbol, order_type)| {
                 format!("{} orders in {symbol}", order_type.as_str())
             });
@@ -226,6 +228,7 @@ impl<'a> AccountDesk<'a> {
     /// Returns whether a switch of this subject covers a part of the account's orders, and not all of them.
     fn is_partly_covered_by(&self, subject: &Subject) -> bool {
         match subject {
+            // A switch on these covers all orders of an account or none, and `whole_account` reports it.
             Subject::All | Subject::Venue(_) | Subject::Account(_) => false,
             Subject::Trader(_) => true,
             Subject::Strategy(id) => self.strategies.iter().any(|strategy| strategy.id == *id),
@@ -284,6 +287,7 @@ impl<'a> AccountDesk<'a> {
                 let what = format!("the mode of {} is {mode}{}", scope(subject), because(&note.reason));
                 (Code::ModeRestricted, what, "set the mode to normal")
             }
+            // An operator has forced this breaker open.
             Obstacle::TrippedBreaker(venue, note) => {
                 (Code::BreakerOpen, breaker_text(venue, "forced_open", &note.reason), "reset the breaker")
             }
@@ -295,6 +299,8 @@ impl<'a> AccountDesk<'a> {
                 };
                 (Code::BreakerOpen, breaker_text(venue, phase.as_str(), &note.reason), next)
             }
+            // The leader reconciles only the accounts that it follows, so this block would never end by
+            // itself.
             Obstacle::TradingBlock(_) if !self.account.is_followed() => (
                 Code::AccountClosed,
                 "it needs reconciliation, and the leader does not watch it".into(),

@@ -162,8 +162,8 @@ fn known_level(level: u32) -> u32 {
     level.max(FeatureLevel::UNRECORDED.0)
 }
 
-/// Gives a trading block, the reason why it takes no orders, to exactly those accounts that are not
-/// reconciled.
+/// Returns the account with a trading block (`closure`: why it takes no orders) if it is not reconciled, and
+/// without one if it is.
 fn with_block(account: v1::GatewayAccount) -> v1::GatewayAccount {
     if account.reconciled {
         return v1::GatewayAccount { closure: None, ..account };

@@ -107,6 +107,7 @@ impl Admission {
 
         let slot = match self.slots.clone().try_acquire_owned() {
             Ok(slot) => slot,
+            // The evicted connection frees its slot when its task drops it.
             Err(_) if self.evict() => self.slots.clone().acquire_owned().await.ok()?,
             // Every connection has sent a request. The new one stays open only to receive an error.
             Err(_) => {
@@ -269,6 +270,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn oldest_idle_connection_is_evicted() {
+        // Three slots, and no tickets for refusals. Only the first of the three connections sends a request.
         let admission = Admission::new("test", 3, false);
         let mut busy = connect(&admission, true).await;
         let mut older = connect(&admission, false).await;

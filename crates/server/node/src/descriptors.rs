@@ -141,7 +141,9 @@ mod tests {
             ConnectionLimits::within(files).map(|limits| [limits.redis, limits.sentinel, limits.api]).ok()
         };
         assert_eq!(within(u64::MAX), Some([10_000; 3]));
+        // The reserve is 2,048, and three full listeners need 30,000.
         assert_eq!(within(32_048), Some([10_000; 3]));
+        // Redis leaves 7,952 of the 17,952 shared ones. gRPC gets half of them, and its 384 from the reserve.
         assert_eq!(within(20_000), Some([10_000, 3976, 4360]));
         assert_eq!(within(4096), Some([1792, 256, 384]));
         assert_eq!(within(2112), Some([56, 8, 384]));

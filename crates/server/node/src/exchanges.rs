@@ -193,7 +193,8 @@ impl Opened {
 }
 
 impl OpenAccount {
-    /// Reads the key, and returns it if it differs from the one in use.
+    /// Reads the key, and returns it if it differs from the one in use. The caller can try the key through
+    /// `exchange`; only `adopt` puts it into use.
     fn new_key(&self, id: &AccountId) -> Option<NewKey> {
         let key = key_or_log(id.as_str(), &self.settings).filter(|key| !self.key.holds(key))?;
         let exchange = self.transport.account(id.clone(), key.clone().into());

@@ -63,6 +63,7 @@ impl Incoming {
     ) -> impl Stream<Item = io::Result<redis::Accepted<Admitted<tls::Stream>>>> + Send + Unpin {
         self.0.map(|(tls::Accepted { stream, peer, local, owner }, ticket)| {
             let identity = owner.map(identity);
+            // `None` marks a connection beyond the limit, which gets only an error.
             let requested = ticket.requested();
             Ok(redis::Accepted { stream: ticket.attach(stream), peer, local, identity, requested })
         })

@@ -66,6 +66,7 @@ fn bind(path: &Path) -> io::Result<UnixListener> {
 
 /// Returns the connections of the socket, within their own limit. An error is logged and ends nothing.
 fn accept(socket: Socket) -> impl Stream<Item = io::Result<Accepted>> + Send {
+    // `false`: gRPC has no error for a connection beyond the limit, so that is only closed.
     let admission = Admission::new("admin", ADMIN_CONNECTIONS_MAX, false);
     unfold((socket, admission), async |(socket, admission)| {
         loop {

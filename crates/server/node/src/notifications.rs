@@ -2,7 +2,8 @@
 //! network.
 //!
 //! Nothing here can stop the node: a URL that cannot be read is a problem in the status, and a ledger that
-//! cannot be read or written only repeats messages.
+//! cannot be read or written only repeats messages. The *ledger* is this node's record of the incidents, and
+//! of the messages that were delivered.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};

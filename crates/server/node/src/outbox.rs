@@ -61,6 +61,7 @@ impl Outbox {
                 if queue.bytes == 0 {
                     self.emptied.notify_all();
                     drop(queue);
+                    // Messages gather during this pause, so that a burst needs only one wake-up.
                     std::thread::sleep(GATHER_PAUSE);
                 }
             }

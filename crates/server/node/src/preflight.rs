@@ -34,9 +34,10 @@ pub fn check_start(config: &Config) -> Result<Vec<String>, String> {
         let Err(error) = listeners::bind(config, listener) else { continue };
         let message = format!("{error:#}");
         match error.downcast_ref().map(std::io::Error::kind) {
-            // If the data directory may be in use, the port probably belongs to this very node.
+            // If the data directory is in use, or this user cannot find out (`None`), the port probably
+            // belongs to this very node.
             Some(ErrorKind::AddrInUse) if is_data_in_use != Some(false) => has_port_in_use = true,
-            // `tenure dev` has the default ports, too.
+            // This listener has its default port, which a running `tenure dev` can hold for now.
             Some(ErrorKind::AddrInUse) if listener.of(&config.listen).is_none() => warnings.push(message),
             // The service may have the permission for ports below 1024 that this user lacks.
             Some(ErrorKind::PermissionDenied) => warnings.push(message),
@@ -64,7 +65,8 @@ pub(crate) fn check_restart(file: &Path, running: &Config, is_member: bool) -> R
         ));
     }
 
-    // A member that has lost its data cannot rejoin under the same id.
+    // `None` means that the directory has no identity. A member that has lost its data cannot rejoin under
+    // the same id.
     match check_files(&config)? {
         None if is_member => Err(format!("node.data = {:?} has lost its files", config.node.data)),
         _ => Ok(()),

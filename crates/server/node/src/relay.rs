@@ -1,4 +1,6 @@
 //! Connects the relay of `VenueService` to the controller: converts its requests, answers and refusals.
+//!
+//! Through the relay a bot reads from the exchange with the leader's API key.
 
 use api::Reason;
 use api::venue::{BalanceEvents, LeaderRelay};
@@ -30,6 +32,7 @@ impl LeaderRelay for ThisNode {
         let events = self.controller.balance_events(account).map_err(|error| refusal(account, error))?;
         let json = |event| match event {
             BalanceEvent::Json(json) => Some(json),
+            // The item `None` marks a gap: events were missed.
             BalanceEvent::Gap => None,
         };
         Ok(events.map(json).boxed())

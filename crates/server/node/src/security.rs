@@ -95,6 +95,7 @@ impl Security {
         let client = self.clients.as_ref().filter(|_| self.settings.mode(listener) != Mode::Off);
         match client {
             _ if listener == Listener::Peer => self.dialer().connect(node, address).await,
+            // Without an operator's certificate this node shows its own.
             Some(keyring) => {
                 let client = self.operator.clone().unwrap_or_else(|| tls::Client::of(keyring));
                 client.connect(protocol(listener), address).await

@@ -89,6 +89,7 @@ impl Servers {
         let steps = Arc::new(OrderSteps::default());
         let counted = steps.clone();
         let crash_test = host::crash_test(config.is_on_loopback())?;
+        // The controller calls this at each step of an order.
         let observer = Arc::new(move |step| {
             counted.count(step);
             crash_test(step);
@@ -118,7 +119,7 @@ impl Servers {
             tokio::spawn(async move { replica.serve_peers(incoming, until(peers_stopped)).await })
         };
 
-        // Redis and Sentinel share one thread.
+        // The gate checks logins and permissions, and dials no peer. Redis and Sentinel share one thread.
         let environment = host::environment(Handle::current(), Dialer::plain());
         let gate = Gate::new(&replica, &environment, config.access.without_login.clone());
         let [for_redis, for_sentinel] = redis_options(config, passwords, limits, gate.clone());

@@ -38,6 +38,8 @@ pub(crate) fn start() -> io::Result<()> {
     let watch = move || {
         let mut detector = HangDetector::default();
         let mut heartbeat = Heartbeat::from_environment();
+        // The loop ends only when the main thread hangs. systemd gets a heartbeat only if the counter has
+        // moved.
         while !detector.check(ticks.load(Ordering::Relaxed)) {
             if detector.stalled_checks == 0 {
                 heartbeat.beat();

@@ -58,6 +58,7 @@ impl Courier<'_> {
                 let pause = self.take_turn(&receiver).await;
                 tokio::select! {
                     () = sleep(pause) => {}
+                    // Another node may deliver the message during the pause.
                     () = self.wait_until(|due| due.is_none()) => {}
                     _ = reloaded.changed() => {}
                 }
@@ -103,8 +104,8 @@ impl Courier<'_> {
         pause
     }
 
-    /// Sends a message. The turn is kept through the pauses that the receiver needs, so that the other nodes
-    /// obey them too.
+    /// Sends a message, and returns the pause before this node's next attempt. The turn is kept through the
+    /// pauses that the receiver needs, so that the other nodes obey them too.
     async fn deliver(&self, receiver: &Receiver, due: &Due) -> Duration {
         let notifier = self.notifier;
         let message = Message::of(due, notifier.settings.borrow().cluster.clone());
@@ -118,6 +119,7 @@ impl Courier<'_> {
         if let Err(Failure { retry_after, .. }) = result {
             let demanded = retry_after.unwrap_or_default();
             self.wait_retry_after(demanded, receiver).await;
+            // The demanded pause has passed already, and counts towards the backoff.
             return backoff.saturating_sub(demanded).max(RETRY_PAUSE_MIN);
         }
 
@@ -127,7 +129,8 @@ impl Courier<'_> {
         notifier.state.lock().tracker.ledger.delivered(&self.name, due, notifier.node);
         notifier.changed.send_replace(());
 
-        // The others must know at once: this node can be the next to fail.
+        // The others must know at once: this node can be the next to fail. The sleep keeps to the receiver's
+        // rate limit.
         tokio::join!(notifier.share(), sleep(MESSAGE_INTERVAL));
         Duration::ZERO
     }
@@ -147,6 +150,7 @@ impl Courier<'_> {
         let backoff = self.record(&result);
         match result {
             Ok(()) => receiver.interval,
+            // A failed call is retried within the interval, unless the receiver demands a longer pause.
             Err(failure) => backoff.min(receiver.interval).max(failure.retry_after.unwrap_or_default()),
         }
     }

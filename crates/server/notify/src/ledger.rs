@@ -3,6 +3,9 @@
 //! It is not in the log, because it must work without a quorum. Each node keeps a copy on its disk, and
 //! merges it with those of the others. Everything in it only grows, so merges in any order give the same
 //! result, and none depends on a clock.
+//!
+//! An *incident* is one fault, with a start message and an end message. Its *topic* is the kind of fault, and
+//! its *subjects* are the nodes, accounts or venues that it concerns.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -204,14 +207,15 @@ impl Incident {
             return (!self.is_refuted).then_some(self.start.order);
         }
 
-        // The end is due again if a node has delivered the start after it.
+        // The end is due until it has followed the start of every node, so again if a node delivers the start
+        // after it.
         let end = self.end.as_ref()?;
         (!started_by.is_subset(ended_for)).then_some(end.order)
     }
 
     fn merge(&mut self, mut other: Self) {
-        // The subjects stay with the report that names them. A subject of the other report begins an incident
-        // of its own.
+        // Two nodes can report different starts under one id. Every node keeps the lesser one, with its
+        // subjects. A subject that only the other names begins an incident of its own.
         if other.start < self.start {
             std::mem::swap(self, &mut other);
         }

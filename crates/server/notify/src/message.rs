@@ -332,6 +332,7 @@ mod tests {
 
         let telegram = body(Kind::Telegram, &message);
         assert_eq!((&telegram["text"], telegram.get("parse_mode")), (&json!(message.text()), None));
+        // The text comes three times in the message: in the headline, the state of trading and the next step.
         assert_eq!(telegram["entities"][0]["length"], message.text().chars().count() + 3, "𝄞 counts twice");
         assert_eq!((&telegram["chat_id"], &telegram["message_thread_id"]), (&json!(-100), &json!(5)));
     }

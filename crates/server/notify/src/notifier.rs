@@ -2,7 +2,8 @@
 //! and runs a courier for each receiver.
 //!
 //! These run side by side, and none waits for another: a hanging disk is still reported, and a hanging
-//! receiver holds up only itself.
+//! receiver holds up only itself. The *ledger* has the incidents and their delivered messages; a *courier*
+//! delivers to one receiver.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -193,7 +194,7 @@ impl Notifier {
         let view = self.host.diagnose().await;
         self.share().await;
 
-        // A process that was frozen in between has an old diagnosis.
+        // A process that was frozen in between has an old diagnosis, which is dropped.
         let receivers = self.message_receivers();
         let mut state = self.state.lock();
         if began.elapsed() <= ROUND_GAP_MAX && !state.is_stopping {
@@ -231,6 +232,7 @@ impl Notifier {
 
             tokio::select! {
                 _ = reloaded.changed() => {}
+                // A courier ends when its receiver has left the settings, and returns that name.
                 Some(removed) = couriers.next() => drop(names.remove(&removed)),
             }
         }

@@ -54,6 +54,7 @@ pub(crate) fn symptoms(view: &v1::Diagnosis, is_reported: impl Fn(&str, &str) ->
 
         // A certificate that becomes critical begins a second incident. That of its warning stays open.
         if code == Some(Code::CertificateExpiring) && problem.severity() == v1::Severity::Critical {
+            // Without a delay the symptom only keeps its incident open.
             add(&mut symptoms, topic, problem, None);
             add(&mut symptoms, CERTIFICATE_CRITICAL, problem, delay);
         } else {

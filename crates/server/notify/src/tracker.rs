@@ -4,6 +4,9 @@
 //! No node is in charge. Any node begins an incident when a symptom has lasted for its delay, and any node
 //! ends it when no node has seen the symptom for some time. A node judges only what it can see: without a
 //! quorum it judges nothing but the quorum.
+//!
+//! A *symptom* is a *topic* (a kind of problem) with one *subject*, such as a node or an account. The
+//! *aftermath* of an incident is the problems that are usual during the recovery from it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -123,6 +126,7 @@ impl Tracker {
         let ledger = &self.ledger;
 
         self.pending.retain(|(topic, subject), pending| {
+            // The symptom is absent, or only follows from another problem.
             if round.can_judge(topic, subject) && round.delay_of(topic, subject).is_none() {
                 pending.progress -= share(round.step, pending.delay);
             }
@@ -132,6 +136,7 @@ impl Tracker {
         for (&topic, subjects) in &round.symptoms {
             for &subject in subjects.keys().filter(|subject| !ledger.covers(topic, subject)) {
                 let Some(delay) = round.delay_of(topic, subject) else { continue };
+                // A symptom that is to be expected now must last longer.
                 let extended = delay.max(grace(ledger, round, topic, subject));
 
                 // The time before the first sighting does not count, unless the topic has no delay at all.
@@ -275,7 +280,8 @@ impl Round<'_> {
             return false;
         }
 
-        // A node that is down keeps its full disk, although it no longer reports it.
+        // A node that does not answer no longer reports its own problems, such as a full disk, but may still
+        // have them. Only the topic `NODE` can be judged for it.
         topic == NODE || !node_where(self.view, |member| member.name == subject).is_some_and(is_silent)
     }
 
@@ -314,7 +320,8 @@ impl Round<'_> {
 
 /// Returns the time for which a symptom is to be expected, because of planned work or another incident.
 fn grace(ledger: &Ledger, round: &Round<'_>, topic: &str, subject: &str) -> Duration {
-    // A learner was added a moment ago, and its machine may not be installed yet.
+    // A learner was added a moment ago, and its machine may not be installed yet. A node that is leaving has
+    // announced a drain or a stop.
     let member =
         node_where(round.view, |member| member.name == subject).and_then(|node| node.member.as_ref());
     if topic == NODE && member.is_some_and(|member| !member.voter || ledger.is_leaving(member.id)) {

@@ -273,6 +273,7 @@ mod tests {
         (requests, None)
     }
 
+    /// Decodes bytes that arrive in one piece from an authenticated client.
     fn whole(bytes: &[u8]) -> Decoded {
         decode([bytes], Allowance::new(true))
     }
@@ -283,6 +284,7 @@ mod tests {
     fn requests_do_not_depend_on_cuts() {
         let (expected, error) = whole(MIXED);
         assert_eq!(error, None);
+        // `SET`, `PING`, `GET` and one empty argument. The blank line, `*0` and `*-1` are no requests.
         assert_eq!(expected.len(), 4);
         assert_eq!(expected[0], [b"SET".to_vec(), b"k".to_vec(), b"a\r\nb".to_vec()]);
         for cut in 0..=MIXED.len() {
@@ -352,6 +354,7 @@ mod tests {
         assert_eq!(decoder.buffer.capacity(), 0);
     }
 
+    /// Sixteen arguments of 1 MiB reach the limit of a request, and the seventeenth exceeds it.
     #[test]
     fn whole_request_is_limited() {
         let mut bytes = b"*17\r\n".to_vec();

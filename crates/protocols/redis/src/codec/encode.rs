@@ -38,6 +38,7 @@ pub(crate) fn encode(reply: &Reply, protocol: Protocol, out: &mut BytesMut) {
         Reply::Push(items) => array(out, if resp3 { b'>' } else { b'*' }, items, protocol),
         Reply::Several(replies) => replies.iter().for_each(|reply| encode(reply, protocol, out)),
         Reply::Pairs(pairs) => {
+            // RESP3 has one array for each pair. In RESP2 all elements are in one flat array.
             header(out, b'*', if resp3 { pairs.len() } else { pairs.len() * 2 });
             for (first, second) in pairs {
                 if resp3 {

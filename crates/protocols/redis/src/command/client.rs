@@ -22,6 +22,7 @@ pub(crate) static SUBCOMMANDS: &[Subcommand] = &[
         name: "getredir",
         arity: Arity(2),
         needs: Permission::Connect,
+        // -1 is Redis's reply if client tracking is off.
         handler: |_| Ok(Plan::Local(Reply::Integer(-1))),
     },
     Subcommand { name: "id", arity: Arity(2), needs: Permission::Connect, handler: id },
@@ -133,6 +134,7 @@ fn client_type(arguments: &mut Arguments) -> Result<fn(&Client) -> bool, Error> 
 /// `CLIENT KILL address` or `CLIENT KILL [ID id] [TYPE type] [ADDR address] [LADDR address] [SKIPME yes|no]`.
 /// A killed client still gets the replies to the requests that it has sent.
 fn kill(call: &mut Call<'_>) -> Result<Plan, Error> {
+    // The old form is a bare address.
     let is_old_form = call.arguments.len() == 1;
     let filter = KillFilter::parse(&mut call.arguments, is_old_form)?;
 

@@ -93,7 +93,7 @@ pub(crate) fn auth(call: &mut Call<'_>) -> Result<Plan, Error> {
 }
 
 /// Logs the client in. Returns a verification if the password must be hashed first; the request is then
-/// planned again.
+/// planned again. `Ok(None)` means that the client is logged in.
 fn authenticate(
     call: &mut Call<'_>,
     user: Option<&[u8]>,
@@ -123,6 +123,7 @@ fn authenticate(
         return match node_password {
             None if user.is_none() => Err(Error::NoPasswordConfigured),
             None if is_default => {
+                // `None` is the default user, who has no rights of its own.
                 call.session.log_in(None);
                 Ok(None)
             }
@@ -180,7 +181,7 @@ pub(super) fn database(call: &mut Call<'_>) -> Result<u8, Error> {
 
 pub(crate) fn ping(call: &mut Call<'_>) -> Result<Plan, Error> {
     if call.session.is_listening() && call.arguments.len() <= 1 {
-        // An array, so that a client can tell it from a message.
+        // As in Redis, a RESP2 subscriber gets an array like a message, with `pong` as its type.
         let message = call.arguments.take().unwrap_or_default();
         return Ok(Plan::Local(Reply::Array(vec![Reply::text("pong"), Reply::bulk(&message)])));
     }
@@ -211,6 +212,7 @@ pub(super) fn reset(call: &mut Call<'_>) -> Result<Plan, Error> {
 
     // The subscriptions end in the order of the requests, after those that the pipeline has begun before.
     let client = call.session.client.clone();
+    // `begins` is false because no subscription starts, so no quorum round is needed.
     Ok(Plan::Subscription {
         begins: false,
         client: client.clone(),

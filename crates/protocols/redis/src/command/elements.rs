@@ -92,6 +92,7 @@ pub(super) fn spop(call: &mut Call<'_>) -> Result<Plan, Error> {
 
     let seed = call.node.seed();
     let written_key = key.clone();
+    // The closure gets the current value, and runs again if the key changes before the write.
     Ok(Plan::Edit(Edit::new(call.name, key, move |present| {
         let set = match present {
             None => Arc::default(),
@@ -125,6 +126,7 @@ fn amount(call: &mut Call<'_>) -> Result<(Amount, i64), Error> {
         return Ok((Amount::One, 1));
     }
     let count = call.arguments.integer()?;
+    // Redis accepts only counts that can be negated.
     if count == i64::MIN {
         return Err(Error::CountRange);
     }
@@ -234,6 +236,7 @@ fn options(call: &mut Call<'_>) -> Result<Option<Vec<u8>>, Error> {
         if call.arguments.word("match") {
             matching = Some(pattern(call)?);
         } else if call.arguments.word("count") {
+            // The count is only validated, because every scan returns all elements.
             if call.arguments.integer()? < 1 {
                 return Err(Error::Syntax);
             }
@@ -257,6 +260,7 @@ mod tests {
         bench.say("SADD s a b c");
         let members = vec![(*b"a").into(), (*b"c").into()];
         let alteration = Alteration::Set(SetChange::Remove { members });
+        // Another client removes `a` and `c` between the draw and its proposal.
         bench.model.interfere(1, Action::Alter { key: Key::new(0, *b"s"), alteration });
         assert_eq!(bench.say("SPOP s"), r"$1\r\nb\r\n");
         assert_eq!(bench.say("EXISTS s"), r":0\r\n");

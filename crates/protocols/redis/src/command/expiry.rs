@@ -94,7 +94,8 @@ pub(super) fn pexpireat(call: &mut Call<'_>) -> Result<Plan, Error> {
     set_expiry(call, Unit::Milliseconds, true)
 }
 
-/// Sets the expiry of a key. A duration of 0 or less deletes the key immediately, as in Redis.
+/// Sets the expiry of a key. With `absolute` the number is an instant since 1970, otherwise a duration. A
+/// duration of 0 or less deletes the key immediately, as in Redis.
 fn set_expiry(call: &mut Call<'_>, unit: Unit, absolute: bool) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     // As in Redis, an invalid option is reported before an invalid number.
@@ -135,6 +136,7 @@ fn condition(call: &mut Call<'_>) -> Result<ExpireCondition, Error> {
         return Err(Error::ExpireGtWithLt);
     }
 
+    // The "end" of a key is its expiry time.
     Ok(match (nx, xx, gt, lt) {
         (true, ..) => ExpireCondition::HasNoEnd,
         (_, true, true, _) => ExpireCondition::HasEndAndLater,
@@ -176,6 +178,7 @@ pub(super) fn pexpiretime(call: &mut Call<'_>) -> Result<Plan, Error> {
     read_expiry(call, |view, key| view.end_ms(key), |ms| ms)
 }
 
+/// Returns `None` for an absent key, and `Some(None)` for one without expiry.
 fn remaining_ms(view: &View<'_>, key: &Key) -> Option<Option<i64>> {
     view.remaining_ms(key).map(|remaining| remaining.map(|ms| i64::try_from(ms).unwrap_or(i64::MAX)))
 }

@@ -22,6 +22,7 @@ pub(super) fn hmset(call: &mut Call<'_>) -> Result<Plan, Error> {
     set(call, |answer| matches!(answer, Answer::Count(_)).then_some(Reply::OK))
 }
 
+/// `HSET key field value …`. `HMSET` differs only in its `reply`.
 fn set(call: &mut Call<'_>, reply: fn(&Answer) -> Option<Reply>) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     if !call.arguments.len().is_multiple_of(2) {

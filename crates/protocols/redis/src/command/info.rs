@@ -69,8 +69,7 @@ fn select(sections: &[&'static str], wanted: &[String]) -> Vec<&'static str> {
     let mut selected = sections.to_vec();
     selected.retain(|section| is_all || is_named(section) || (is_default && *section != "commandstats"));
 
-    // `server` has had the only field of `cluster` since 0.1.0, and exporters fail on a field that comes
-    // twice.
+    // `server` also has the only field of `cluster`, and exporters fail on a field that comes twice.
     if selected.contains(&"server") {
         selected.retain(|section| *section != "cluster");
     }
@@ -238,6 +237,7 @@ impl LocalFacts {
     /// Reports the leader only if a quorum round has just confirmed it.
     fn raft(&self, view: Option<&View<'_>>) -> String {
         let leader = view.map_or_else(|| "none".to_owned(), |view| view.leader.to_string());
+        // The active node is the leader once it has completed its failover.
         let active =
             view.and_then(|view| view.active).map_or_else(|| "none".to_owned(), |node| node.to_string());
         let term = view.map_or(self.group_status.term, |view| view.term);
@@ -374,11 +374,13 @@ mod tests {
         bench.model.advance(100);
 
         let info = fields(&mut bench, "INFO");
+        // `a` has expired. `b` and `c` have 1 s and 3 s left, and each key takes 2 bytes.
         assert_eq!(info["db0"], "keys=3,expires=2,avg_ttl=2000");
         assert_eq!(info["expired_keys"], "1");
         assert_eq!(info["used_memory_human"], "6B");
     }
 
+    /// The figures are those of `PROCESS` in `testing.rs`.
     #[test]
     fn process_is_reported() {
         let info = fields(&mut Bench::new(Options::default()), "INFO");
@@ -413,6 +415,8 @@ mod tests {
 
         assert!(!fields(&mut bench, "INFO").contains_key("cmdstat_incr"));
         let all = fields(&mut bench, "INFO all");
+        // `INCR a` has failed because `x` is no integer. The `INCR` without a quorum is rejected, and is no
+        // call.
         assert_eq!(all["cmdstat_incr"], "calls=2,usec=0,usec_per_call=0.00,rejected_calls=1,failed_calls=1");
         assert!(!all.contains_key("cmdstat_get"));
     }

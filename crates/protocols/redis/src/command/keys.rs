@@ -55,12 +55,13 @@ pub(super) fn delex(call: &mut Call<'_>) -> Result<Plan, Error> {
     let value = arguments.value()?;
     arguments.finish()?;
 
+    // With a `holder`, the key is removed only if it has that value.
     if if_equal {
         return Ok(Plan::write(call.name, Action::Remove { keys: vec![key], holder: Some(value) }, count));
     }
 
-    // No action removes a key on `IFNE`. A write that has already expired does, and its answer says whether
-    // there was one.
+    // No action removes a key on `IFNE`. A conditional `SET` that expires at once does, and its answer shows
+    // whether the key existed.
     let action = Action::Set {
         key,
         value: Arc::from([]),
@@ -149,6 +150,7 @@ pub(super) fn copy(call: &mut Call<'_>) -> Result<Plan, Error> {
     Ok(Plan::write(call.name, action, changed))
 }
 
+/// Takes a key to write. The read-only keys under `tenure:` are refused.
 fn own_key(call: &mut Call<'_>) -> Result<Key, Error> {
     call.arguments.own_key(call.session.database)
 }

@@ -66,7 +66,7 @@ fn lease(view: &View<'_>, key: &Key) -> Result<Option<Lease>, Error> {
 }
 
 /// `LEASE.LEADER` → node, term, active node and the leader's address for this protocol; null without a
-/// quorum.
+/// quorum. The active node is the leader once it has completed its failover.
 pub(super) fn leader(call: &mut Call<'_>) -> Result<Plan, Error> {
     let group_status = call.node.group_status();
     Ok(Plan::Read(Box::new(move |view| match view {

@@ -114,6 +114,8 @@ mod tests {
         assert!(bench_with_full_list().say("RPOPLPUSH full full").starts_with('$'));
     }
 
+    /// Each move returns an element of almost 64 KiB, and the answers of a transaction are limited to 128
+    /// KiB.
     #[test]
     fn moved_elements_count_towards_exec_limit() {
         let mut bench = bench_with_full_list();

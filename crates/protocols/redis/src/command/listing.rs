@@ -2,6 +2,10 @@
 //!
 //! The keys are read in small steps. `KEYS` returns an error if its reply would exceed [`LISTING_BYTES_MAX`];
 //! the client must then use `SCAN`.
+//!
+//! The steps are made by a [`Walk`]. It passes each key that the client may see to [`Visitor::meet`], which
+//! returns false to end the walk. A lease is a key, so `has_all_leases` means that the client may see every
+//! key.
 
 use std::sync::Arc;
 
@@ -101,6 +105,7 @@ pub(super) fn randomkey(call: &mut Call<'_>) -> Result<Plan, Error> {
             return Reply::Null;
         }
 
+        // A position is a hash of the name, so the keys after a random one are a random sample.
         let position = random.below(domain::SCAN_POSITION_MAX as usize) as u64;
         let number = random.below(keys.min(RANDOM_KEYS_MAX));
         // After the last position comes the first.
@@ -287,6 +292,7 @@ mod tests {
 
         // With short names, the limit on keys does.
         bench.say("SELECT 0");
+        // The 2,500 keys make two full steps and one of 452. A tenth of them end in 9.
         let (step_sizes, reply) = walk(&mut bench, "KEYS *9", |_| {});
         assert_eq!((step_sizes, names(&reply)), (vec![WALK_STEP_KEYS, WALK_STEP_KEYS, 452], 250));
 
@@ -315,6 +321,7 @@ mod tests {
         assert_eq!(names(&reply), 2500);
     }
 
+    /// 9,000 names of 1,000 bytes exceed the limit of 8 MiB.
     #[test]
     fn too_long_listing_ends_early() {
         let mut bench = Bench::new(Options::default());
@@ -363,6 +370,7 @@ mod tests {
             *drawn.entry(bench.say("RANDOMKEY")).or_default() += 1;
         }
         assert_eq!(drawn.len(), 300);
+        // Each key is drawn 100 times on average, but keys are not equally likely.
         assert!(drawn.values().all(|times| (30..300).contains(times)), "{drawn:?}");
     }
 

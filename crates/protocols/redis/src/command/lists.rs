@@ -31,6 +31,7 @@ pub(super) fn rpushx(call: &mut Call<'_>) -> Result<Plan, Error> {
     push(call, Side::Right, true)
 }
 
+/// Pushes elements. With `if_present` (`LPUSHX`, `RPUSHX`) an absent list is not created.
 fn push(call: &mut Call<'_>, side: Side, if_present: bool) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     let change = ListChange::Push { side, elements: call.arguments.values()?, if_present };
@@ -65,6 +66,7 @@ fn pop(call: &mut Call<'_>, side: Side) -> Result<Plan, Error> {
 
     let change = ListChange::Pop { side, count: requested.ok_or(Error::NotPositive)? };
     Ok(Plan::alter(call.name, key, Alteration::List(change), |answer| match answer {
+        // The key is absent.
         Answer::Values(None) => Some(Reply::NullArray),
         Answer::Values(Some(popped)) => Some(Reply::Array(popped.iter().cloned().map(Reply::Bulk).collect())),
         _ => None,

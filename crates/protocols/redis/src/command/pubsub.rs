@@ -54,7 +54,7 @@ fn begin(call: &mut Call<'_>, family: Family) -> Result<Plan, Error> {
     call.session.tell_subscriptions();
     let client = call.session.client.clone();
     Ok(Plan::Subscription {
-        // A Sentinel publishes nothing from the log.
+        // `begins` asks for a quorum round first. A Sentinel needs none: it publishes nothing from the log.
         begins: call.node.options.purpose == Purpose::Keys,
         client: client.clone(),
         ask: Box::new(move |registry| {
@@ -102,7 +102,8 @@ pub(super) fn spublish(call: &mut Call<'_>) -> Result<Plan, Error> {
     send(call, true)
 }
 
-/// Publishes a message through the log. The reply counts only the receivers on this node.
+/// Publishes a message through the log, with `sharded` on a shard channel. The reply counts only the
+/// receivers on this node.
 fn send(call: &mut Call<'_>, sharded: bool) -> Result<Plan, Error> {
     let channel = channel(call)?;
     let message = call.arguments.take()?;
@@ -162,6 +163,7 @@ fn list_channels(call: &mut Call<'_>, family: Family, name: &'static str) -> Res
 
     let read_scope = call.session.read_scope(call.node);
     Ok(ask(call, move |registry| {
+        // A user's prefixes for leases and keys apply to channels too.
         let wanted = |name: &&Name| {
             read_scope.has_lease(name) && pattern.as_ref().is_none_or(|pattern| glob::matches(pattern, name))
         };

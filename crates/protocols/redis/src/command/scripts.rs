@@ -30,6 +30,7 @@ pub(super) fn evalsha_ro(call: &mut Call<'_>) -> Result<Plan, Error> {
     evaluate_sha(call, true)
 }
 
+/// `EVAL script numkeys key … argument …`, or `EVAL_RO` with `read_only`.
 fn evaluate(call: &mut Call<'_>, read_only: bool) -> Result<Plan, Error> {
     let source = call.arguments.take()?;
     let inputs = inputs(call)?;
@@ -67,9 +68,10 @@ fn run(call: &Call<'_>, script: Script, inputs: Inputs, read_only: bool) -> Resu
     };
 
     let metrics = &call.node.metrics;
+    // `meaning` is the syntax tree, or `None` if only the engine can run the script.
     let plan = meaning.map(|meaning| script::plan(&meaning, inputs.clone(), context));
     match plan {
-        // The engine checks the rights to each command, and gives the script the errors.
+        // A script without the rights goes to the engine, which gives it the error of each denied command.
         Some(Ok(plan)) if is_permitted(call, &plan) => {
             metrics.scripts_recognised.add(1);
             return Ok(plan);
@@ -195,6 +197,7 @@ fn exists(call: &mut Call<'_>) -> Result<Plan, Error> {
         let sha = Sha1::parse(&sha);
         requested.push((sha, sha.is_some_and(|sha| scripts.get(&sha).is_some())));
     }
+    // The sequence number of the last `SCRIPT FLUSH` that the cache knows.
     let as_of = scripts.flushed();
     drop(scripts);
 

@@ -118,7 +118,7 @@ pub(super) fn zpopmax(call: &mut Call<'_>) -> Result<Plan, Error> {
     pop(call, true)
 }
 
-/// Pops one pair, or with a count several.
+/// Pops one pair, or with a count several: those with the lowest scores, or with `greatest` the highest.
 fn pop(call: &mut Call<'_>, greatest: bool) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     let is_one = call.arguments.is_empty();
@@ -206,8 +206,9 @@ pub(super) fn zrevrangebyscore(call: &mut Call<'_>) -> Result<Plan, Error> {
     read_range(call, Some(By::Score), Some(true))
 }
 
-/// `key first last [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]`. An option that the command's
-/// name implies is a syntax error.
+/// `key first last [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]`. `implied_by` and
+/// `implied_reverse` are fixed by the command's name, or `None` if an option may set them. An option for a
+/// fixed one is a syntax error.
 fn read_range(
     call: &mut Call<'_>,
     implied_by: Option<By>,
@@ -254,6 +255,7 @@ fn read_range(
         let set = view.sorted_set(&key)?;
         let members = &set.ranked()[places(&set)];
 
+        // The conversion of a negative number fails, so a negative limit takes all members.
         let (skip, take) = match (by, usize::try_from(offset)) {
             (By::Rank, _) => (0, usize::MAX),
             (By::Score | By::Name, Ok(skip)) => (skip, usize::try_from(limit).unwrap_or(usize::MAX)),

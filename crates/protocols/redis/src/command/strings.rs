@@ -14,6 +14,7 @@ use crate::limits::VALUES_BYTES_MAX;
 use crate::plan::Plan;
 use crate::{Error, Reply};
 
+/// `SET key value [NX | XX | IFEQ value | IFNE value] [GET] [EX … | PX … | EXAT … | PXAT … | KEEPTTL]`.
 pub(super) fn set(call: &mut Call<'_>) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     let value = call.arguments.value()?;
@@ -175,7 +176,8 @@ pub(super) fn getdel(call: &mut Call<'_>) -> Result<Plan, Error> {
 
 /// `GETEX key [EX … | PX … | EXAT … | PXAT … | PERSIST]`.
 pub(super) fn getex(call: &mut Call<'_>) -> Result<Plan, Error> {
-    // Without an option this is `GET`, which needs no log entry and can read a virtual key.
+    // Without an option this is `GET`, which needs no log entry and can read a virtual key: a read-only one
+    // under `tenure:`.
     let key = call.arguments.key(call.session.database)?;
     if call.arguments.is_empty() {
         return Ok(Plan::read(move |view| view.string(&key).map(Reply::value)));

@@ -31,6 +31,7 @@ pub(super) fn exec(call: &mut Call<'_>) -> Result<Plan, Error> {
         return Err(Error::ExecAborted);
     }
 
+    // The queued requests are planned only now. `place` is the index of a command in the table.
     let mut parts = Vec::with_capacity(queue.requests.len());
     for (place, arguments) in queue.requests {
         parts.push(call.session.part(call.node, place, arguments));
@@ -49,6 +50,7 @@ pub(super) fn watch(call: &mut Call<'_>) -> Result<Plan, Error> {
     let keys =
         call.arguments.own_keys(call.session.database).inspect_err(|_| watched.lock().failed = true)?;
     Ok(Plan::Read(Box::new(move |view| match view {
+        // The serial is the sequence number of the state. `EXEC` does nothing if a key changes after it.
         Ok(view) => watched.lock().add(&keys, view.state.serial()).map_or_else(Reply::Error, |()| Reply::OK),
         Err(failure) => {
             watched.lock().failed = true;

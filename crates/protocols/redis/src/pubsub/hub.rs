@@ -5,7 +5,7 @@
 //!
 //! Invariants:
 //! * `names` and `clients` hold the same subscriptions.
-//! * The group records exactly the events that a subscriber on this node can receive.
+//! * The Raft group records exactly the events that a subscriber on this node can receive.
 //! * A subscription gets every entry after `since`, in the order of the log, and none before.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -219,6 +219,7 @@ impl Registry {
         let channel = &published.channel;
         let family = Family::of(published);
         if let Some(subscriptions) = self.names[family as usize].get(channel) {
+            // These subscribed to the channel itself, so there is no pattern.
             self.send(index, subscriptions, None, published);
         }
 

@@ -17,7 +17,7 @@ use crate::command::seconds;
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Case {
     Absent,
-    /// `None` is any value other than the one that the script compares with.
+    /// A `value` of `None` is the *unknown* value: any other than the one that the script compares with.
     Holding {
         value: Option<Bytes>,
         /// The key has an expiry.
@@ -120,6 +120,7 @@ impl SimulatedKey {
             (Some(_), None) => Change::Gone,
             (before, Some(held)) => {
                 let kept = before.as_ref().is_some_and(|before| before.value == held.value);
+                // Only a new text is reported: `None` stands for a value that was kept.
                 let value = match &held.value {
                     Some(Value::Text(value)) if !kept => Some(value.clone()),
                     _ => None,
@@ -153,9 +154,11 @@ impl SimulatedKey {
 
         match name.as_str() {
             "get" => {
-                // A value that the script itself has set is a string.
+                // Only the unknown value could be of another type. One that the script itself has set is a
+                // string.
                 self.asked |= self.held.as_ref().is_some_and(|held| held.value == Some(Value::Unknown));
                 self.read(arguments, |held| match held {
+                    // A script sees a null reply as `false`.
                     None => Ok(Value::Bool(false)),
                     Some(held) => {
                         held.value.clone().ok_or_else(|| script_error(&Error::WrongKind.to_string()))

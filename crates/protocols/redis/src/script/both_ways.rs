@@ -33,7 +33,8 @@ const BEFORE: [&str; 7] = [
     "RPUSH k element",
 ];
 
-/// Runs a script in the engine, even if none is needed.
+/// Runs a script in the engine, even if the evaluator could recognize it. `Bench::eval` tries the evaluator
+/// first.
 fn run(bench: &mut Bench, source: &str, arguments: &[Bytes]) -> String {
     let source = lua::Script::new(Bytes::copy_from_slice(source.as_bytes())).unwrap();
     let inputs = lua::Inputs { keys: vec![Bytes::from_static(b"k")], arguments: arguments.to_vec(), seed: 1 };

@@ -51,7 +51,7 @@ impl Script {
 pub(crate) struct Cache {
     scripts: BTreeMap<Sha1, Script>,
     order: VecDeque<Sha1>,
-    /// Serial of the last flush that this node knows. All cached scripts are newer.
+    /// Sequence number of the last `SCRIPT FLUSH` that this node knows. All cached scripts are newer.
     flushed: Serial,
 }
 

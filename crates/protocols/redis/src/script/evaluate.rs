@@ -3,6 +3,9 @@
 //!
 //! At each call, a script is evaluated once for each state that the key can be in. If the script exceeds the
 //! limit or does something unsupported, the Lua engine runs it instead.
+//!
+//! Two values are symbolic. `Value::Unknown` is the key's value if it differs from the text that the script
+//! compares it with. `Value::Remaining` is the key's remaining time, of which only a lower bound is known.
 
 use bytes::Bytes;
 
@@ -225,6 +228,7 @@ impl<'a> Evaluator<'a> {
 
         let values = self.values(arguments, 0)?;
         let first = values.first().cloned().unwrap_or(Value::Nil);
+        // Builds a status or an error from the only argument.
         let of_text = |make: fn(&Bytes) -> Value| match &values[..] {
             [Value::Text(text)] => Ok(make(text)),
             _ => unsupported("it makes a reply of something other than a text"),
@@ -305,14 +309,16 @@ impl<'a> Evaluator<'a> {
         })
     }
 
-    /// Evaluates `==`. A comparison with the key's unknown value records the other text as the holder.
+    /// Evaluates `==`. A comparison with the key's unknown value is false, and records the other text as the
+    /// value of the lock's holder.
     fn equal(&mut self, left: &Value, right: &Value) -> Result<bool, Stop> {
         match (left, right) {
             (Value::Unknown, Value::Unknown) => Ok(true),
             (Value::Unknown, Value::Text(text)) | (Value::Text(text), Value::Unknown) => {
                 self.simulated_key.compare(text)
             }
-            // They certainly differ only if the remaining time is always greater than the number.
+            // They certainly differ only if the remaining time is always greater than the number. `compare`
+            // returns the results of `<` and `<=`, each `None` if it depends on the time.
             (Value::Remaining(left), Value::Number(right))
             | (Value::Number(right), Value::Remaining(left)) => match left.compare(*right) {
                 (_, Some(false)) => Ok(false),

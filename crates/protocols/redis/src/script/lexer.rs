@@ -166,6 +166,7 @@ impl<'a> Lexer<'a> {
     /// have as many `=` as the opening one.
     fn long(&mut self) -> Result<&'a [u8], Unsupported> {
         let level = self.long_level().unwrap_or(0);
+        // Skips the opening bracket: two `[` with `level` times `=` between them.
         let text = &self.rest[level + 2..];
         let close: Vec<u8> = [&b"]"[..], &vec![b'='; level], &b"]"[..]].concat();
         let end = text.windows(close.len()).position(|window| window == close);

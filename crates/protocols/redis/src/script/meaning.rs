@@ -2,8 +2,8 @@
 //! of the key.
 //!
 //! The states are: absent, the compared value with and without an expiry, another value with and without one.
-//! [`plan`] runs at each call of a script. If no action matches, it gets [`Error::UnsupportedScript`] and
-//! runs the script in the engine.
+//! A key with the compared value is *ours*: the caller holds that lock. [`plan`] runs at each call of a
+//! script. If no action matches, it gets [`Error::UnsupportedScript`] and runs the script in the engine.
 
 use std::sync::Arc;
 
@@ -45,6 +45,7 @@ pub(crate) fn plan(script: &Arc<ParsedScript>, inputs: Inputs, context: CallCont
     };
 
     match plan {
+        // The reply is wrapped, so that an error of the action names the script.
         Plan::Write { actions, reply } => {
             let script = script.clone();
             Ok(Plan::Write { actions, reply: Box::new(move |results| in_script(&script, reply(results))) })
@@ -156,7 +157,7 @@ impl StateEffects {
         Ok(Key::new(database, &*name))
     }
 
-    /// Returns the action that is equivalent in every state, if there is one.
+    /// Returns the plan with the action that is equivalent in every state, if there is one.
     fn action(&self, key: &Key, command: &'static str) -> Option<Plan> {
         // No supported change writes to a key that another holder has.
         let changes_other = !is_unchanged(&self.other) || !is_unchanged(&self.other_expiring);
@@ -164,7 +165,8 @@ impl StateEffects {
             return None;
         }
 
-        // The script fails for a key that is no string, but these actions accept keys of any kind.
+        // A script that reads the value fails for a key that is no string. Without a value to compare, the
+        // actions would change such a key.
         let needs_string = self.reads_value && self.holder.is_none();
         let changes_absent = !is_unchanged(&self.absent);
         let changes_ours = !is_unchanged(&self.ours) || !is_unchanged(&self.ours_expiring);
@@ -175,6 +177,7 @@ impl StateEffects {
                 .remove(key, command)
                 .or_else(|| self.expire(key, command))
                 .or_else(|| self.overwrite(key, command)),
+            // An absent key has only one state, which serves as both the plain and the expiring one.
             (true, false) => self.set(key, command, SetCondition::IfAbsent, &self.absent, &self.absent),
             (true, true) if self.holder.is_none() => self.always(key, command),
             (true, true) => self.acquire_or_extend(key),
@@ -246,6 +249,7 @@ impl StateEffects {
                 None
             };
         };
+        // Our key without an expiry stays unchanged, so it needs the same reply as a key that is not ours.
         if !is_unconditional && self.ours.reply.as_ref() != Some(&not_done) {
             return None;
         }
@@ -320,6 +324,7 @@ impl StateEffects {
         // The previous value is requested only if the script reads it, because that fails for a key that is
         // no string. Without it, the reply is chosen by whether the action wrote.
         let previous = self.reads_value || holder.is_some();
+        // The reply if the action writes, and the reply if it does not.
         let replies_by_written = match condition {
             _ if previous => None,
             SetCondition::IfAbsent => Some((absent.clone(), other.clone())),
@@ -332,6 +337,7 @@ impl StateEffects {
         Some(Plan::write(command, action, move |answer| match answer {
             Answer::Set { written, previous: None } => replies_by_written
                 .map(|(written_reply, not_written)| if *written { written_reply } else { not_written }),
+            // The previous value was requested, and there was none.
             Answer::Set { previous: Some(None), .. } => Some(absent),
             Answer::Set { previous: Some(previous), .. } if *previous == holder => Some(ours),
             Answer::Set { previous: Some(_), .. } => Some(other),

@@ -118,6 +118,7 @@ impl Parser {
         self.deeper()?;
         let mut block = Vec::new();
         loop {
+            // Skips semicolons: `symbol` and `word` consume the token that they find.
             while self.symbol(";") {}
             match self.peek() {
                 None | Some(Token::Word("end" | "else" | "elseif" | "until")) => break,
@@ -152,7 +153,7 @@ impl Parser {
             return Ok(Statement::Break);
         }
 
-        // Any other statement is a call or an assignment.
+        // Any other statement is a call or an assignment. This power keeps binary operators out of it.
         let first = self.expression(UNARY_POWER)?;
         match first {
             Expression::Call(..) => Ok(Statement::Call(first)),

@@ -143,6 +143,7 @@ fn extension_adds_to_remaining_time() {
     let mut bench = bench();
     bench.model.advance(400);
     assert_eq!(bench.eval(EXTEND_BY, &["ours"], &["me", "5000", "0"]), integer(1));
+    // 600 of the 1,000 ms were left.
     assert_eq!(bench.say("PTTL ours"), integer(5600));
     assert_eq!(bench.eval(EXTEND_BY, &["ours"], &["me", "5000", "1"]), integer(1));
     assert_eq!(bench.say("PTTL ours"), integer(5000));
@@ -221,6 +222,7 @@ fn script_swaps_or_persists_own_lock() {
     assert_eq!(bench.say("PTTL ours"), integer(1000));
     let persist =
         "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('persist', KEYS[1]) end return 0";
+    // The swap has made `them` the holder. Its second call finds no expiry to remove.
     assert_eq!(bench.eval(persist, &["ours"], &["me"]), integer(0));
     assert_eq!(bench.eval(persist, &["ours"], &["them"]), integer(1));
     assert_eq!(bench.eval(persist, &["ours"], &["them"]), integer(0));
@@ -392,6 +394,7 @@ proptest! {
             let mut bench = bench();
             let walked = walk(&script, key);
             let reply = bench.eval(&script, &[key], &["me", "9000"]);
+            // The evaluator does not support this script, so there is nothing to compare with.
             let Ok((expected, after)) = walked else { continue };
             prop_assert_eq!(&reply, &expected, "{} on {}", script, key);
             let found = (bench.say(&format!("GET {key}")), bench.say(&format!("PTTL {key}")));

@@ -36,6 +36,7 @@ impl Remaining {
     /// Returns `Some(false)` if `self < number` is false for every remaining time, and `None` if it depends
     /// on the time. It is never certainly true, because the time has no upper bound here.
     fn below(self, number: f64, or_equal: bool) -> Option<bool> {
+        // An existing key has at least 1 ms left, which rounds to 0 s.
         let least = if self.seconds { 0.0 } else { 1.0 } + self.plus;
         let never = if or_equal { least > number } else { least >= number };
         never.then_some(false)

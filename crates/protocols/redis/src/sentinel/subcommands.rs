@@ -94,6 +94,7 @@ fn sentinels(call: &mut Call<'_>) -> Result<Plan, Error> {
     let monitored = take_master(call)?;
     let describe = |(node, address)| {
         let id = monitored.id(node);
+        // As in Redis, the name of a Sentinel is its run id.
         let mut fields = instance(&id, &address, &id, "sentinel");
         fields.extend([
             field("last-hello-message", 0),

@@ -115,6 +115,8 @@ async fn oversized_write_is_counted() {
     let host = Host::new(Options::default());
     let long_value = format!("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n${}\r\n", limits::BULK_BYTES_MAX + 1);
     let many_arguments = format!("*{}\r\n", limits::ARGUMENTS_MAX + 1);
+    // The name of the second request never arrives, so it counts as `other`. The third is malformed, not too
+    // large, and does not count.
     for request in [&long_value, &many_arguments, "*2\r\n$3\r\nSET\r\n$x\r\n"] {
         let mut client = host.connect();
         client.write_all(request.as_bytes()).await.unwrap();
@@ -181,6 +183,7 @@ async fn backpressure_stops_reading() {
         assert!(sent < 20_000, "everything was read");
     }
 
+    // The number of replies at which the server stops executing. Its input buffer takes more requests.
     let soft = limits::UNREAD_BYTES_SOFT / 1000;
     assert!(sent >= soft && sent < 6 * soft, "{sent}");
     // It continues as soon as the client reads.
@@ -254,6 +257,7 @@ async fn http_request_disconnects_without_reply() {
 async fn unauthenticated_client_has_lower_limits() {
     let host = Host::new(Options { password: Some("secret".into()), ..Options::default() });
     let mut client = host.connect();
+    // Before a login a request can have at most 10 arguments.
     client.write_all(b"GET a\r\n*11\r\n").await.unwrap();
     expect(&mut client, "-NOAUTH Authentication required.\r\n").await;
     expect(&mut client, "-ERR Protocol error: unauthenticated multibulk length\r\n").await;
@@ -284,6 +288,7 @@ async fn connection_fails_above_client_limit() {
 async fn half_closed_client_gets_replies() {
     let host = Host::new(Options::default());
     let mut client = host.connect();
+    // The last request is incomplete, and gets no reply.
     client.write_all(b"SET a 1\r\nGET a\r\nGET").await.unwrap();
     client.shutdown().await.unwrap();
     expect(&mut client, "+OK\r\n$1\r\n1\r\n").await;

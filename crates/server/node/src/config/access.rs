@@ -92,6 +92,7 @@ impl Config {
         let mut warnings: Vec<String> =
             file_warning("the file", file, node_user.as_ref(), false).into_iter().collect();
         for (name, path) in self.secret_files() {
+            // systemd sets the permissions of its credentials itself.
             if !path.starts_with(CREDENTIALS) {
                 warnings.extend(file_warning(&name, &path, node_user.as_ref(), true));
             }
@@ -166,7 +167,8 @@ fn is_provided_later(file: &Path) -> bool {
     file.starts_with(CREDENTIALS) && !file.exists()
 }
 
-/// Returns a warning if the node cannot read a file, or if it is a secret that everybody can read.
+/// Returns a warning if the node cannot read a file, or if `is_secret` and everybody can read it. `node_user`
+/// is the user under systemd, or `None` if only this process's own access counts.
 fn file_warning(name: &str, path: &Path, node_user: Option<&User>, is_secret: bool) -> Option<String> {
     if let Err(error) = std::fs::File::open(path) {
         return Some(format!("{name} = {path:?} cannot be read: {error}"));
@@ -201,6 +203,7 @@ fn unit_allows(data: &Path) -> bool {
 /// Whether a line `ReadWritePaths=` of a drop-in contains the directory or one above it.
 fn lists_as_writable(drop_in: &str, data: &Path) -> bool {
     let lines = drop_in.lines().filter_map(|line| line.trim().strip_prefix("ReadWritePaths="));
+    // systemd allows the prefixes `-` and `+` before a path.
     lines.flat_map(str::split_whitespace).any(|path| data.starts_with(path.trim_start_matches(['-', '+'])))
 }
 

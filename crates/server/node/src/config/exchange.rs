@@ -80,7 +80,8 @@ pub(super) fn without_secret(file: &str, error: &toml::de::Error) -> String {
     let line = file.bytes().take(span.start).filter(|byte| *byte == b'\n').count();
     let quoted = file.lines().nth(line).unwrap_or_default();
 
-    // An inline table sets several keys in one line, so the name before each `=` counts.
+    // An inline table sets several keys in one line, so the name before each `=` counts. The text after the
+    // last `=` is only a value.
     let names = || quoted.split('=').rev().skip(1).map(|name| name.trim_end().trim_end_matches(['"', '\'']));
     let is_set = |key: &str| names().any(|name| name.ends_with(key));
     match ["api_key", "secret", "proxy_login", "headers"].into_iter().find(|key| is_set(key)) {

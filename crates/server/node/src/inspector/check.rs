@@ -3,6 +3,10 @@
 //!
 //! A finding is critical if the node could not trade, or if that could not be found out. A check that depends
 //! on a failed one is left out.
+//!
+//! The *desk* is the cluster's configuration of venues, accounts and strategies. The cluster sends the orders
+//! of a *gateway* account; the bots of a *direct* account send their own. A *pause* is a ban or a rate limit
+//! of the exchange.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -78,16 +82,19 @@ pub(super) async fn venue(
 
     // All other checks need a route that works.
     let (routes, transport) = check.routes().await?;
+    // The API's name for a route is `way`.
     let mut findings: Vec<_> =
         routes.into_iter().map(|route| finding("way", venue.as_str(), route)).collect();
     let Some(transport) = transport else { return Ok(findings) };
     findings.push(finding("clock", venue.as_str(), clock(&*transport)));
 
     for id in check.accounts().into_iter().filter(is_visible) {
+        // An account without a key gets an empty slot, which `Check::key` reports.
         let key = inspector.exchanges.key_in_use(&venue, &id).unwrap_or_default();
         let account = transport.account(id.clone(), key);
 
-        // The key would be tried in the wrong market.
+        // If the desk and the config file disagree about Spot or futures, the key would be tried in the wrong
+        // market.
         if let Err(fault) = check.market(&id) {
             findings.push(finding("settings", id.as_str(), Err(fault)));
             continue;
@@ -122,7 +129,8 @@ impl Check<'_> {
             results.push(result);
         }
 
-        // One route is enough for trading, so the faults of the others are only warnings.
+        // One route is enough for trading, so the faults of the others are only warnings. A pause stops all
+        // routes, and stays critical.
         if working.is_some() && self.visit.pause().is_none() {
             for fault in results.iter_mut().filter_map(|result| result.as_mut().err()) {
                 fault.level = Warning;
@@ -236,6 +244,7 @@ impl Check<'_> {
     }
 
     /// Compares the settings of a futures account with the desk; `None` for a Spot account, which has none.
+    /// Without a desk it checks only that multi-asset mode is off.
     async fn settings(&self, id: &AccountId, account: &dyn Exchange) -> Option<CheckResult> {
         let actual = match account.settings().await {
             Ok(actual) => actual?,

@@ -1,7 +1,8 @@
 //! `VenueService/Configure` at the exchange: compares the settings of a futures account, and sets the
 //! confirmed ones.
 //!
-//! It must never send a value other than the desk's, nor change a setting that the operator has not seen.
+//! It must never send a value other than the desk's, nor change a setting that the operator has not seen. The
+//! *desk* is the cluster's configuration of accounts and strategies.
 
 use std::collections::BTreeSet;
 
@@ -39,6 +40,7 @@ pub(super) async fn run(
     // Signed requests need the exchange's time, which this new connection does not have yet.
     let read_failure = |error: ReadError| visit.refusal(format!("cannot read the settings of {id}: {error}"));
     exchange.measure_clock().await.map_err(read_failure)?;
+    // A Spot account has no settings.
     let actual = exchange.settings().await.map_err(read_failure)?.ok_or_else(|| {
         let (node, kind) = (&inspector.node, visit.settings.kind);
         Reason::UnknownName.status(format!("the config file of {node} has {venue} as {kind}, not as futures"))
@@ -76,6 +78,7 @@ async fn send(
     difference: &SettingDifference,
     in_use: &mut Option<InUse>,
 ) -> (SettingResult, String, &'static str) {
+    // The closure is the last check before a request leaves. Here it always passes.
     let rejection = match exchange.change_setting(&difference.change(), &|| Ok(())).await.outcome {
         Outcome::Accepted(_) => return (SettingResult::Changed, String::new(), ""),
         Outcome::NotSent(reason) => return (SettingResult::Refused, reason.0, RUN_AGAIN),

@@ -125,7 +125,8 @@ impl Inspector {
         accounts.map(|account| (account.id.clone(), account.venue.clone())).collect()
     }
 
-    /// Runs `work` on a runtime of its own, with which its connections end.
+    /// Runs `work` on a runtime of its own, with which its connections end. Waits for the previous inspection
+    /// first, and fails after [`CHECK_TIMEOUT`].
     async fn inspect<T: Send + 'static>(
         &self,
         work: impl AsyncFnOnce(Self) -> Result<T, Status> + Send + 'static,
@@ -133,7 +134,8 @@ impl Inspector {
         let inspector = self.clone();
         let turn = self.turn.clone().lock_owned().await;
 
-        // No request may be sent during a ban, which another node may have logged.
+        // No request may be sent during a ban, which another node may have logged. The read only makes this
+        // node's state catch up.
         if let Some(replica) = &self.replica {
             let _ = timeout(CATCH_UP_TIMEOUT, replica.read()).await;
         }

@@ -25,14 +25,16 @@ use venue::{
 use wire::v1::probe_request::Probe;
 use wire::v1::{self, OrderStatus, ProbeResponse, ProbeResult};
 
-/// The window of an order: the default of a desk.
+/// The window of an order: the time after its timestamp in which the exchange accepts it. This is the default
+/// of a desk.
 const WINDOW_MS: u64 = 2_000;
 
 /// Age of a late order. It is below the 5 s that Binance allows by default, so only the order's own window
 /// can refuse it.
 const LATE_ORDER_AGE_MS: i64 = 4_000;
 
-/// Longest countdown. One that outlives its drill must not cancel later orders.
+/// Longest countdown, after which the exchange cancels the open orders of the symbol. One that outlives its
+/// drill must not cancel later orders.
 const COUNTDOWN_MAX: Duration = Duration::from_secs(10);
 
 /// Events that wait for the next question about them. A drill causes some thirty.
@@ -179,6 +181,8 @@ impl Prober {
     }
 
     async fn cancel(&self, id: v1::ExchangeOrderId) -> Result<ProbeResponse, String> {
+        // The log has not authorised this cancel, so its serial is 0. The closure is the last check before a
+        // request leaves, and always passes.
         let answer = self.adapter.cancel(&self.order_ref(id)?, Serial(0), &|| Ok(())).await;
         let reports = if let Outcome::Accepted(reports) = &answer.outcome { &reports[..] } else { &[] };
         Ok(ProbeResponse { cancel: Some(outcome(&answer.outcome, answer.signal)), ..self.show(reports) })
@@ -189,6 +193,7 @@ impl Prober {
             return Err(format!("a countdown of {span:?} exceeds the limit of {COUNTDOWN_MAX:?}"));
         }
         let answer = self.adapter.set_countdown(&self.symbol, span, &|| Ok(())).await;
+        // The outcome of a countdown is reported in the field `cancel`.
         Ok(ProbeResponse { cancel: Some(outcome(&answer.outcome, answer.signal)), ..Default::default() })
     }
 
@@ -233,7 +238,9 @@ impl Prober {
         let client_order_id =
             ClientOrderId { tag: Tag::of(rand::random()), epoch, order: OrderId(Serial(1)) };
 
+        // `is_long` is set only for futures in hedge mode.
         let position_side = if order.is_long { PositionSide::Long } else { PositionSide::Both };
+        // The adapter needs a whole intent. Its key, names, lease and token are placeholders.
         let intent = Intent {
             key: parse(NAME)?,
             account: self.account.clone(),

@@ -1,5 +1,5 @@
-//! One call of `VenueService/Probe`: it proves that the venue is not live, then answers questions on a thread
-//! of its own.
+//! One call of `VenueService/Probe`: it proves that the venue is not live (trades no real money), then
+//! answers questions on a thread of its own.
 //!
 //! No signed request may leave before that proof. The proof rests on the settings that this node has in use.
 
@@ -72,6 +72,7 @@ async fn serve(
 ) -> Result<(), Status> {
     // The client has gone if this fails, and `start` ends the call.
     let answer = async |response| drop(answers.send(Ok(response)).await);
+    // Builds the first answer. Its field `live` has the reason why the venue may be live.
     let about = |venue| v1::ProbeResponse { venue: Some(venue), ..Default::default() };
 
     let visit = Visit::begin(inspector, venue.clone())?;

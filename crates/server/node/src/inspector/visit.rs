@@ -83,6 +83,8 @@ impl Visit {
 }
 
 impl Breaker for Pauses {
+    /// Refuses a request while the node's breaker refuses queries, or during a pause that this inspection has
+    /// met or that the log has.
     fn admit(&self, _: Purpose) -> Result<(), NotSentReason> {
         if let Some(breaker) = &self.of_node {
             breaker.admit(Purpose::Query)?;

@@ -41,7 +41,8 @@ impl Line {
         line
     }
 
-    /// Returns the hash of the [`SUBJECTS`]; `None` for a line that is never left out.
+    /// Returns the hash of the [`SUBJECTS`]; `None` for a line that is never left out as a repeat: debug and
+    /// trace lines, and those of [`TRADING`].
     pub(super) fn subject(&self) -> Option<u64> {
         // In `tracing` a greater level is more verbose: these are the debug and trace lines.
         if *self.metadata.level() > Level::INFO || self.metadata.target() == TRADING {

@@ -1,4 +1,4 @@
-//! Metrics of the desk: orders, accounts and exchanges.
+//! Metrics of the desk, the cluster's trading configuration: orders, accounts and exchanges.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,6 +59,7 @@ impl DeskData {
         // The values of a strategy.
         let is_held = |lease: &domain::LeaseName| matches!(state.lease(&lease.key(), now), Ok(Some(_)));
         let standbys = |strategy| api::standby::count(&state, replica.standbys(), strategy) as u64;
+        // An order is unclaimed if its bot has ended before it saved the order.
         let unclaimed = |id: &StrategyId| {
             state.unclaimed_orders().filter(|(_, position)| position.holder.strategy() == Some(id)).count()
                 as u64
@@ -81,6 +82,7 @@ impl DeskData {
                 .strategies()
                 .map(|strategy| (strategy.id.clone(), standbys(strategy)))
                 .collect(),
+            // A gap is a time in which a strategy has no working bot.
             working: state
                 .bot_gaps()
                 .0

@@ -55,6 +55,7 @@ pub(super) fn read(replica: &Replica, read_scope: &ReadScope) -> BTreeMap<Accoun
     // Each batch locks the state anew, so that the log can be applied in between.
     for batch in symbols.chunks(SYMBOLS_PER_LOCK_MAX) {
         let state = replica.local();
+        // `symbols` comes from a sorted set, so each batch is sorted.
         let is_wanted = |account: &_, symbol: &_| {
             batch.binary_search_by(|pair| (&pair.0, &pair.1).cmp(&(account, symbol))).is_ok()
         };
@@ -106,17 +107,18 @@ impl AccountFigures {
         for usage in &position.limits {
             let share = float(usage.used) / float(usage.allowed.into());
             let greatest = self.limits.entry(usage.limit).or_default();
-            // A limit of zero is used up by anything.
+            // With a limit of zero any use gives an infinite share, which counts as 1.
             *greatest = greatest.max(if share.is_infinite() { share.signum() } else { share });
         }
 
-        // The row of the whole account contains those of its strategies.
+        // The row of the whole account contains those of its strategies, which count only for their limits.
         if position.strategy.is_some() {
             return;
         }
         if let Some((value, instrument)) = position.value.zip(instrument) {
             *self.profit.entry(instrument.quote.clone()).or_default() += float(value.profit);
         }
+        // Only futures (`Linear`) have funding.
         if let Some(instrument) = instrument.filter(|instrument| instrument.market == Market::Linear) {
             *self.funding.entry(instrument.quote.clone()).or_default() += float(position.income);
         }

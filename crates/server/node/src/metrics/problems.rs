@@ -57,7 +57,8 @@ impl Problems {
             return;
         };
 
-        // Every code starts at zero, so that its series exists without a problem too.
+        // Every code starts at zero, so that its series exists without a problem too. `RulesDiffer` is only a
+        // note, and so is no `Code`.
         let codes = Code::ALL.iter().map(|code| code.as_str()).chain([NoteKind::RulesDiffer.code()]);
         let mut counts: BTreeMap<String, u64> = codes.map(|code| (code.to_owned(), 0)).collect();
         for problem in answer.into_inner().diagnosis.unwrap_or_default().problems {

@@ -61,7 +61,8 @@ impl QuorumWatch {
                 self.lost_ms.fetch_add(CHECK_INTERVAL.as_millis() as u64, Relaxed);
             }
 
-            // Only the changes are logged.
+            // A loss is logged once it has lasted as long as a request waits for a leader, and then only its
+            // end.
             let was_reported = is_reported;
             is_reported = age > LEADER_WAIT;
             match (was_reported, is_reported) {

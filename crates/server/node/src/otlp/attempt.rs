@@ -70,6 +70,7 @@ impl Target {
             let pem = text::file::read(file).map_err(|error| format!("{}: {error}", file.display()))?;
             let mut roots = RootCertStore::empty();
             match roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten()) {
+                // The first number counts the certificates that were added.
                 (0, _) => Err(format!("{} contains no certificate", file.display())),
                 _ => Ok(roots),
             }

@@ -85,6 +85,7 @@ impl Collector {
                 sleep_until(paused_until).await;
 
                 let Err(failure) = self.attempt(&message).await else { return Ok(()) };
+                // A failure without `retry_after` is final.
                 let Some(demanded) = failure.retry_after else { return Err(failure.cause) };
                 last_cause = failure.cause;
 
@@ -253,6 +254,7 @@ mod tests {
         let started = Instant::now();
         assert_eq!(export(&collector).await, Ok(()));
         assert_eq!(mock.received(), [Http; 4]);
+        // Three pauses that double. The jitter shortens each by at most half.
         assert!(started.elapsed() >= BACKOFF_MIN * (1 + 2 + 4) / 2);
     }
 

@@ -2,7 +2,7 @@
 //! account takes orders.
 //!
 //! It only watches the state. The phases of the election are over when they become known, so their spans come
-//! from the leader's record of them.
+//! from the leader's record of them, a [`Tenure`].
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -47,7 +47,7 @@ pub(super) async fn trace_each(replica: Replica, tracer: SdkTracer) {
     let mut role_watch = replica.watch_role();
     let mut traced_term = 0;
     loop {
-        // Only the leader has a timestamp.
+        // `stamp` returns the term and the log time only while this node leads.
         match replica.stamp().map(|stamp| stamp.term).filter(|term| *term > traced_term) {
             Some(term) => {
                 traced_term = term;

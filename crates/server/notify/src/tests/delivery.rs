@@ -15,6 +15,7 @@ const ERROR: &str = "HTTP/1.1 500 No\r\ncontent-length: 0\r\n\r\n";
 async fn hanging_receiver_delays_nothing() {
     let world = World::start();
     world.add_receiver("slow", Kind::Json);
+    // An empty answer never comes.
     world.facts().answers.insert("slow", "");
     world.facts().has_hanging_disks = true;
 
@@ -118,6 +119,7 @@ async fn new_receiver_gets_only_open_incidents() {
     world.add_receiver("new", Kind::Json);
     pass(5).await;
     assert_eq!(world.messages_of("new"), ["start standbys_missing"]);
+    // `HOOK` also got the start and the end of the kill switch.
     assert_eq!(world.messages().len(), 3);
 }
 
@@ -127,6 +129,7 @@ async fn heartbeat_stops_with_the_last_node() {
     world.add_receiver("pulse", Kind::Heartbeat);
     [1, 2].into_iter().for_each(|node| world.kill(node));
     pass(2 * HEARTBEAT_INTERVAL.as_secs() + 1).await;
+    // Only node 3 calls: at once, and after each of the two intervals.
     assert_eq!(world.requests("pulse").len(), 3);
 
     world.kill(3);
@@ -150,5 +153,6 @@ async fn test_resolves_its_pagerduty_incident() {
     let actions = Vec::from_iter(requests.iter().map(|request| request.body["event_action"].clone()));
     assert_eq!(actions, ["trigger", "resolve", "trigger", "resolve"]);
     assert!(requests.iter().all(|request| request.body["dedup_key"] == "tenure-01234567-test-1"));
+    // `HOOK` got one request, and refused it.
     assert_eq!(world.messages().len() + world.requests(HOOK).len(), 1);
 }

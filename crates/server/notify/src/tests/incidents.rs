@@ -59,6 +59,7 @@ async fn stopped_node_is_reported_after_grace() {
     pass(30).await;
     world.kill(1);
     pass(30).await;
+    // The start and the end of the planned stop, and the start of the crash.
     assert_eq!(world.messages().len(), 3);
 }
 
@@ -114,6 +115,7 @@ async fn reconciliation_belongs_to_the_outage() {
     lose_exchange(&world);
     pass(200).await;
     world.heal();
+    // A default account is not reconciled.
     world.facts().desk.accounts = vec![Default::default()];
     pass(40).await;
     assert_eq!(world.messages(), ["start exchange_down"]);
@@ -193,6 +195,7 @@ async fn many_subjects_are_one_message() {
     (0..10 * SUBJECTS_MAX).for_each(|number| lose_standby(&world, &format!("strategy{number}")));
     pass(30).await;
     assert_eq!(world.messages(), ["start standbys_missing"]);
+    // All subjects beyond the limit count as one more.
     assert_eq!(world.notifier(1).state.lock().tracker.ledger.incidents[0].subjects.len(), SUBJECTS_MAX + 1);
 }
 
@@ -235,6 +238,7 @@ async fn flapping_does_not_flood() {
         world.heal();
         pass(25).await;
     }
+    // The first incidents have a start and an end each. The next one counts as flapping, and stays open.
     assert_eq!(world.messages().len(), 2 * FLAPPING_REPEATS + 1);
 
     tokio::time::sleep(FLAPPING_END_DELAY - Duration::from_secs(30)).await;

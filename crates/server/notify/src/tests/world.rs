@@ -184,6 +184,7 @@ impl Facts {
 
     fn status(&self, node: u64, reached: &[u64]) -> v1::StatusResponse {
         let member = |id| v1::Member { id, name: format!("node{id}"), voter: true, ..Default::default() };
+        // The favourite leads if it is reached, else another node. A node that is alone has no quorum.
         let leader =
             reached.iter().copied().max_by_key(|&id| id == self.favourite).filter(|_| reached.len() > 1);
         let cluster_id = if self.is_initialized { "0123456789abcdef" } else { "" }.into();
