@@ -1,4 +1,5 @@
-//! Adds a restore point: decides what the repository lacks, stores it, and writes the point last.
+//! Adds a restore point (a log position and the files that lead to it): decides what the repository lacks,
+//! stores it, and writes the point last.
 //!
 //! An [`Archive`] is the work of one run: each file that it stores is durable at once, and the next run uses
 //! it. If a run is killed, its last restore point is that of the run before. A run reads the files on which
@@ -66,6 +67,7 @@ impl Repository {
     pub fn archive(&self, offer: Offer) -> Result<Archive, Error> {
         let held = self.cluster_ids()?;
         let is_known = |id: &ClusterId| held.contains(id);
+        // An empty repository accepts any cluster. `other` only names one of the present ones in the error.
         if let Some(other) = held.last()
             && !is_known(&offer.cluster_id)
             && !offer.replaced.iter().any(is_known)
@@ -103,7 +105,7 @@ impl Repository {
 
 impl Archive {
     /// Takes over the sound files of the last restore point, if the node still has the log after them.
-    /// Records a gap if it no longer has the entry after that point.
+    /// Otherwise this run starts afresh, and records a gap if the node has purged the entry after that point.
     fn build_on(&mut self, last: &Point) {
         let first_on_node = self.offer.first_log_index;
         let first_needed = last.index + 1;
@@ -177,6 +179,7 @@ impl Archive {
 
     /// Begins to store the snapshot.
     pub fn snapshot(&self, (term, index): (u64, u64)) -> Result<SnapshotWriter, Error> {
+        // Size and checksum are known only in `finish_snapshot`. Until then `bytes` is the write offset.
         let file = SnapshotFile { term, index, bytes: 0, checksum: 0 };
         let temporary = self.repository.temporary(&self.directory, &file.name());
         let open = self.repository.disk.open(&temporary, OpenMode::Truncate);
@@ -205,8 +208,8 @@ impl Archive {
     /// Returns the first and the last log entry that the repository lacks. Call it after the snapshot is
     /// stored.
     pub fn wanted_log(&self) -> Option<(u64, u64)> {
-        // The log before a new snapshot is archived too, so that every serial between two runs can be
-        // restored.
+        // The log before a new snapshot is archived too, so that the state after any command between two runs
+        // can be restored.
         let after_snapshot = self.snapshot.map(|snapshot| snapshot.index + 1);
         let from = self.next.or(after_snapshot).unwrap_or(0);
         let to = self.offer.position.index;

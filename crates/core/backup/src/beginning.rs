@@ -5,6 +5,9 @@
 //! restored twice, and the second cluster has greater tokens and greater order ids than the first, even if
 //! that one made no backup. If the repository cannot be written, the operator passes the greatest token
 //! instead.
+//!
+//! A *serial* is the sequence number of a change of the state, and order ids are made from serials. A token
+//! consists of an *epoch*, which every restore and recovery raises, and a serial.
 
 use domain::{Epoch, Serial, Token};
 
@@ -37,6 +40,7 @@ impl Repository {
             match file.content {
                 Ok(origin) => greatest_serial = greatest_serial.max(origin.serials_above.unwrap_or(0)),
                 Err(_) if file.epoch > 0 => unreadable_restores += 1,
+                // Epoch 0 marks a cluster that was not restored from here, and so has skipped no serials.
                 Err(_) => {}
             }
         }
@@ -66,7 +70,8 @@ impl Repository {
     }
 
     /// Reserves the beginning of a cluster that is about to be restored, durably. No other restore from this
-    /// repository gets the same epoch or a lower one.
+    /// repository gets the same epoch or a lower one. `restored` is the cluster of the backup and its last
+    /// restored serial.
     pub fn begin(
         &self,
         id: ClusterId,

@@ -24,6 +24,7 @@ impl Repository {
             // A run writes the record of its cluster before the first restore point.
             let has_record = origins.iter().any(|file| file.cluster_id == cluster.id);
             if !cluster.points.is_empty() && !has_record {
+                // The epoch in the name of the lost record is unknown, so the error names epoch 0.
                 errors.push(Error::Missing {
                     file: self.disk.locate(&format!("{CLUSTERS}/000-{}.json", cluster.id)),
                 });

@@ -60,6 +60,7 @@ impl LogWriter {
         if !self.buffer.is_empty() {
             self.blocks.write_block(&self.buffer)?;
         }
+        // The metadata of the block file is the index of the last entry.
         self.blocks.end(&self.last.to_le_bytes())?;
         self.blocks.sync()?;
 
@@ -70,7 +71,7 @@ impl LogWriter {
     }
 }
 
-/// Iterator over the entries of a file. It ends after the first error.
+/// Iterator over the entries of a file. The caller must stop at the first error.
 pub(crate) struct Entries {
     located: String,
     blocks: Blocks,

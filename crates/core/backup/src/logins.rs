@@ -2,6 +2,9 @@
 //!
 //! A restore does this before it sends the state. A revocation after the last restore point is unknown here,
 //! and is lost.
+//!
+//! A *serial* is the sequence number of a change of the state. A user and a token each have the serial at
+//! which they were added.
 
 use std::sync::Arc;
 
@@ -45,6 +48,7 @@ impl Repository {
             }
 
             if let Some(later) = self.last_access(&cluster, restored_serial, &mut kept_out.unknown) {
+                // That cluster, or one before it, was restored from an older state than the one restored now.
                 let has_forked = inherited < restored_serial;
                 kept_out.changes.extend(revoke(&mut access, &later, inherited, has_forked));
             }
@@ -66,6 +70,7 @@ impl Repository {
         serial: Serial,
         unknown: &mut Vec<Error>,
     ) -> Option<Arc<Access>> {
+        // The names of restore points sort by log position.
         let last_readable = cluster.points.last().map(Point::name);
         for (name, error) in &cluster.unreadable {
             if Some(name) > last_readable.as_ref() {
@@ -140,7 +145,7 @@ fn revoke(access: &mut Access, later: &Access, inherited: Serial, has_forked: bo
         true
     });
 
-    // A cluster that had an admin must keep one.
+    // A cluster that had an admin must keep one, so it gets the admins of `later` with their tokens.
     if had_admin && !has_admin(access) {
         for (name, admin) in later.users.iter().filter(|(_, user)| user.rights.role == Role::Admin) {
             changes.push(format!("admin {name} is taken from a later state, because no other one is left"));

@@ -44,7 +44,8 @@ impl Repository {
                 }
             }
 
-            // The last point that has all its files stays whatever its age, and so do all points after it.
+            // The last point that has all its files stays whatever its age, and so do all points after it. If
+            // no point has them all, `keep` alone decides.
             let last_sound = self.last_sound(&cluster.points).unwrap_or(usize::MAX);
             let old_count = count_old(&cluster.points, keep, self.now).min(last_sound);
             let old: Vec<Point> = cluster.points.drain(..old_count).collect();
@@ -78,7 +79,8 @@ impl Repository {
         self.disk.sync_dir(&directory).map_err(|error| self.io(&directory, error))
     }
 
-    /// Removes the files of removed points, and those that an interrupted run has left long ago.
+    /// Removes the files of removed points, and those that an interrupted run has left long ago. `cluster`
+    /// has only the points that stay, and `old` the removed ones.
     fn remove_files(
         &self,
         cluster: &Cluster,

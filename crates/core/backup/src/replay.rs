@@ -3,6 +3,9 @@
 //!
 //! On the way, the state is compared with the last restore point at or before the target. A difference is an
 //! error: a wrong state is never restored.
+//!
+//! A *serial* is the sequence number of an applied command or an expiry. One log entry can hold many
+//! commands.
 
 use std::collections::BTreeMap;
 
@@ -143,6 +146,7 @@ impl Replay {
         // the state runs ahead and finds the first command that goes too far.
         let mut trial = self.clone();
         let Some(too_far) = trial.run(log, to, Stop::BeyondSerial(serial))? else {
+            // No command went beyond the serial, so the copy is the result.
             *self = trial;
             return Ok(());
         };
@@ -202,6 +206,7 @@ impl Replay {
             Payload::Blank => {}
             Payload::Membership(membership) => {
                 let action = members_action(&membership);
+                // Only batches have a timestamp. `harmless` builds a command without an id for deduplication.
                 let at = Position { index, offset: 0, term, stamp: None };
                 self.state.apply(at, Command::harmless(action));
             }

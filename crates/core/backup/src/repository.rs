@@ -131,7 +131,8 @@ impl Repository {
         let mut names = self.list(&directory)?;
         names.retain(|name| name.starts_with("point-") && name.ends_with(".json"));
 
-        // If the last point is gone, the attempt to read it reports it as missing.
+        // Names sort by log position. If `latest.json` names a later point than all listed ones, its file is
+        // gone, and the attempt to read it reports that.
         if let Some(latest) = latest
             && names.last().is_none_or(|last| latest > *last)
         {

@@ -59,11 +59,13 @@ impl Target {
             .position(|point| !self.is_after(point))
             .expect("the last point is not before the target");
         let end = &points[end_at];
+        // The target is neither after this point nor before it, so it is the point itself.
         if !self.is_before(end) {
             return Ok(Route { base: end, end });
         }
 
-        // The target lies between two points, so a replay needs every log entry between them.
+        // The target lies between two points, so a replay needs every log entry between them. `end` is not
+        // the first point, because the target is within the range of the cluster.
         let base = &points[end_at - 1];
         match end.gap {
             None => Ok(Route { base, end }),

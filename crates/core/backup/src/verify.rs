@@ -36,6 +36,7 @@ impl Repository {
             self.verify_points(&cluster)?;
             let state = self.verify_log(&cluster, &mut verified)?;
             verified.history_files += state.sealed_count();
+            // The iterator verifies each file against the hash chain as it reads it.
             for file in self.history(cluster.id, &state) {
                 file?;
             }
@@ -105,6 +106,7 @@ impl Repository {
                 Some(replay) if point.gap.is_none() => replay,
                 _ => Replay::begin(self, point)?,
             };
+            // A snapshot at this index was loaded by `begin`, or compared during the previous point.
             unverified_snapshots.remove(&replay.last.index);
 
             for entry in log.entries(replay.last.index.wrapping_add(1), point.index) {

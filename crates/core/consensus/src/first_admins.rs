@@ -108,7 +108,8 @@ impl FirstAdmins {
                 added.push(user.clone());
             }
 
-            // The audit record keeps a later restore from adding this token again.
+            // The audit record keeps a later restore from adding this token again. A token that is valid
+            // already gets one too, because it can be revoked later.
             if is_added || is_valid {
                 actions.push(Action::Audit(Box::new(Audit { subject, ..*audit(AUDIT_ACTION) })));
             }

@@ -133,6 +133,7 @@ pub(crate) struct Shared {
     /// The exchanges that answered the last probe of this node.
     pub(crate) exchanges: Mutex<BTreeMap<VenueId, ExchangeAnswer>>,
     pub(crate) trading_check: OnceLock<Box<dyn TradingCheck>>,
+    /// Progress of the log writer and of apply. These are not the outcomes of commands.
     pub(crate) outcomes: Outcomes,
     pub(crate) commit_time: CommitTime,
     pub(crate) standbys: Standbys,
@@ -142,6 +143,7 @@ pub(crate) struct Shared {
     /// The latest checkpoint applied here, and the digest of the state just before it.
     pub(crate) checkpoint: watch::Sender<Option<(u64, Digest)>>,
     pub(crate) channels: Channels,
+    /// The last signs of life of the leader.
     pub(crate) signs: Signs,
     /// Notified when a candidate whose log is shorter than this node's asks for a pre-vote.
     pub(crate) shorter_candidate: Notify,
@@ -264,10 +266,10 @@ impl Shared {
         !has_watches && self.state.read().interest().is_none()
     }
 
-    /// Publishes the users of a state to the edges, if they have changed.
+    /// Publishes the users of a state to the endpoints for clients, if they have changed.
     pub(crate) fn publish_access(&self, state: &State) {
-        // A new member catches up through old states, which can be open or have tokens that are revoked by
-        // now. So it refuses every login until it reaches a state that names it as a member.
+        // A new member catches up through old states, which can need no login or have tokens that are revoked
+        // by now. So it refuses every login until it reaches a state that names it as a member.
         if self.is_joining() && !state.members().known.contains(&self.node) {
             self.access.send_replace(Arc::new(Access { enforced: true, ..Access::default() }));
             return;

@@ -106,6 +106,7 @@ impl Standbys {
         standby.unfit = truncated(&standby.unfit, STANDBY_TEXT_BYTES_MAX);
 
         let key = (lease.to_owned(), standby.holder.clone());
+        // A standby that is listed already may always renew its sign, even if its lease is at the limit.
         let is_known = self.standbys.0.lock().contains_key(&key);
         let has_room = is_known || self.of(lease, None).len() < STANDBYS_PER_LEASE_MAX as usize;
         has_room && self.standbys.record(key, sign)

@@ -146,6 +146,7 @@ impl BlockFile {
                 why: "it has a newer format: use the binary that wrote it".to_owned(),
             });
         }
+        // One comparison checks magic, version, id and checksum.
         if head != encode_head(id)[..] {
             return Err(corrupt(0, "the head is damaged, or belongs to another snapshot"));
         }

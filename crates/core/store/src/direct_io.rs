@@ -96,7 +96,8 @@ impl Blocks {
     }
 
     /// Durably writes the whole blocks that contain `bytes`, and returns how many of `bytes` were written.
-    /// The bytes around them are read through `file`, the ordinary handle.
+    /// The bytes around them are read through `file`, the ordinary handle. If that read fails, nothing is
+    /// written and the result is 0.
     fn write(&mut self, file: &File, bytes: &[u8], offset: u64) -> Result<usize, Errno> {
         let covered = self.cover(bytes.len(), offset);
         let length = (covered.end - covered.start) as usize;
@@ -123,6 +124,7 @@ impl Blocks {
             }
         };
 
+        // The last block is cached only if all of it was written. An empty write has no block.
         if written == length && length > 0 {
             let last = length - self.block_bytes;
             self.last = Some((covered.start + last as u64, blocks[last..].to_vec()));
@@ -141,6 +143,7 @@ impl Blocks {
     }
 
     /// Fills the first and the last block from the file if the new bytes do not cover them completely.
+    /// `start` is the offset of `blocks` in the file, and `new` the range of the new bytes in `blocks`.
     fn surround(&self, file: &File, blocks: &mut [u8], start: u64, new: Range<usize>) -> io::Result<()> {
         let reads_first = new.start > 0;
         if reads_first {

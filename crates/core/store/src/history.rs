@@ -486,13 +486,15 @@ mod tests {
         let disk = FaultyDisk::new(1);
         let history = History::open(disk.mount()).unwrap();
         let sealed = history.seal(3, 7, &records()).unwrap();
+        // The head takes 44 bytes, and each record has 4 bytes of length before it.
         let places: Vec<RecordPosition> = History::places(3, &records()).collect();
         assert_eq!(
             places.iter().map(|place| (place.record, place.offset, place.bytes)).collect::<Vec<_>>(),
             [(0, 48, 14), (1, 66, 0), (2, 70, 17)]
         );
 
-        // Damage elsewhere is not noticed, because only this record is read.
+        // Byte 50 is in the first record. The other two can still be read, because only their own bytes are
+        // verified.
         disk.flip_bit(&path(3), 8 * 50);
         assert!(history.verify(&sealed).is_err());
         for (place, record) in places.iter().zip(records()).skip(1) {

@@ -65,6 +65,7 @@ impl RealDisk {
     /// Returns whether a process has opened this data directory. `None` if this user cannot find out.
     pub fn is_in_use(root: &Path) -> Option<bool> {
         match File::open(root.join(LOCK_FILE)) {
+            // A shared lock fails while the owner has its exclusive one, and is released with `lock`.
             Ok(lock) => Some(lock.try_lock_shared().is_err()),
             Err(error) => (error.kind() == io::ErrorKind::NotFound).then_some(false),
         }

@@ -139,6 +139,7 @@ impl SnapshotWriter {
         // Held until the snapshot is open, so that a concurrent writer cannot prune it before.
         let finishing = self.snapshots.finishing.clone();
         let _finishing = finishing.lock();
+        // A deliberate bug that only tests switch on: the snapshot gets its name without being durable.
         if planted::is_active(Bug::PurgeBeforeSnapshot) {
             let what = || format!("renaming {}", self.snapshots.disk.locate(&self.temporary));
             self.snapshots.disk.rename(&self.temporary, &path(self.id)).context(what)?;

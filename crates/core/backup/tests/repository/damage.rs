@@ -29,7 +29,7 @@ fn flipped_bit_is_found_anywhere() {
     let (disk, node) = repository();
     for file in disk.names() {
         let bits = 8 * disk.bytes(&file).unwrap().len() as u64;
-        // Every bit of the first bytes, and some of the others.
+        // Every bit of the first 32 bytes and of about the last 8, and some 40 bits in between.
         for bit in (0..bits).filter(|bit| *bit < 256 || bit % (bits / 40 + 1) == 3 || bits - bit < 64) {
             disk.flip_bit(&file, bit);
             match node.repository(&disk).verify() {
@@ -87,6 +87,8 @@ fn run_after_damage_can_be_restored() {
         for (damage, disk) in damaged(&disk) {
             node.back_up(&disk).unwrap_or_else(|error| panic!("{damage}: {error}"));
             let repository = node.repository(&disk);
+            // `false`: no dry run. Pruning removes the damaged older points, which would fail the
+            // verification.
             repository.prune(Keep { younger_than: Duration::ZERO, at_least: 1 }, false).unwrap();
             repository.verify().unwrap_or_else(|error| panic!("{damage}: {error}"));
             assert_eq!(
@@ -153,5 +155,6 @@ fn damaged_record_repeats_no_token() {
     disk.flip_bit(&format!("clusters/{:03}-{id}.json", first.epoch.get()), 100);
 
     let second = node.repository(&disk).begin(ClusterId([8; 16]), restored, None).unwrap();
+    // Each restore skips 2^34 serials, so the second begins far more than 2^33 above the first.
     assert!(second.epoch > first.epoch && second.serials_above.0 > first.serials_above.0 + (1 << 33));
 }

@@ -46,6 +46,7 @@ fn two_restores_share_no_serials() {
         repository.begin(ClusterId([id; 16]), (node.id, Serial(1)), above).unwrap().serials_above.0
     };
     let (first, second) = (begin(1, None), begin(2, None));
+    // Each restore skips 2^34 serials.
     assert!(first > 1 << 33 && second > first + (1 << 33), "{first} {second}");
     let seen = Token::new(Epoch::new(2).unwrap(), Serial(second + 100));
     assert!(begin(3, Some(seen)) > second + 100);

@@ -24,6 +24,7 @@ fn repository_of_format_1_can_be_restored() {
     let verified = repository.verify().unwrap();
     assert_eq!((verified.points, verified.gaps, verified.unused_files), (3, 0, 0));
     let points = repository.points(CLUSTER).unwrap();
+    // `write` adds 3 to the counter before each of three runs. One serial after the first point it is 4.
     assert_eq!(counted(&repository.replay(Target::Latest).unwrap().state), 9);
     assert_eq!(counted(&repository.replay(Target::Serial(points[0].serial + 1)).unwrap().state), 4);
 }

@@ -78,6 +78,7 @@ impl Node {
             applied_ms: 0,
             reconciled_ms: 0,
             active_ms: 0,
+            // `commit` advances the time by one step before it appends this record.
             wall_ms: self.wall_ms() + STEP_MS.cast_signed(),
         };
         self.commit([Action::RecordTenure(Box::new(tenure))]);

@@ -29,6 +29,7 @@ fn runs_copy_only_what_is_new() {
     node.count(1);
     let third = node.back_up(&disk).unwrap();
     assert_eq!((third.snapshot, third.log.len()), (second.snapshot, 2));
+    // In epoch 0 a token is just a serial.
     assert_eq!(third.greatest_token, third.serial);
 
     let verified = node.repository(&disk).verify().unwrap();

@@ -28,7 +28,8 @@ impl ActivityCounts {
             Activity::Order { order, status, is_new, .. } => {
                 let counts = self.accounts.entry(order.account().clone()).or_default();
                 if order.is_external() {
-                    // An external order is counted once, and not by its statuses.
+                    // An external order, which was found at the exchange and not submitted here, is counted
+                    // once, and not by its statuses.
                     counts.external += u64::from(*is_new);
                 } else {
                     counts.statuses[*status as usize] += 1;
@@ -53,6 +54,7 @@ impl ActivityCounts {
     }
 }
 
+/// Returns whether the sender did not hold the lease: it is held under another token, or is free.
 fn is_fenced(reasons: &[Reason]) -> bool {
     reasons.iter().any(|reason| matches!(reason, Reason::Fenced { .. } | Reason::LeaseFree))
 }

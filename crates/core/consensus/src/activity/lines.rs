@@ -46,6 +46,7 @@ pub(super) fn write(activity: &Activity, trace: Option<Trace>) {
             %change, position = %quantity, %order, trace_id,
             "position changed"
         ),
+        // `current` is the token of the present holder; `None` if the lease is free.
         Activity::Fenced { lease, token, current } => warn!(
             target: "refusals",
             lease = %String::from_utf8_lossy(&lease.name), token = token.map(display),

@@ -30,6 +30,7 @@ impl Traces {
     /// there is no trace, or the command has no id.
     pub(crate) fn follow(&self, command: &Command, trace: Option<Trace>) -> Option<TracedCommand> {
         let trace = trace?;
+        // `once` holds the id by which the command is deduplicated.
         let id = command.once?.id;
         self.commands.lock().insert(id, trace);
         Some(TracedCommand(self.commands.clone(), id))

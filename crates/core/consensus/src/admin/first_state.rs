@@ -72,8 +72,8 @@ impl Admin {
         metrics.borrow_watched().last_log_index.is_some()
     }
 
-    /// Raises a first state to the founders' `level`, adds the first admins, and enforces permissions.
-    /// Returns the admins that were added.
+    /// Raises a first state to `level`, the newest feature level that all founders can read, adds the first
+    /// admins, and enforces permissions. Returns the admins that were added.
     ///
     /// `remembered` has the tokens of first admins that the state's history names. They may have been
     /// revoked, and are not added again. `None` means that the history could not be read.
@@ -84,6 +84,7 @@ impl Admin {
         remembered: Option<&BTreeSet<String>>,
         cause: &Audit,
     ) -> Result<Vec<UserName>, AdminError> {
+        // A founder that does not answer counts as one with the oldest level.
         if level < first_admins::LEVEL_MIN {
             let why = "an initial member does not answer, or its version does not know access.first_admins; start or upgrade it, and repeat the command";
             return Err(AdminError::Refused(why.into()));
@@ -98,7 +99,8 @@ impl Admin {
         Ok(added)
     }
 
-    /// Installs the first state here, and returns the first leader. All founders must have been adopted.
+    /// Installs the first state here, and returns the first leader. All founders must have been adopted: they
+    /// must know the cluster id.
     pub(super) async fn found_with(
         &self,
         FirstState { state, id }: FirstState,
@@ -133,7 +135,8 @@ impl Admin {
 
     /// Waits until a founder leads in a term after that of the first state.
     async fn first_leader(&self, term: u64) -> Result<NodeId, AdminError> {
-        // An error means that Raft has stopped, or that it stands for election already.
+        // `false` skips the pre-vote. An error means that Raft has stopped, or that it stands for election
+        // already.
         let _ = self.raft.trigger().elect(false).await;
 
         let mut leadership = self.shared.leadership.subscribe();

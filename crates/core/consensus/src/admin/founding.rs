@@ -4,6 +4,9 @@
 //! A node initialises the cluster on `tenure init`, or is adopted when another node does. If a founder cannot
 //! be reached or belongs to another cluster, the operator gets the reason, and can repeat the command: it
 //! continues with the same cluster id.
+//!
+//! The *first admins* are the users in the config file with which a cluster begins. A fencing token begins
+//! with an *epoch*, so a new epoch makes all new tokens greater than all old ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,6 +66,7 @@ impl Admin {
             return Err(AdminError::Refused("with access.first_admins only node 1 can run init".into()));
         }
 
+        // `begin_epoch` is an action for the first state. `None` lets `founding_id` draw a random id.
         let begin_epoch = tokens_above.map(|token| self.epoch_above(token)).transpose()?;
         let cluster_id = self.founding_id(None)?;
         self.adopt_founders(cluster_id, founders).await?;
@@ -74,6 +78,7 @@ impl Admin {
 
         let level = self.level_of(founders).await;
         let cause = self.audit_of_init(String::new(), "the cluster was founded");
+        // A new cluster has no history, so no token of a first admin can have been revoked.
         let known_tokens = BTreeSet::new();
         self.admit_first_admins(&mut first, level, Some(&known_tokens), &cause)?;
         first.apply(begin_epoch)?;
@@ -88,6 +93,7 @@ impl Admin {
         tokens_above: Option<Token>,
     ) -> Result<(), AdminError> {
         let refuse = |why: String| Err(AdminError::Refused(why));
+        // If Raft cannot answer, the node is taken to have data, and the command is refused.
         let has_data = self.raft.is_initialized().await.unwrap_or(true);
         self.check_new(has_data, founders)?;
         let begin_epoch = tokens_above.map(|token| self.epoch_above(token)).transpose()?;
@@ -107,6 +113,7 @@ impl Admin {
         initialized.map_err(|error| AdminError::Refused(error.to_string()))?;
         self.raise_founded(founders).await;
 
+        // Without a first state, the epoch can begin only through the log, once the cluster runs.
         let Some(begin_epoch) = begin_epoch else { return Ok(()) };
         match self.record(begin_epoch).await {
             Ok(Answer::Changed(true)) => Ok(()),

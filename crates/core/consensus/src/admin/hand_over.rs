@@ -47,7 +47,7 @@ impl Admin {
                 return Err(AdminError::NoQuorum);
             }
 
-            // The hand-over also writes the audit record.
+            // `None`: any follower may take over. The hand-over also writes the audit record.
             match self.hand_over(None, Some(audit)).await {
                 Ok(_) => {}
                 // No node took over, because the quorum was lost during the attempt.
@@ -85,6 +85,7 @@ impl Admin {
         let mut leadership = self.shared.leadership.subscribe();
         let mut is_candidate = false;
         loop {
+            // `clock_runs` is set once this node leads and has applied the first entry of its term.
             let elected = async { drop(leadership.wait_for(|current| current.clock_runs).await) };
             tokio::select! {
                 () = self.shared.shorter_candidate.notified() => {
@@ -133,6 +134,7 @@ impl Admin {
         to: Option<NodeId>,
         audit: Option<&Audit>,
     ) -> Result<NodeId, AdminError> {
+        // Read before the offer, during which a successor can raise the term.
         let own_term = self.shared.leadership.borrow().term;
         let FailedHandOver { offered, why } = match self.offer(to, audit).await? {
             Ok(leader) => return Ok(leader),
@@ -170,7 +172,8 @@ impl Admin {
     pub(crate) fn may_resign(&self) -> bool {
         let Some(tenure) = self.shared.state.read().tenure().cloned() else { return false };
 
-        // Until its own tenure is applied, a new leader still finds that of its predecessor.
+        // The tenure is the logged record of the last change of leader. Until its own is applied, a new
+        // leader still finds that of its predecessor.
         let leads = self.shared.as_leader.clock.stamp().is_some_and(|stamp| stamp.term == tenure.term);
 
         let led_for = Duration::from_millis(self.shared.environment.clock.wall_ms().abs_diff(tenure.wall_ms));
@@ -183,8 +186,9 @@ impl Admin {
         self.offer(None, Some(audit)).await?.map_err(|failure| AdminError::Refused(failure.why))
     }
 
-    /// Offers leadership to one follower after the other, and returns the new leader. Before the first offer
-    /// the audit is recorded, and the orders in flight get their answers.
+    /// Offers leadership to one follower after the other, and returns the new leader. With an `audit`, it is
+    /// recorded before the first offer, new orders are held back, and those in flight get time for their
+    /// answers.
     ///
     /// The inner error means that no follower took over. The outer one ends the hand-over for another reason.
     async fn offer(
@@ -205,8 +209,8 @@ impl Admin {
                 // New orders are held back until this function returns.
                 order_hold.get_or_insert_with(|| self.shared.as_leader.order_hold.hold_all());
 
-                // Once this entry is committed, the controller has every order that was proposed before the
-                // hold.
+                // Once this entry is committed, the controller, which sends orders to the exchange, has every
+                // order that was proposed before the hold.
                 self.record(Action::Audit(Box::new(audit.clone()))).await?;
                 let _ = timeout(HAND_OVER_ANSWER_WAIT, self.shared.as_leader.orders.all_answered()).await;
             }

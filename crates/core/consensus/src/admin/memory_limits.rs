@@ -1,4 +1,7 @@
 //! The memory limits of other members: keeps them across restarts, and refuses a voter that is too small.
+//!
+//! The *capacity* is the size of the state from which new data is refused. It follows from the smallest
+//! voter's memory.
 
 use domain::NodeId;
 use store::Note;
@@ -40,12 +43,13 @@ impl Admin {
             let write = move || Note::MemoryLimits.write(&*disk, &copy);
             match environment.blocking("note memory limits", write).await {
                 Some(Err(error)) => tracing::debug!(%error, "the memory limits are not noted yet"),
+                // Written, or the process is ending.
                 _ => stored_text = text,
             }
         }
     }
 
-    /// Returns a line for each other member that has a limit.
+    /// Returns a line for each other member that has a limit. `usize::MAX` stands for no limit.
     fn limits_as_text(&self) -> String {
         let limits = self.shared.memory.limits();
         let others = self.members().into_iter().filter(|member| member.id != self.shared.node);
@@ -59,6 +63,7 @@ impl Admin {
     /// Refuses a learner whose promotion would lower the capacity to the size of the state, and so stop new
     /// data.
     pub(super) async fn check_memory_of(&self, learner: &Member) -> Result<(), AdminError> {
+        // A learner that is silent or reports no limit passes this check.
         let Some(limit) = self.ask_readiness(learner).await.and_then(|answer| answer.memory_limit_bytes)
         else {
             return Ok(());
@@ -66,6 +71,8 @@ impl Admin {
 
         let present = self.shared.memory.status(&self.shared.state.read());
         let capacity = capacity_of(limit);
+        // A learner that cannot hold the state is still accepted if a present voter is at least as small: its
+        // promotion then changes nothing.
         let holds_state = capacity > present.state_bytes;
         let lowers_capacity = capacity < present.capacity_bytes;
         if holds_state || !lowers_capacity {

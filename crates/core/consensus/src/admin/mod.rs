@@ -79,6 +79,7 @@ pub(crate) struct Admin {
     pub(crate) shared: Arc<Shared>,
     pub(crate) raft: Raft,
     pub(crate) router: Router,
+    /// Gives each command its id for deduplication.
     pub(crate) naming: RequestIds,
     pub(crate) disk: Arc<dyn Disk>,
     /// Held while a first state is made and installed.
@@ -90,6 +91,7 @@ impl Admin {
     /// Runs the periodic work on the membership, for the life of the node. A follower only drops outdated
     /// address overrides.
     pub(crate) async fn tend_members(self) {
+        // The unfinished change of voters that the last round has found, if any.
         let mut joint_change = None;
         loop {
             sleep(LEADER_WAIT / 6).await;
@@ -142,6 +144,7 @@ impl Admin {
         if seen_before == unfinished {
             tracing::info!(?voters, "finishing a change of voters that seems to be incomplete");
             let change = ChangeMembers::ReplaceAllVoters(voters.clone());
+            // `false`: voters that the change removes do not stay as learners.
             if let Err(error) = self.await_commit(self.raft.change_membership(change, false)).await {
                 tracing::info!(%error, "the change of voters is not finished yet");
             }
@@ -161,7 +164,8 @@ impl Admin {
             return attempt.await;
         }
 
-        // `stop` is set if the attempt was slow, so that trading at this node has stopped already.
+        // `stop` is set if the attempt was slow, so that trading at this node has stopped already. If the log
+        // may lack the drain, this node obeys it alone, and the operator still gets the error.
         let (result, stop) = TradingStop::unless_done(&self.shared, attempt).await;
         if let Err(AdminError::NoQuorum | AdminError::Unknown) = result {
             self.drain_alone(&audit, stop.unwrap_or_else(|| TradingStop::new(self.shared.clone())));
@@ -204,6 +208,7 @@ impl Admin {
             audit: Some(audit.into()),
         };
 
+        // A hand-over can try several followers, each for `TRANSFER_TIMEOUT`.
         match timeout(TRANSFER_TIMEOUT * 5, client.administer(request)).await {
             Ok(Ok(response)) => Ok(NodeId(response.into_inner().node)),
             Ok(Err(status)) => Err(match status.code() {
@@ -294,10 +299,12 @@ impl Admin {
             )));
         }
         self.check_memory_of(&member).await?;
+        // The closure selects the voters after the change. A majority of them must answer now.
         self.check_majority(|member| member.voter || member.id == node).await?;
 
         self.record(Action::Audit(Box::new(audit.clone()))).await?;
         let change = ChangeMembers::AddVoterIds([node.0].into());
+        // `true` would keep removed voters as learners, and this change removes none.
         self.await_commit(self.raft.change_membership(change, true)).await?;
         Ok(node)
     }
@@ -419,6 +426,7 @@ fn decode(request: administer_request::Request) -> Result<Change, Status> {
         }
         Request::Promote(node) => Change::Promote(NodeId(node)),
         Request::Update(node) => {
+            // `false` is `voter`, which an update ignores.
             Change::Update(Box::new(decode_contact(&node).member(NodeId(node.id), false)))
         }
         Request::Remove(node) => Change::Remove(NodeId(node)),

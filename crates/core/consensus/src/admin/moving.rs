@@ -44,6 +44,8 @@ impl Admin {
         Ok(*id)
     }
 
+    /// Writes the addresses to the log. No voter is removed, so openraft's `retain` flag (`true`) has no
+    /// effect.
     async fn set_contacts(&self, contacts: BTreeMap<u64, Contact>) -> Result<(), AdminError> {
         self.await_commit(self.raft.change_membership(ChangeMembers::SetNodes(contacts), true)).await
     }

@@ -93,7 +93,8 @@ impl Admin {
         let metrics = receiver.borrow_watched();
         let is_member = metrics.membership_config.membership().get_node(&node.0).is_some();
 
-        // `known` also has the ids of former members.
+        // `known` also has the ids of former members, so an id that never belonged to the group is not
+        // reported as removed.
         self.leads() && !is_member && self.shared.state.read().members().known.contains(&node)
     }
 
@@ -113,6 +114,7 @@ impl Admin {
         let request = peer::DescribeReadinessRequest {
             route: Some(self.shared.route(member.id.0)),
             verify_accounts: accounts.iter().map(ToString::to_string).collect(),
+            // Announces that this build reads `unusable_accounts` in the answer.
             reads_keys: true,
         };
         let wait = if accounts.is_empty() { DESCRIBE_WAIT } else { VERIFY_WAIT };
@@ -193,6 +195,7 @@ impl Admin {
         let limits =
             answers.iter().filter_map(|(node, answer)| Some((*node, answer.as_ref()?.memory_limit_bytes?)));
         self.shared.memory.update(&self.voters(), limits);
+        // A lower limit can make the memory full without any command, so the size is checked again.
         self.shared.memory.observe(&self.shared.state.read());
     }
 

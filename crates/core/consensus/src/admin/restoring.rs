@@ -100,10 +100,12 @@ impl Admin {
             ));
         }
 
+        // The first state stands one entry after the restored point, in a term of its own.
         let id = LogId { term: restoration.term + 1, index: restoration.index + 1 };
         let cause = restoration.audit.clone();
         let build = move || first_state(image, digest, &restoration, id, level);
         let mut first = self.in_background("restore state", build).await??;
+        // The audit records of the restore can seal a history file, which must be durable before the state.
         write_history(sealed, &mut first.state).await?;
 
         // Adding admins writes audit records, which can seal another history file.
@@ -177,7 +179,8 @@ fn first_state(
         first.apply([Action::RaiseLevel { level: founders_level, audit }])?;
     }
 
-    // `BeginEpoch` begins the epoch after the one that it names.
+    // `BeginEpoch` begins the epoch after the one that it names. `EpochShare::ALL` skips no epoch: only the
+    // survivors of a recovery divide the epochs among them.
     let audit = Box::new(plan.audit.clone());
     let after = plan.epoch.get().checked_sub(1).and_then(Epoch::new);
     let after = after.ok_or_else(|| refuse("the epoch must be greater than 0".into()))?;

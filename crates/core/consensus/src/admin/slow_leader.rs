@@ -25,9 +25,11 @@ impl Admin {
         let slow_from = self.shared.options.timeouts.heartbeat * SLOW_COMMIT_HEARTBEATS;
         let is_slow = self.leads() && time.is_some_and(|time| time >= slow_from);
         let commit_time = &self.shared.commit_time;
+        // A follower records its time too: the leader reads it to find a faster successor.
         commit_time.record(time, is_slow);
 
-        // Each hand-over delays all clients. It needs a lasting delay, and a follower that is much faster.
+        // Each hand-over delays all clients. It needs a lasting delay (`if_slow`), and a follower that is
+        // much faster.
         let has_cooled_down = self.may_resign() && !commit_time.has_resigned_lately();
         if has_cooled_down
             && let Some(own_time) = commit_time.if_slow()

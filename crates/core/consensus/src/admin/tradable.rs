@@ -2,8 +2,9 @@
 //! has named.
 //!
 //! An account is *tradable* at a node if that reaches the account's exchange, has a key that works, and has
-//! the same kind of venue as the desk. Only gateway accounts count. A node before 0.5.0 reports only its
-//! exchanges, so its keys are taken to work, but not to be better than the leader's.
+//! the kind of venue that the desk (the trading configuration) names. Only *gateway accounts* count: those
+//! whose orders the cluster sends itself. A node before 0.5.0 reports only its exchanges, so its keys are
+//! taken to work, but not to be better than the leader's.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -86,7 +87,8 @@ impl Admin {
         member.would_lead() && self.untradable(&member.access).is_subset(&self.untradable(&self.own_access()))
     }
 
-    /// See [`Replica::voter_trading_more`](crate::Replica::voter_trading_more).
+    /// Returns a voter that can replace this leader, and can also trade an account that this node cannot. The
+    /// exchange must have answered that voter after `since`.
     pub(crate) async fn voter_trading_more(&self, since: Instant) -> Option<NodeId> {
         let own = self.own_access();
         let untradable_here = self.untradable(&own);
@@ -105,13 +107,15 @@ impl Admin {
         .await
     }
 
-    /// See [`Replica::voter_answered_faster`](crate::Replica::voter_answered_faster).
+    /// Returns a voter that can replace this leader, and that `venue` has answered after `since`, within
+    /// `round_trip_max`.
     pub(crate) async fn voter_answered_faster(
         &self,
         venue: &VenueId,
         since: Instant,
         round_trip_max: Duration,
     ) -> Option<NodeId> {
+        // The empty set: no voter has to try its keys first.
         self.find_replacement(&BTreeSet::new(), |Readiness { access, .. }| {
             let round_trip = access.answer_of(venue).and_then(|answer| answer.round_trip_ms);
             let is_fast = round_trip.is_some_and(|ms| Duration::from_millis(ms) <= round_trip_max);

@@ -42,6 +42,7 @@ impl Admin {
     /// clock is behind does not delay the day.
     fn expects_new_day(&self) -> bool {
         let voters = self.voters();
+        // The survey has the offset of each other member's clock from this one, and no entry for this node.
         let surveyed = self.shared.as_leader.clocks.borrow().clone();
         let ahead_ms: Vec<i64> = voters.iter().filter_map(|voter| surveyed.get(voter)).copied().collect();
 

@@ -1,5 +1,5 @@
-//! The feature level of the group: asks each member which build it runs, and raises the level at the end of
-//! an upgrade.
+//! The feature level of the group, which is the newest log format that it may use: asks each member which
+//! build it runs, and raises the level at the end of an upgrade.
 //!
 //! A level is never raised while a member cannot read it, or does not answer. A member that does not support
 //! the request runs the release before levels.
@@ -36,6 +36,7 @@ impl Admin {
         reason: String,
     ) -> Result<FeatureLevel, AdminError> {
         let upgrade = self.upgrade(self.members()).await;
+        // A blocked upgrade always has a next step, which the refusal names.
         if let (Some(blocked), Some(next)) = (upgrade.blocked(), upgrade.next()) {
             return Err(AdminError::Refused(format!("{blocked}; {next}")));
         }

@@ -2,6 +2,9 @@
 //!
 //! A call searches at most 16 files, and names the record at which the next page continues. If a file is
 //! missing or damaged here, the client gets an error that advises it to ask another node.
+//!
+//! The newest records are in the state (the *tail*), and all older ones in *sealed* files, numbered from 1. A
+//! record's *serial* is its sequence number.
 
 use std::sync::Arc;
 
@@ -54,7 +57,8 @@ impl AuditQuery {
         matches
     }
 
-    /// Cuts the matches to a page. `next` is the serial from which they are complete.
+    /// Cuts the matches to a page. `next` is the serial from which they are complete, or `None` if the search
+    /// has reached the oldest record.
     fn page(&self, mut records: Vec<AuditRecord>, next: Option<Serial>) -> AuditPage {
         let is_cut = records.len() > self.limit;
         records.truncate(self.limit);

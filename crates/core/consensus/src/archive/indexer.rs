@@ -7,6 +7,9 @@
 //!
 //! A file that cannot be read is tried again after 5 s. A query that needs a file which is not indexed yet
 //! can fail with [`ArchiveError::Indexing`].
+//!
+//! The history is a series of immutable files of closed orders and audit records. The log *seals* a file when
+//! it is full.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -59,7 +62,8 @@ enum Step {
 }
 
 impl Progress {
-    /// Returns the sources that hold all orders of the files up to `sealed`.
+    /// Returns the sources that hold all orders of the files up to `sealed`. Fails if a file is neither
+    /// indexed nor in memory.
     pub(super) fn sources_up_to(&self, sealed: u64) -> Result<SearchSources, ArchiveError> {
         let unindexed = self.indexed + 1..=sealed;
         let in_memory = self.in_memory.iter().filter(|file| unindexed.contains(&file.number));
@@ -171,6 +175,7 @@ impl Archive {
         index: &Arc<dyn HistoryIndex>,
         keep_contents: bool,
     ) -> Result<(), store::Error> {
+        // The check can remove files from the index, so queries must not rely on it until that has ended.
         self.progress.lock().reset();
 
         let latest: Vec<_> = self.shared.state.read().sealed_history().iter().map(file).collect();
@@ -217,6 +222,7 @@ impl Archive {
                 Step::Waiting(error) => {
                     tracing::debug!(number, %error, "a history file cannot be indexed yet");
                     self.report_damage(&error);
+                    // The arrival of a file ends the pause early.
                     let _ = timeout(INDEX_PAUSE, self.wake_indexer.notified()).await;
                 }
                 Step::Unfit(error) => {

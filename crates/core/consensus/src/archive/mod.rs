@@ -10,6 +10,10 @@
 //! Modules in reading order: this one (queries); `terms` (what an order can be found by); `indexer` (keeps
 //! the index up to date); `audits` (operators' actions, which have no index).
 //!
+//! A *serial* is the sequence number of a change of the state. An order's id is a serial too (`id.0.0` is its
+//! number), and its `revision` is the serial of its last change. `ANY_TIME` stands in for the present, on
+//! which the status of a closed order does not depend.
+//!
 //! Invariant: an answer holds everything that was history in its extent, or is an error.
 
 mod audits;
@@ -223,14 +227,16 @@ impl Archive {
             rows.extend(in_memory.into_iter().chain(tail));
             rows.retain(|row| row.strategy_key().as_ref() == Some(&key));
 
-            // A denied order does not take the key, so several orders can have the same one.
+            // A denied order does not take the key, so several orders can have the same one. An accepted
+            // order sorts above all denied ones.
             Ok(rows.into_iter().max_by_key(|row| (row.status(ANY_TIME) != Status::Denied, row.id)))
         })
         .await
     }
 
     /// Returns the orders of the history that changed after a serial, in the order of their last changes.
-    /// They are few, unless the serial is old.
+    /// Fails with [`ArchiveError::TooLongAgo`] if the serial is so old that too many files would have to be
+    /// read.
     pub async fn changed_after(
         self: &Arc<Self>,
         extent: &HistoryExtent,
@@ -396,8 +402,8 @@ impl QueryMatches {
                 limit: *limit,
             })?;
 
-            // Each list of terms has a page of its own. Their union is complete only as far as all of them
-            // are.
+            // Each list of search terms has a page of its own, complete down to the id `next`. Their union is
+            // complete only as far as all of them are.
             self.decided_from = self.decided_from.max(page.next.unwrap_or(0));
             let hits = page.hits.into_iter().filter(|hit| hit.place.file <= last_file);
             self.by_id.extend(hits.map(|hit| (hit.id, OrderSource::File(hit))));

@@ -159,6 +159,7 @@ impl Detector {
     async fn stand_for_election(&self, leader: NodeId, term: u64) {
         tracing::info!(peer = %leader, term, "a majority suspects the leader: this node stands for election");
         let leader_vote = Vote::new_committed(term, leader.0);
+        // `None`: this node need not wait for any log entry before it stands.
         let request = TransferLeaderRequest::new(leader_vote, self.admin.shared.node.0, None);
 
         // After a refusal the timeouts apply. Other tasks notice if Raft has stopped.
@@ -206,6 +207,7 @@ impl Detector {
         let is_voter = self.is_voter();
 
         SuspectResponse {
+            // A restarted leader answers yes about its own term, which shows its followers that it is gone.
             suspects: self.has_resigned(term) || (may_vote && shared.signs.get().suspected == Some(term)),
             last_log: log.last.or(log.purged).map(|id| LogId { term: id.term, index: id.index }),
             // A leader with a full disk would hand over at once.

@@ -18,6 +18,7 @@ pub(crate) async fn switch(shared: Arc<Shared>, raft: Raft) {
         let seen = *leadership.borrow_and_update();
         let misses_leader = seen.leader.is_none() || signs.borrow_and_update().suspected == Some(seen.term);
         let may_lead = !shared.is_draining() && !shared.out_of_service();
+        // `elect` switches the timer on or off. It starts no election by itself.
         raft.runtime_config().elect(misses_leader && may_lead);
 
         // None of these fails: their senders are in `shared`.

@@ -5,6 +5,9 @@
 //! find room, however many the desk has. Its state can take more, so that it can record a stop. Its stops can
 //! take the most, so that a bot that has canceled its stop can place the next one, even after it has saved
 //! until it was refused.
+//!
+//! An *exit* is an order that makes a position smaller, and a *stop* is a stop-loss order. A bot's *state* is
+//! the data that it saves under its lease.
 
 use std::collections::BTreeMap;
 
@@ -43,6 +46,7 @@ impl ExitReserve {
 
     /// Counts the orders that were recorded since the last call, through whichever node.
     pub(super) fn count_orders(&mut self, state: &State) {
+        // The id of an order is the serial at which it was recorded, so the new ones are the last.
         let new = state.orders().iter().rev().take_while(|order| order.id.0 > self.counted_to);
         for strategy in new.filter_map(|order| state.trading().configuration.strategy(order.strategy()?)) {
             *self.new_orders.entry(strategy.lease.clone()).or_default() += 1;
@@ -50,6 +54,8 @@ impl ExitReserve {
         self.counted_to = state.serial();
     }
 
+    /// Compares the bytes that this bot has added since the memory became full with the free rest of the
+    /// reserve.
     pub(super) fn room_of(&self, state: &State, lease: &LeaseName, reserve_bytes: usize) -> Room {
         let of_lease = |counts: &BTreeMap<LeaseName, usize>| counts.get(lease).copied().unwrap_or_default();
         let new_state =
@@ -90,6 +96,7 @@ mod tests {
             taken
         };
 
+        // Three bots in turn take 4/5, 2/3 and 1/2 of what is free: of 8100, 1620 and 540.
         let taken = [Room::None, Room::ForStops, Room::ForState].map(&mut run_away);
         assert_eq!(taken, [6480, 1080, 270]);
         assert_eq!(Room::of(0, free), Room::ForExits);

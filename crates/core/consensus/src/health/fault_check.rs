@@ -42,6 +42,7 @@ pub(crate) async fn look_back(admin: Admin, wal: Wal) {
         // A learner has promised nothing, so its log may have become shorter.
         let fault = faults.into_iter().flatten().find(|fault| is_voter || *fault != Fault::WentBack);
         let write_result = fault.map(|fault| {
+            // The node leaves service first, so that it does so even if the fault cannot be stored.
             shared.withdraw(fault);
             fault.write(&*admin.disk)
         });
@@ -80,8 +81,9 @@ async fn ask(shared: &Shared, wal: &Wal, member: &Member) -> Option<Fault> {
     let log = wal.log_state();
     let last_index = log.last.map_or(0, |last| last.index);
 
-    // `durable` is from the replicated state, and always counts. `matching` is one leader's view: a leader of
-    // a later term may have removed the entries of this node that were not committed.
+    // Both numbers are indices that this node's log is known to have reached. `durable` is from the
+    // replicated state, and always counts. `matching` is one leader's view: a leader of a later term may have
+    // removed the entries of this node that were not committed.
     let is_latest_term = log.vote.is_none_or(|vote| vote.term <= answer.term);
     let went_back = answer.durable > last_index || (is_latest_term && answer.matching > last_index);
     went_back.then_some(Fault::WentBack)

@@ -109,7 +109,7 @@ impl MemoryGuard {
         self.limits.lock().capacity() / OUTCOME_PARTS
     }
 
-    /// Returns the room for a command, or refuses it.
+    /// Reserves the most that a command can add to the state, or refuses it with [`ProposeError::MemoryLow`].
     pub(crate) fn admit(&self, state: &State, action: &Action) -> Result<InFlight<'_>, ProposeError> {
         let mut limits = self.limits.lock();
         let (size, capacity) = (state.size(), limits.capacity());
@@ -144,8 +144,8 @@ impl Limits {
     /// position and its bot has not used up its part of the reserve. A bot without room for an exit cannot
     /// cancel a stop that its position needs.
     fn passes_while_full(&self, state: &State, action: &Action) -> bool {
-        // No part limits a command that comes from no bot of the desk, or while only commands in flight fill
-        // the memory.
+        // `ForExits` is the most room. A command gets it if no bot of the desk has sent it, or if there is no
+        // reserve yet because only commands in flight fill the memory.
         let room = match self.exit_reserve.as_ref().zip(state.desk_lease_behind(action)) {
             Some((reserve, lease)) => reserve.room_of(state, lease, self.capacity() / EXIT_PARTS),
             None => Room::ForExits,
@@ -175,6 +175,7 @@ impl Limits {
 
 /// Returns the size of the state from which a node with this much memory needs new data to be refused.
 pub(crate) fn capacity_of(limit_bytes: usize) -> usize {
+    // A node with less than the base memory still gets a small capacity, from the second term.
     let beyond_base = limit_bytes.saturating_sub(MEMORY_BASE_BYTES) / MEMORY_PER_STATE_BYTE;
     beyond_base.max(limit_bytes / CAPACITY_PARTS_MAX)
 }
@@ -215,6 +216,7 @@ mod tests {
         let copy = Action::Copy { from: key("a"), to: key("b"), if_absent: false, moves: false };
 
         let admitted = Vec::from_iter((0..10_000).map_while(|_| guard.admit(&state, &copy).ok()));
+        // Commands in flight may exceed the capacity by an eighth (`IN_FLIGHT_PARTS`).
         assert_eq!(admitted.len(), capacity_of(1024 * MIB) * 9 / 8 / copy.growth_max());
         assert!(guard.admit(&state, &Action::Take { key: key("a") }).is_ok());
 

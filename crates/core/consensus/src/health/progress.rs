@@ -56,6 +56,7 @@ async fn observe(shared: &Shared, log: &WalMetrics, stalled: &Notify) {
         if let Some(mean) = mean_sync_time(log, &mut sync_totals) {
             shared.outcomes.set_sync_time(mean);
         }
+        // Wakes the other periodic checks, which share this timer.
         shared.outcomes.end_observation();
 
         let Some(stall) = shared.outcomes.disk_stall() else { continue };

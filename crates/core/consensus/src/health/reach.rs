@@ -1,5 +1,5 @@
-//! Notices that this node is cut off: none of its quorum rounds has succeeded for [`LEADER_WAIT`], or it gets
-//! none of the entries that the others commit.
+//! Notices that this node is cut off: none of its *quorum rounds*, in which a majority confirms the leader,
+//! has succeeded for [`LEADER_WAIT`], or it gets none of the entries that the others commit.
 //!
 //! Such a node refuses new requests at once, so that clients move on to another node, and it disconnects its
 //! subscribers, who would wait for messages in vain. Any read is a proof of the quorum, so a busy node makes
@@ -23,6 +23,7 @@ const PROBE_AGE: Duration = LEADER_WAIT.checked_div(2).unwrap();
 pub(crate) async fn watch_reach(shared: Arc<Shared>, reads: Reads) {
     loop {
         let is_member = shared.cluster_id.get().is_some() && !shared.out_of_service();
+        // A node that has never had a successful round probes at once.
         let age = shared.quorum_age().unwrap_or(PROBE_AGE);
         if is_member && (age >= PROBE_AGE || is_stalled(&shared)) {
             // Only the probe ends the `select!`. It goes on after the node was declared cut off.
@@ -39,6 +40,7 @@ pub(crate) async fn watch_reach(shared: Arc<Shared>, reads: Reads) {
 /// Repeats quorum rounds until one succeeds and this node is not stalled behind the others.
 async fn probe_until_connected(shared: &Shared, reads: &Reads) {
     loop {
+        // `false`: the round is for this node, not for a peer. It waits for a leader, which paces the loop.
         match reads.round(false).await {
             // The others commit entries that do not arrive here.
             Ok(round) if is_stalled(shared) && shared.applied.borrow().index < round.index => {
@@ -81,6 +83,7 @@ async fn declare_cut_off(shared: &Shared) {
             _ = leadership.wait_for(|current| current.leader.is_some() && *current != known) => {}
             () = declare => {}
         }
+        // A new leader is known, so requests are accepted again while the probe tries it.
         set_cut_off(shared, false);
     }
 }

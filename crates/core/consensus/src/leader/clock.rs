@@ -44,7 +44,8 @@ impl LogClock {
     pub(crate) fn start(&self, term: u64, base: LogTime) {
         let started_ns = self.stopwatch_ns();
 
-        // The planted bugs ignore the log time, or keep the stopwatch of an earlier term.
+        // Planted bugs are switched on only by tests, to prove that the checkers find them. These two ignore
+        // the log time, or keep the stopwatch of an earlier term.
         let base = if planted::is_active(Bug::OwnTimeBase) { LogTime::from_ns(started_ns) } else { base };
         let mut running = self.running.lock();
         *running = match *running {

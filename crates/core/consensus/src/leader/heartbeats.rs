@@ -49,8 +49,8 @@ pub(crate) async fn send(shared: Arc<Shared>, raft: Raft) {
             return;
         }
 
-        // Acknowledged entries put the next heartbeat off. One that is almost due is sent now, to save a
-        // timer.
+        // Waits until the next heartbeat is due. Acknowledged entries put it off. One that is due within a
+        // quarter of the interval is sent now, to save a timer.
         let mut silence = Duration::ZERO;
         while silence < interval * 3 / 4 {
             sleep(interval - silence).await;

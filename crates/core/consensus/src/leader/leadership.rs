@@ -56,8 +56,8 @@ pub(crate) async fn follow(shared: Arc<Shared>, raft: Raft, sequencer: Sequencer
         let now_ns = shared.environment.clock.monotonic_ns();
         let leads = role == ServerState::Leader && leader == Some(shared.node.0);
 
-        // This node has just lost leadership. If it is elected again, the failover counts from now, and not
-        // from the last message of the leader before it.
+        // This node has just lost leadership, and records itself as the last leader that was heard. If it is
+        // elected again, the failover counts from now, and not from the last message of the leader before it.
         let before = *shared.leadership.borrow();
         if before.clock_runs && !leads {
             shared.signs.heard(shared.node, before.term, now_ns);
@@ -78,7 +78,8 @@ pub(crate) async fn follow(shared: Arc<Shared>, raft: Raft, sequencer: Sequencer
             role_before = role;
         }
 
-        // The clock is started or stopped first, so that a task which sees `clock_runs` gets a timestamp.
+        // The clock of the log is started or stopped before the leadership is published, so that a task which
+        // sees `clock_runs` gets a timestamp.
         let clock_runs = leads && start_clock_once(&shared, &sequencer, term, election);
         if !leads {
             shared.as_leader.clock.stop();
@@ -125,7 +126,8 @@ fn start_clock_once(shared: &Arc<Shared>, sequencer: &Sequencer, term: u64, elec
     };
     shared.as_leader.clock.start(term, log_time);
 
-    // A planned change of leader must refuse no order, so orders wait until their accounts are reconciled.
+    // A planned change of leader must refuse no order, so orders wait until this leader has reconciled their
+    // accounts with the exchange.
     let tenure = election.tenure(shared, term, last_tenure);
     if tenure.cause.is_hand_over() {
         shared.as_leader.order_hold.hold_until_open(term);

@@ -1,8 +1,9 @@
 //! The leader's own commands: ticks, which make leases and keys expire through the log, and checkpoints. Also
 //! the digest that each node reports at a checkpoint.
 //!
-//! Ticks and checkpoints wait until this node leads. A tick that fails is repeated after 20 ms. A checkpoint
-//! or report that fails is not repeated, because the next one comes soon.
+//! Ticks and checkpoints wait until this node leads and can timestamp entries (`clock_runs`). A tick that
+//! fails is repeated after 20 ms. A checkpoint or report that fails is not repeated, because the next one
+//! comes soon.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,8 +61,9 @@ fn until_due(shared: &Shared) -> Option<Duration> {
         (state.now(), state.next_end())
     };
 
-    // Any entry advances log time, so a busy log needs no periodic ticks. A new leader continues from the
-    // last entry, and so extends each lease by the time since then: the shorter interval keeps that small.
+    // Leases expire by *log time*, the timestamp of the last entry. Any entry advances it, so a busy log
+    // needs no periodic ticks. A new leader continues from the last entry, and so extends each lease by the
+    // time since then: the shorter interval keeps that small.
     let interval = if next_expiry.is_some() { TICK_LEASES } else { TICK_IDLE };
     let periodic_at = LogTime::from_ns(last_entry_at.as_ns() + interval.as_nanos() as u64);
 

@@ -62,11 +62,13 @@ fn due_reading(shared: &Shared, paused_ms: u64) -> Option<ClockReading> {
         // The log has no reading yet. The first one must wait until all members can apply it.
         None => state.level() >= level::RELIABILITY,
 
-        // The record of the tenure comes first.
+        // The record of this leader's election (its tenure) must be applied first.
         Some(uptime) if uptime.clock.term != stamp.term => false,
 
         Some(uptime) => {
+            // `wall_zero` converts log time into the wall-clock time that the log assumes.
             let drift_ms = uptime.clock.wall_zero.wall_ms(stamp.time).abs_diff(wall_ms);
+            // A member's clock has stepped if its offset differs from the logged one, which is 0 if absent.
             let has_stepped = |(node, offset_ms): (_, &i64)| {
                 let logged_ms = *uptime.ahead_ms.get(node).unwrap_or(&0);
                 offset_ms.abs_diff(logged_ms) > CLOCK_STEP_MS

@@ -43,7 +43,8 @@ impl StoppedNode {
 
         let cluster_id = self.replace_cluster_id().map_err(|error| failed(&error))?;
 
-        // The new entries get a term that is later than any which this node has seen.
+        // The new entries get a term that is later than any which this node has seen. The vote is not
+        // committed, because the node must still elect itself at its start.
         let log = self.wal.log_state();
         let vote_term = log.vote.map_or(0, |vote| vote.term);
         let last_term = log.last.map_or(0, |last| last.term);
@@ -56,6 +57,7 @@ impl StoppedNode {
         let alone = Membership::new(vec![[node].into()], BTreeMap::from([(node, contact)]));
         let alone = alone.map_err(|error| failed(&error))?;
         let commands = fencing_commands(epoch_share(&member_ids, node), audit);
+        // The first entry needs a timestamp of its own term, or its commands would be refused.
         let payloads = [
             stamped(term, LogTime::default(), commands),
             wire::encode_payload(&Payload::Membership(encode_membership(&alone))),
@@ -108,6 +110,7 @@ fn fencing_commands(share: EpochShare, audit: Audit) -> Vec<Command> {
     let actions = [
         // The only member runs this build, so all members can read its newest level.
         Action::RaiseLevel { level: FeatureLevel::NEWEST, audit: audit.clone() },
+        // `after` adds no lower bound here: the new epoch is always above the present one.
         Action::BeginEpoch { after: Epoch::default(), share, audit: audit.clone() },
         Action::Trading(Box::new(TradingAction::SetKillSwitch {
             subject: Subject::All,

@@ -34,6 +34,7 @@ impl StoppedNode {
     pub fn open(disk: Arc<dyn Disk>, wal: WalOptions, environment: Environment) -> Result<Self, Error> {
         let identity = Identity::open(&*disk)?.ok_or(Error::NoCluster)?;
         let (wal, writer) = Wal::open(disk.clone(), wal, environment.crash.clone())?;
+        // A directory with an identity has had a log, so a newly created one means that it was lost.
         if wal.opened().created {
             return Err(Error::LogLost { node: NodeId(identity.node_id) });
         }

@@ -193,6 +193,7 @@ impl NetStreamAppend<TypeConfig> for Connection {
 
             let decode = move |response: Result<peer::AppendResponse, Status>| {
                 let response = response.map_err(rpc_error)?;
+                // Unwatched: no client follows the changes at that follower, so it can wait longer.
                 let is_unwatched = response.unwatched;
                 let appended = convert::appended_from_wire(response).map_err(rpc_error)?;
 

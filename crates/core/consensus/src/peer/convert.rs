@@ -73,6 +73,7 @@ pub(super) fn append_from_wire(
     })
 }
 
+/// Encodes a follower's answer. `unwatched` reports that no client follows the changes at this node.
 pub(super) fn appended_to_wire(result: AppendResult<TypeConfig>, unwatched: bool) -> peer::AppendResponse {
     use peer::append_response::Result as Appended;
     let result = match result {

@@ -110,7 +110,8 @@ impl Pace {
         let full_pause = async {
             sleep(short).await;
 
-            // Read after the short pause, in which the follower has had time to answer the last message.
+            // Read after the short pause, in which the follower has had time to answer the last message. A
+            // follower that is catching up gets no long pause.
             let is_unwatched = self.follower.borrow().is_unwatched;
             if is_unwatched && !self.lags {
                 self.long_pause.wait().await;
@@ -303,6 +304,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn lagging_follower_gets_short_pauses() {
         let mut bench = Bench::of(UNWATCHED_SPARE);
+        // The first request ends at entry 2, before the commit index 3. The next two reach it.
         bench.send(3, 1);
         bench.delay().await;
 

@@ -12,8 +12,9 @@ use crate::health::fault_check;
 use crate::shared::Shared;
 
 impl Shared {
-    /// Rejects a request that is meant for another cluster or node, or sent under the id of another node.
-    /// Returns the sender of a valid one.
+    /// Rejects a request that is meant for another cluster or node, or sent under the id of another node. A
+    /// node without a cluster, or with a permanent fault, rejects all requests. Returns the sender of a valid
+    /// one.
     pub(super) fn check(&self, remote: &Remote, route: Option<&peer::Route>) -> Result<u64, Status> {
         let route = route.ok_or_else(|| convert::missing("route"))?;
         self.check_sender(remote, route)?;

@@ -58,7 +58,8 @@ impl Peer {
         self.raft.metrics().borrow_watched().vote
     }
 
-    /// Checks a request whose answer is a promise. It waits first, because the wait can end with a fault.
+    /// Checks a request whose answer is a promise, such as a vote. It waits first, because the wait can end
+    /// with a fault.
     async fn check_for_promise(&self, remote: &Remote, route: Option<&peer::Route>) -> Result<(), Status> {
         self.shared.wait_looked_back().await;
         self.shared.check(remote, route).map(drop)
@@ -274,7 +275,8 @@ impl PeerService for Peer {
     ) -> Result<Response<peer::ReadIndexResponse>, Status> {
         self.shared.check(&remote(&request), request.get_ref().route.as_ref())?;
 
-        // The default response has `leads: false`. The follower then retries, perhaps at another node.
+        // `true` marks a peer's request, which this node does not pass on to another leader. The default
+        // response has `leads: false`. The follower then retries, perhaps at another node.
         let Ok(round) = self.reads.round(true).await else {
             return Ok(Response::new(peer::ReadIndexResponse::default()));
         };
@@ -352,7 +354,8 @@ impl PeerService for Peer {
         let unfit = self.admin.unfit().unwrap_or_default().into();
         let wall_ms = self.shared.environment.clock.wall_ms();
 
-        // From these the sender learns that its log was longer once, or that it was removed.
+        // `durable` and `matching` are indices that the sender's log is known to have reached. From these the
+        // sender learns that its log was longer once, or that it was removed.
         let from = NodeId(from);
         let durable = self.shared.state.read().members().durable.get(&from).copied().unwrap_or(0);
         let (term, matching) = self.admin.matching(from);
@@ -418,6 +421,7 @@ impl PeerService for Peer {
         self.shared.check(&remote, route.as_ref())?;
 
         let names: Vec<Arc<[u8]>> = names.iter().map(|name| name[..].into()).collect();
+        // `family` selects channels, patterns or shard channels.
         let counts = self.shared.counter.get().map(|count| count(family, &names)).unwrap_or_default();
         Ok(Response::new(peer::CountSubscribersResponse { counts }))
     }
@@ -491,7 +495,8 @@ fn expedite_commit(shared: &Shared, verdict: &Verdict) {
     // The client may read the state at its node next.
     shared.as_leader.long_pauses.end();
 
-    // A reply that shows an order from the state waits until the follower has applied the command.
+    // A reply that shows an order from the state waits until the follower has applied the command. `made` is
+    // the log position at which the command ran.
     let Verdict::Outcomes(outcomes) = verdict else { return };
     let shown = outcomes.iter().filter(|outcome| outcome.answer.is_shown());
     if let Some(index) = shown.map(|outcome| outcome.made.index).max() {

@@ -24,6 +24,7 @@ pub(super) async fn receive(
     let snapshots = snapshots.clone();
     let mut writer = run_blocking(shared, move || snapshots.create(id)).await?;
 
+    // The totals of the blocks so far, in the form of the end message that they must equal.
     let mut sums = peer::SnapshotEnd::default();
     while let Some(chunk) = chunks.message().await? {
         match chunk.chunk {

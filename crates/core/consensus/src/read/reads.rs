@@ -10,6 +10,8 @@
 //!
 //! A read fails if no round succeeds within 3 s, or if too many wait. It never returns an older state
 //! instead.
+//!
+//! *Log time* is the leader's clock by which leases and keys expire. It stands still between two leaders.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -86,8 +88,8 @@ impl Reading {
         if is_later_term { state.now() } else { self.clock.max(state.now()) }
     }
 
-    /// Returns the node that has tenure: the leader of this term, once it has recorded that it finished
-    /// taking over.
+    /// Returns the leader of this term, once the log has its *tenure*: the record that it has finished taking
+    /// over.
     pub fn active(&self) -> Option<NodeId> {
         let state = self.state();
         state.tenure().filter(|tenure| tenure.term == self.term).map(|tenure| tenure.node)
@@ -143,6 +145,7 @@ impl Reads {
 async fn run(shared: Arc<Shared>, rounds: Arc<Rounds>, mut queue: mpsc::Receiver<QueuedRead>) {
     let mut in_flight: FuturesUnordered<BoxFuture<'static, Result<ReadProof, ReadError>>> =
         FuturesUnordered::new();
+    // Only tests switch a planted bug on, to prove that the checkers find it.
     let rounds_max = if planted::is_active(Bug::ReadJoinsOlderRound) { 1 } else { READ_ROUNDS_MAX };
 
     loop {
@@ -191,6 +194,7 @@ async fn serve(
             answer(peers, Err(ReadError::NoQuorum));
             reads = own;
         }
+        // All reads were those of peers, and have their answer.
         if reads.is_empty() {
             return Err(ReadError::NoQuorum);
         }
@@ -254,7 +258,7 @@ async fn lead_round(shared: &Shared, rounds: &Rounds) -> Option<ReadProof> {
     }
 
     // A client that knows of a committed command learned of it from this leader or in an earlier term.
-    // `known` covers both.
+    // `known`, the highest commit index that this node has revealed, covers both.
     let index = planted_index.unwrap_or_else(|| shared.known.load(Ordering::Acquire));
 
     // A later leader could have committed more than this index. The round proves that there was none.

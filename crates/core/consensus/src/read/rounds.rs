@@ -163,7 +163,8 @@ impl Asker {
             }
             sleep(REOPEN_PAUSE).await;
 
-            // A read still waits, and its request may have been lost with the stream.
+            // Each pending round subscribes to `confirmed`. Its request may have been lost with the stream,
+            // so it is sent again.
             if self.confirmed.receiver_count() > 0 {
                 newest.mark_changed();
             }
@@ -171,7 +172,8 @@ impl Asker {
     }
 
     /// Runs one stream to its end: sends the newest round whenever there is one, and records the answers. A
-    /// voter that does not answer gets no further requests. Each answer sets `was_reachable`.
+    /// voter with [`CONFIRMS_UNANSWERED_MAX`] unanswered requests gets no more until it answers. Each answer
+    /// sets `was_reachable`.
     async fn stream(
         &self,
         newest: &mut watch::Receiver<Round>,

@@ -61,7 +61,8 @@ impl Replica {
         });
         let point = point.await.ok().flatten()?;
 
-        // Log time stands still between two leaders, so a reading converts only log times of its own term.
+        // A read has the offset between log time and the wall clock (`wall_zero`). Log time stands still
+        // between two leaders, so that offset is valid only in the term of the read.
         let same_term = reading.filter(|reading| reading.term == point.term);
         let wall_ms =
             same_term.map_or(point.logged_wall_ms, |reading| reading.wall_zero.wall_ms(point.log_time));

@@ -141,6 +141,8 @@ impl Replica {
     pub async fn propose_as(&self, request: ClientRequest, action: Action) -> Result<Outcome, ProposeError> {
         let actions = std::slice::from_ref(&action);
         self.admit(actions)?;
+        // The first `?` is for the whole call, the second for the only action. The memory stays reserved
+        // until the answer.
         let _reservation =
             self.reserve_memory(actions, Some(RequestId::Client(request.id))).await?.remove(0)?;
 
@@ -166,7 +168,7 @@ impl Replica {
             Vec::from_iter(actions.iter().map(reserve))
         };
 
-        // An order needs no request id to be a retry, because it has its key.
+        // An order needs no request id to be a retry, because it has its idempotency key.
         let may_be_retry = |action: &Action| id.is_some() || matches!(action, Action::Order(_));
         let reservations = reserve_all();
         let may_refuse_retry = actions
@@ -191,6 +193,7 @@ impl Replica {
         if variable_bytes + COMMAND_FIXED_BYTES * actions.len() > BATCH_BYTES_MAX {
             return Err(ProposeError::TooLarge);
         }
+        // Too few voters have disk space. Actions that need no more of it still pass.
         if self.shared.space.is_short() && !actions.iter().all(Action::frees_space) {
             return Err(ProposeError::DiskLow);
         }
@@ -239,7 +242,8 @@ impl Replica {
                 applied = timeout(OUTCOME_WAIT, self.shared.wait_applied(index)) => {
                     applied.map_err(|_| ReadError::NoQuorum)?;
                 }
-                // A node that was removed gets no more entries, nor does one that its peers cannot reach.
+                // A node that was removed gets no more entries, nor does one that its peers cannot reach. A
+                // fault becomes an error below.
                 _ = withdrawal.wait_for(|seen| seen.fault.is_some()) => {}
                 _ = reach.wait_for(|seen| seen.is_cut_off) => return Err(ReadError::NoQuorum),
             }

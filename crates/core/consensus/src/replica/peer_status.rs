@@ -39,6 +39,7 @@ impl Replica {
         let others = self.members().into_iter().filter(|member| member.id != self.shared.node);
         let ask = |member| timeout(quorum_wait + STATUS_WAIT, self.status_at(member, quorum_wait));
         let answers = join_all(others.map(ask)).await;
+        // The first `flatten` drops the timeouts, the second the requests that failed.
         let in_time = answers.into_iter().flatten();
         in_time.flatten().collect()
     }

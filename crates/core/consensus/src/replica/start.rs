@@ -78,6 +78,7 @@ impl Replica {
         if identity.is_some() && wal.opened().created {
             return Err(Error::LogLost { node });
         }
+        // The sequencer relies on this: it lets an encoded entry be twice as large as its commands may be.
         if wal.entry_bytes_max() < 2 * BATCH_BYTES_MAX {
             let max = wal.entry_bytes_max();
             let least = 2 * BATCH_BYTES_MAX;
@@ -108,6 +109,7 @@ impl Replica {
             None => None,
         };
         if let Some((_, restored)) = &mut state_store {
+            // `restored` is `None` for an empty store, to which the whole state must then be written.
             machine.track(restored.take());
         }
 
@@ -116,7 +118,8 @@ impl Replica {
         let raft = Raft::new(node.0, Arc::new(config), network, log, machine).await;
         let raft = raft.map_err(|fatal| Error::Raft(fatal.to_string()))?;
 
-        // The paths of commands, reads and operators' changes.
+        // The writer of the state store (`materialiser`), and the paths of commands, reads and operators'
+        // changes.
         let materialiser =
             state_store.map(|(store, _)| StateWriter::new(shared.clone(), raft.clone(), wal.clone(), store));
         let sequencer = Sequencer::start(shared.clone(), raft.clone());

@@ -67,6 +67,7 @@ impl Replica {
             draining: self.shared.is_draining(),
             out_of_service: fault.is_some(),
             fault,
+            // Claimed: a running cluster has called this empty node as its member.
             data_lost: self.admin.is_claimed(),
             disk_low: self.shared.space.is_low(self.shared.node),
             memory,

@@ -23,7 +23,8 @@ impl Replica {
         let _ = self.shared.counter.set(counter);
     }
 
-    /// Returns the number of subscribers for each name, summed over all other nodes that answer.
+    /// Returns the number of subscribers for each name, summed over all other nodes that answer. `family` is
+    /// 0 for channels, 1 for patterns, and 2 for shard channels.
     pub async fn count_elsewhere(&self, family: u32, names: &[Arc<[u8]>]) -> Vec<u64> {
         let others = self.members().into_iter().filter(|member| member.id != self.shared.node);
         let answers = join_all(others.map(|member| self.count_at(member, family, names))).await;

@@ -40,8 +40,8 @@ impl Replica {
     }
 
     /// Proposes an action until the log has it, however long there is no quorum. Trading stays stopped here
-    /// until then. Under the client's id the action does not run again if the client has reached another node
-    /// meanwhile. Below feature level 7 the log remembers that id only for
+    /// until then. Under the client's id the action does not run again if the client has repeated it at
+    /// another node. Below feature level 7 the log remembers that id only for
     /// [`CLIENT_OUTCOME_MS`](domain::limits::CLIENT_OUTCOME_MS).
     pub fn log_later(&self, request: Option<ClientRequest>, action: Action, stop: TradingStop) {
         let shared = self.shared.clone();

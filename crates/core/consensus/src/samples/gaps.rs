@@ -23,6 +23,8 @@ pub(crate) async fn fill_gaps(shared: Arc<Shared>) {
                 shared.samples.fill(found, now_ms);
             }
         }
+        // Steps that no member has stay missing, so without a pause every new sample would repeat the
+        // requests.
         sleep(SAMPLE_FETCH_INTERVAL).await;
     }
 }

@@ -29,8 +29,8 @@ pub(crate) struct OrderTimer {
 }
 
 impl OrderTimer {
-    /// Starts or stops the timer of each order that an entry of `term` has changed. `before` is the serial
-    /// before that entry.
+    /// Starts or stops the timer of each order that an entry of `term` has changed. `before` is the state's
+    /// serial (its sequence number) before that entry.
     pub(crate) fn observe(&mut self, state: &State, before: Serial, term: u64) {
         for order in state.orders().changed_after(before) {
             let Some(authorization) = order.authorization else { continue };
@@ -40,7 +40,9 @@ impl OrderTimer {
                 continue;
             }
 
-            // Both sources of reports count. An unknown outcome, such as a timeout, counts as an answer.
+            // Both sources of reports count: the venue or a trusted bot (`venue`), and any other bot
+            // (`hints`). An order *is alive* if the venue has had it, and *absent* if it provably never has.
+            // An unknown outcome, such as a timeout, counts as an answer.
             let is_reported = |fact: fn(&Evidence) -> bool| fact(&order.venue) || fact(&order.hints);
             let is_answered = is_reported(|evidence| {
                 evidence.is_alive() || evidence.is_rejected() || !evidence.unknown.is_empty()

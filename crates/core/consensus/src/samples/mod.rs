@@ -141,7 +141,8 @@ impl Samples {
         true
     }
 
-    /// Returns the past steps without a sample, those of the shortest range and the newest first.
+    /// Returns the length and the number of each past step without a sample, those of the shortest range and
+    /// the newest first.
     fn missing(&self, now_ms: i64) -> Vec<(u32, i64)> {
         let mut missing = Vec::new();
         for range in SampleRange::ALL {
@@ -153,7 +154,8 @@ impl Samples {
         missing
     }
 
-    /// Returns those of the wanted steps that have a sample, as many as fit into a message of `bytes_max`.
+    /// Returns the wanted steps that have a sample, up to a message of `bytes_max`. Each of `wanted` is the
+    /// length of a step in milliseconds, and its number.
     pub(crate) fn select(&self, wanted: Vec<(u32, i64)>, bytes_max: usize) -> peer::SampledSteps {
         let mut steps = Vec::new();
         let mut bytes = 0;
@@ -259,6 +261,7 @@ mod tests {
 
             record(&samples, NOON_MS + error_ms);
             assert_eq!(shown(&samples, FINE, NOON_MS + 895_000).len(), FINE.steps as usize - 1);
+            // The 15 minutes of samples fill three steps of 5 minutes.
             assert_eq!(shown(&samples, COARSE, NOON_MS + 895_000).len(), 3);
         }
     }
@@ -278,6 +281,8 @@ mod tests {
         assert_eq!(samples.fitting_range(NOON_MS).name, "15m");
 
         record(&samples, NOON_MS);
+        // Just under and over 15 minutes, the same for 4 hours, and a day, when the sample has left every
+        // range.
         let after_ms = [899_999, 960_000, 14_399_999, 14_700_000, DAY_MS];
         let names = after_ms.map(|after_ms| samples.fitting_range(NOON_MS + after_ms).name);
         assert_eq!(names, ["15m", "4h", "4h", "24h", "15m"]);

@@ -57,6 +57,7 @@ pub(crate) async fn keep_house(
 
         let is_disk_low = check_disk_space(&admin, &wal);
         purge(&raft, &wal, is_disk_low).await;
+        // `keep_latest` deletes all older snapshots.
         if is_disk_low && let Err(error) = snapshots.keep_latest() {
             tracing::warn!(%error, "cannot remove an older snapshot");
         }
@@ -151,6 +152,7 @@ async fn hand_over_if_unfit(admin: &Admin, out_of_service: bool, is_disk_low: bo
 
     // This leader can still serve, so it keeps leadership unless it finds a replacement.
     if is_disk_low
+        // Any voter will do that would lead and can trade as much; no keys need to be tried first.
         && let Some(successor) = admin.find_replacement(&BTreeSet::new(), |_| true).await
         && admin.hand_over(Some(successor), None).await.is_ok()
     {

@@ -6,6 +6,8 @@
 //! its peers. A history file that an entry seals is durable before the entry counts as applied. Any other
 //! error stops openraft, and the process ends. Only a snapshot for which the disk has no space is tried
 //! again, every 5 s.
+//!
+//! Branches under `planted::is_active` are deliberate bugs, which only tests switch on.
 
 use std::io;
 use std::sync::Arc;
@@ -78,7 +80,7 @@ impl Machine {
     pub(crate) fn track(&mut self, restored: Option<Restored>) {
         self.is_tracked = true;
         match restored {
-            // The store is empty, so every row counts as changed.
+            // The store is empty, so `true` makes every row count as changed.
             None => self.shared.state.write().track_changes(true),
             Some(Restored { state, meta }) => {
                 self.replace(&meta, state);
@@ -129,8 +131,8 @@ impl Machine {
     fn apply_entry(&mut self, entry: Entry, is_own: bool) -> Result<Vec<Outcome>, wire::DecodeError> {
         let Entry { log_id, payload } = entry;
 
-        // The read index comes from `known`. It must cover this entry before any client can see the entry in
-        // the state, or a later read at another node could miss it.
+        // The index that a linearizable read waits for comes from `known`. It must cover this entry before
+        // any client can see the entry in the state, or a later read at another node could miss it.
         self.shared.known.fetch_max(log_id.index, Ordering::Release);
 
         let outcomes = match payload {
@@ -212,6 +214,7 @@ impl Machine {
         self.sealed.archive().note(&self.unwritten);
 
         self.events = state.take_events();
+        // Measures the latency of the orders that this entry has changed.
         self.shared.samples.timer.lock().observe(&state, serial_before, *id.leader_id);
         drop(state);
 
@@ -286,7 +289,7 @@ impl Machine {
         self.shared.scripts_flushed.store(state.scripts().flushed().0, Ordering::Release);
         self.shared.publish_access(&state);
 
-        // Subscriptions belong to this node, and are in no snapshot.
+        // `interest` selects the events that this node's subscribers need. It is in no snapshot.
         state.listen(interest);
         *current = state;
         drop(current);
@@ -316,6 +319,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
         while let Some((entry, responder)) = entries.try_next().await? {
+            // openraft's `leader_id` is only the term here, because a term has one leader.
             let term = *entry.log_id.leader_id;
 
             // openraft has a responder only for an entry that this process has proposed.

@@ -1,5 +1,5 @@
-//! Sealed history files: written when the log seals them, or fetched from peers after a snapshot has skipped
-//! them.
+//! Sealed history files, the immutable files of closed orders and audit records: written when the log seals
+//! them, or fetched from peers after a snapshot has skipped them.
 //!
 //! A file is durable before the entry that sealed it counts as applied, so no snapshot and no state store is
 //! ahead of the files that its state names. A node that installs a snapshot lacks the files in between. It
@@ -172,7 +172,8 @@ impl HistoryFiles {
                 tracing::warn!(missing = missing_after, fetched, "history files are missing here");
             }
 
-            // Exponential backoff while no peer has any of them.
+            // Exponential backoff while no peer has any of them. The pause after a success only delays the
+            // next check.
             pause = if fetched > 0 { HISTORY_PAUSE_MIN } else { doubled(pause) };
             sleep(pause).await;
         }
@@ -267,6 +268,7 @@ impl HistoryFiles {
         // The file is accepted only if its records give the expected chain.
         let finish = move || import.finish(|records| chain(previous, records) == Some(file.chain));
         let finished = self.shared.environment.blocking("check history", finish).await;
+        // The work has no result only if the process is ending.
         finished.unwrap_or(Ok(())).map_err(|error| Status::data_loss(error.to_string()))
     }
 

@@ -54,7 +54,7 @@ pub(crate) async fn repair(
     let verified = environment.blocking("verify snapshot", move || snapshot.verify()).await;
     verified.unwrap_or(Err(store::Error::Stopped))?;
 
-    // The purge of the empty log makes it continue after the snapshot.
+    // `None` truncates all entries. The purge of the empty log makes it continue after the snapshot.
     tracing::warn!(snapshot = %id, %last, "installing a snapshot was interrupted: the log now begins after it");
     let dropped = async {
         wal.truncate_after(None).await?;

@@ -134,6 +134,7 @@ fn read(store: &mut dyn StateStore, wal: &Wal) -> io::Result<Option<Restored>> {
     let meta = meta.filter(|meta| meta.last_log_id == Some(raft_id(last_applied)));
     let meta = meta.ok_or_else(|| io::Error::other("its log position contradicts its metadata"))?;
 
+    // The rows are verified against the digest in the store's version, so the decoder's is not needed.
     let (image, _) = decoder.finish().map_err(io::Error::other)?;
     let digest = if planted::is_active(Bug::StateStoreTrusted) { digest_of(&image) } else { Digest(digest) };
     let state = State::from_image(image, digest).map_err(io::Error::other)?;
@@ -230,6 +231,7 @@ impl StateWriter {
                 return self.discard(&mut progress).await;
             }
 
+            // `extent` describes the changes that the store lacks. `noted` in it counts all changes so far.
             let (extent, rows) = self.sizes();
             let entries_behind = self.shared.applied.borrow().index.saturating_sub(progress.index);
 
@@ -271,6 +273,7 @@ impl StateWriter {
         if self.shared.out_of_service() {
             return self.discard(&mut progress).await;
         }
+        // Set before the last write, so that the periodic task writes nothing after it.
         progress.has_ended = true;
 
         // The rebuild of a large state would delay the stop.
@@ -399,6 +402,7 @@ fn write_changes(
     // The log position comes last, so a start discards a partial write.
     rows.put(POSITION_TREE, POSITION_KEY, encode_meta(&meta, changes.single.level, cluster_id));
     store.write(&rows, stored)?;
+    // `rebuild` has marked the store as unverified, and the next start would discard it.
     if changes.everything {
         store.confirm()?;
     }

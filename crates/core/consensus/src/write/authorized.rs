@@ -73,8 +73,8 @@ impl OrderSink {
         let Some((sender, _)) = self.controller.get() else { return };
 
         for Outcome { made, repeated, answer } in outcomes {
-            // Only the first answer starts a request, and only in the term of its proposal. Anything else may
-            // have been sent.
+            // `made` is the log position at which the command first ran. Only the first answer starts a
+            // request, and only in the term of its proposal. Anything else may have been sent.
             let is_repeated = *repeated && !planted::is_active(Bug::RepeatedAnswerSent);
             if is_repeated || made.term != term {
                 continue;

@@ -137,6 +137,7 @@ impl Backlog {
         let mut next = first;
         while let Some(submission) = next.take().or_else(|| self.queue.try_recv().ok()) {
             if needs_newer_level(state, &submission.commands) {
+                // This verdict makes the sender retry, although this node does lead.
                 let _ = submission.verdict.send(Verdict::NotLeader(None));
                 continue;
             }
@@ -197,8 +198,9 @@ impl Backlog {
     }
 }
 
-/// Returns whether an older node could not read `commands`. The node where they entered has already applied
-/// the raise of the level, and this node soon will: they are refused, and sent again.
+/// Returns whether `commands` need a newer feature level (log format) than the state here has. The node where
+/// they entered has already applied the raise of the level, and this node soon will: they are refused, and
+/// sent again.
 fn needs_newer_level(state: &State, commands: &[Command]) -> bool {
     let needed = commands.iter().map(wire::required_level_of_command).max();
     needed.is_some_and(|needed| needed > state.level())
@@ -217,7 +219,8 @@ fn room(state: &State, commands: &[Command], reserved: usize, bytes_max: usize) 
         }
     };
 
-    // The usual case needs no look-up in the table: there is room even if every command with an id is new.
+    // The usual case needs no look-up in the table: there is room even if every command with an id (`once`)
+    // is new.
     let with_id = commands.iter().filter(|command| command.once.is_some()).count();
     if with_id == 0 || has_room(with_id) {
         return Some(with_id);

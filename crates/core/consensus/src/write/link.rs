@@ -184,6 +184,7 @@ fn decode(response: ForwardResponse) -> Verdict {
     // On the wire, 0 means that no leader is known.
     let leader = (response.leader != 0).then_some(NodeId(response.leader));
 
+    // Despite its name, the field `refused` also reports success.
     match response.refused() {
         Forwarding::NotLeader => Verdict::NotLeader(leader),
         Forwarding::Overloaded => Verdict::Overloaded(OverloadReason::Waiting),

@@ -48,7 +48,7 @@ impl OrderHold {
         }
 
         // Otherwise only the new leader holds orders, and only briefly. After that an order is proposed, and
-        // is refused with its trading block as the reason.
+        // is refused because its account or symbol is not open.
         let Some((handed_term, until)) = *self.opening.lock() else { return false };
         if handed_term != term || Instant::now() >= until {
             return false;
@@ -68,8 +68,8 @@ impl Drop for HoldGuard<'_> {
     }
 }
 
-/// Returns whether a command has a new order. A replacement, an amendment and each step of a flatten count as
-/// one; a cancel does not.
+/// Returns whether a command has a new order. A replacement, an amendment and each step of a flatten
+/// (`Close`, `StopStep`), by which a kill switch closes a position, count as one; a cancel does not.
 pub(crate) fn has_new_order(commands: &[Command]) -> bool {
     commands.iter().any(|command| any_new_order(&command.action, &|_| true))
 }

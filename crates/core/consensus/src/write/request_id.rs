@@ -26,6 +26,7 @@ impl RequestIds {
     /// Gives the command an id of this node, valid for ten seconds of log time.
     pub(crate) fn name(&self, shared: &Shared, action: Action) -> Command {
         let sequence = self.0.fetch_add(1, Ordering::Relaxed);
+        // `life` is a random number that is drawn at each start.
         let id = RequestId::Node { incarnation: shared.life, sequence };
         let valid_until = shared.state.read().now().plus_ms(VALID_MS);
         Command { once: Some(IdempotencyKey { id, valid_until, fingerprint: None }), action }
@@ -48,7 +49,8 @@ impl ClientRequest {
         let state = shared.state.read();
         let valid_until = state.now().plus_ms(VALID_MS);
 
-        // A node of an older version would ignore the fingerprint, and compute another state.
+        // The fingerprint lets the state refuse another request under the same id. A node of an older version
+        // would ignore it, and compute another state.
         let fingerprint = (state.level() >= level::FINGERPRINTS).then_some(self.fingerprint);
         Command {
             once: Some(IdempotencyKey { id: RequestId::Client(self.id), valid_until, fingerprint }),

@@ -265,7 +265,8 @@ impl RouterTask {
         }
     }
 
-    /// Starts one attempt. Without a leader the batch stays due.
+    /// Starts one attempt. Without a leader the batch stays due. Orders that are forbidden by now are refused
+    /// first, which can leave nothing to send.
     fn send(&mut self, id: BatchId, leadership: Leadership) {
         let Some(leader) = leadership.leader else { return };
         let Some(id) = self.refuse_forbidden_orders(id) else { return };
@@ -304,8 +305,8 @@ impl RouterTask {
             return Some(id);
         }
 
-        // The forbidden requests are answered under the old id. If an earlier attempt is open, their outcome
-        // is unknown.
+        // The forbidden requests are answered under the old id, and are inserted again because `finish` takes
+        // its batch from `pending`. If an earlier attempt is open, their outcome is unknown.
         let mut rest = self.pending.remove(&id)?;
         let refused = rest.take_out(is_forbidden);
         let results = refused.results_if_abandoned();
@@ -395,7 +396,7 @@ impl RouterTask {
             return;
         }
 
-        // A batch of nothing but orders keeps its id, and with it its place.
+        // A batch of nothing but orders gets them back, so that it keeps its id and its place.
         let mut orders = batch.take_out(has_new_order);
         if batch.callers.is_empty() {
             std::mem::swap(batch, &mut orders);

@@ -8,6 +8,10 @@
 //! A node that does not lead or whose queue is full refuses a submission as certainly not executed. If Raft
 //! drops a proposal, its outcome is unknown, and the sender retries. An entry must never be written in
 //! another term than that of its timestamp.
+//!
+//! A timestamp has the *log time*, by which leases expire. A leader's clock for it runs (`clock_runs`) once
+//! the first entry of its term is applied. A *deduplication entry* keeps the outcome of a command, so that a
+//! retry does not run it again.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -61,8 +65,8 @@ impl Sequencer {
         Self { queue, room_bytes: Arc::new(Semaphore::new(SUBMISSIONS_WAITING_BYTES_MAX)) }
     }
 
-    /// Queues commands to be proposed by this node, in the order of the calls. At most [`BATCH_COMMANDS_MAX`]
-    /// and [`BATCH_BYTES_MAX`] at once.
+    /// Queues commands to be proposed by this node, in the order of the calls. Panics beyond
+    /// [`BATCH_COMMANDS_MAX`] or [`BATCH_BYTES_MAX`].
     pub(crate) fn submit(&self, commands: Vec<Command>) -> oneshot::Receiver<Verdict> {
         let bytes = size(&commands);
         let fits = commands.len() <= BATCH_COMMANDS_MAX && bytes <= BATCH_BYTES_MAX;
@@ -234,8 +238,10 @@ impl SequencerTask {
         self.outcomes_in_flight += outcomes;
         let shared = self.shared.clone();
         self.in_flight.push(Box::pin(async move {
+            // Awaits the commit. If it is late, followers whose messages were being delayed get them now.
             match shared.as_leader.long_pauses.end_if_late(completed).await {
                 Ok(Ok(written)) => {
+                    // A span ends when it is dropped, here as a success.
                     for mut span in spans.drain(..) {
                         span.set("tenure.term", term);
                         span.set("tenure.log_index", written.log_id.index);

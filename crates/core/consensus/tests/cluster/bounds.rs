@@ -15,6 +15,7 @@ use crate::follower_of;
 
 const FULL: ProposeError = ProposeError::Overloaded("too many outcomes kept for deduplication");
 
+/// Sets the key `k`. With `previous`, the answer contains the value that was there before.
 fn set(value: &[u8], condition: SetCondition, previous: bool) -> Action {
     Action::Set { key: key("k"), value: value.into(), condition, expiry: Expiry::Never, previous }
 }
@@ -135,7 +136,7 @@ async fn full_deduplication_table_refuses_commands() {
     assert_eq!(late, [Err(FULL)]);
     assert!(others < started.elapsed() / 2, "they waited {others:?}");
 
-    // Ticks go on, and with time there is room again.
+    // Ticks go on, and the deduplication entries expire after 10 s. Only the first increment has run so far.
     sleep(Duration::from_secs(11)).await;
     let outcome = cluster.propose(other, increment()).await;
     assert_eq!(outcome.answer, Answer::Integer(2), "what was refused did not run");

@@ -41,8 +41,8 @@ async fn old_reading_shortens_no_new_lease() {
     cluster.increment(other, "n").await;
     let written = cluster.replica(other).local().now();
 
-    // The clock of the test is paused. An idle cluster writes no timestamps, so its log time gets ahead of
-    // the log.
+    // The clock of the test is paused. An idle leader commits only one tick a second, so its clock is about
+    // half a second ahead of the last entry now.
     sleep(Duration::from_millis(2_500)).await;
     let reading = cluster.replica(other).read().await.expect("a quorum");
     assert!(reading.now(&reading.state()) >= written.plus_ms(2_000));

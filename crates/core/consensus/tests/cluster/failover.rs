@@ -18,6 +18,7 @@ async fn every_node_serves_reads_and_writes() {
     let cluster = Cluster::founded(3).await;
     for at in 1..=3 {
         assert_eq!(cluster.increment(at, "n").await, at as i64);
+        // Nodes 1 and 3 read what the other has written, and node 2 its own write.
         let reader = 4 - at;
         let reading = cluster.replica(reader).read().await.expect("a quorum");
         assert_eq!(

@@ -47,7 +47,7 @@ async fn init(cluster: &Cluster) -> Result<(), AdminError> {
     cluster.replica(1).init(&founders()).await
 }
 
-/// Returns the tokens that log in at a node, or `None` if it is open.
+/// Returns the tokens that log in at a node, or `None` if it is open: it needs no login.
 fn logins(cluster: &Cluster, id: u64) -> Option<Vec<u8>> {
     logins_of(&cluster.replica(id).access().borrow())
 }
@@ -222,6 +222,7 @@ async fn restore_searches_sealed_history() {
     for (has_file, expected) in [(false, &[2][..]), (true, &[2, 3])] {
         lose_all(&mut cluster).await;
         if has_file {
+            // 0 is the hash chain before the first file.
             cluster.replica(1).import_history(0, file.clone().into()).await.expect("imported");
         }
         restore(&cluster, &backup, 1).await.expect("restored");
@@ -271,6 +272,7 @@ async fn log_decides_whether_rights_are_enforced() {
         restart_all(cluster).await;
         assert_logins(cluster, None);
     }
+    // The first admins in the config file were not added to the existing cluster.
     assert!(older.replica(1).access().borrow().users.is_empty());
 }
 

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 const SMALL: usize = 16 << 20;
 
 const VALUE_BYTES: usize = 8 << 10;
+/// This many values of [`VALUE_BYTES`] are 1 MiB.
 const KEYS_TO_FILL: usize = 128;
 
 fn set(name: &str, bytes: usize, condition: SetCondition) -> Action {
@@ -48,6 +49,7 @@ async fn full_cluster() -> Cluster {
 #[tokio::test(start_paused = true)]
 async fn full_memory_refuses_only_growth() {
     let cluster = full_cluster().await;
+    // A move renames the key, and so adds nothing.
     let copy = |moves| Action::Copy { from: key("1"), to: key("a"), if_absent: false, moves };
 
     let expiring = |expiry| {

@@ -259,6 +259,8 @@ async fn new_leader_closes_gateway_accounts() {
         OrderAnswer::Denied { reasons, .. } => assert_eq!(reasons, [Reason::Unreconciled]),
         answer => panic!("{answer:?}"),
     };
+    // The cluster sends the orders of a gateway account, so each leader must first reconcile it with the
+    // exchange.
     unreconciled(submit(&cluster, leader, "gateway", 1, token).await);
 
     let term = cluster.replica(leader).status().term;
@@ -331,6 +333,8 @@ async fn trading_day_begins_once_at_midnight() {
 
     sleep(Duration::from_secs(30)).await;
     let commands = cluster.replica(leader).local().serial().0 - serial.0;
+    // In up to 90 s the leader commits about one tick a second. A proposal at every check would add four a
+    // second.
     assert!(commands < 150, "it is begun once, and not with every look: {commands}");
 }
 

@@ -36,6 +36,7 @@ async fn assert_one_outage(cluster: &Cluster, at: u64, since: Instant, cause: Ou
         state.uptime().expect("records").outages.iter().filter(|outage| !outage.cause.is_unknown()).collect();
     let [outage] = down[..] else { panic!("{down:?}") };
     let error_ms = (outage.end_ms - outage.start_ms).abs_diff(waited_ms);
+    // The start is known only to one tick, which is 200 ms while a lease is held.
     assert!(outage.cause == cause && error_ms <= 300, "{outage:?} after {waited_ms} ms");
 }
 

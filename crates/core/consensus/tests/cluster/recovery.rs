@@ -177,6 +177,7 @@ async fn until_log_end_is_replicated(cluster: &Cluster, leader: u64, node: u64) 
 
 async fn start_from_copy(cluster: &mut Cluster, node: u64, copy: FaultyDisk) {
     cluster.disks.insert(node, copy);
+    // Empties the state store, which would be ahead of the copied log.
     cluster.forget(node);
     cluster.start(node).await;
 }

@@ -168,6 +168,7 @@ async fn interrupted_restore_can_be_repeated() {
         cluster.disks[&1].crash();
         cluster.start(1).await;
 
+        // The second attempt is refused if the first one had installed its state.
         if restore(&cluster, &backup, 2).await.is_ok() {
             repeated += 1;
         }

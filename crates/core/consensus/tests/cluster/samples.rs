@@ -22,6 +22,7 @@ async fn gaps_are_filled_from_other_members() {
     }
     sleep(SAMPLE_FETCH_INTERVAL).await;
 
+    // Node 3 keeps its own steps 11 and 15, and fetches the others. No node has step 14.
     let origins = (10..=15).map(|step| cluster.replica(3).samples().get(FINE, step).map(|sample| sample.day));
     assert_eq!(Vec::from_iter(origins), [Some(1), Some(3), Some(2), Some(2), None, Some(3)]);
 }

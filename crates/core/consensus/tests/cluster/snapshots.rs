@@ -123,6 +123,7 @@ async fn survivor_recovers_from_interrupted_snapshot() {
     cluster.recover(node).await.expect("recovered");
     cluster.start(node).await;
     assert_eq!(cluster.leader().await, node);
+    // A snapshot is taken every 20 entries, so the last one has most of the 100 increments.
     assert!(cluster.increment(node, "n").await > 80, "the state of the snapshot is kept");
 }
 

@@ -109,6 +109,7 @@ async fn restart_without_store_applies_whole_log() {
     let index = set_keys(&cluster, leader, STORED_KEYS + NEWER_KEYS).await;
     wait_for_store(&mut cluster, node, index).await;
 
+    // `forget` empties the state store of the node.
     cluster.forget(node);
     restart(&mut cluster, node).await;
 
@@ -272,7 +273,7 @@ async fn store_behind_purged_log_yields_to_snapshot() {
     let index = set_keys(&cluster, leader, 10).await;
     wait_for_store(&mut cluster, node, index).await;
 
-    // The new store is used, and entries behind the snapshot are not needed.
+    // The new store is used, so the restart applies only a few commands.
     restart(&mut cluster, node).await;
     assert_eq!(stores_discarded(&cluster, node), 0);
     assert!(commands_applied(&cluster, node) < 100, "{}", commands_applied(&cluster, node));
@@ -463,6 +464,7 @@ async fn sealed_history_is_identical_on_nodes() {
     let leader = cluster.leader().await;
     record_audits(&cluster, leader, 5_000).await;
     cluster.agree().await;
+    // A file holds at most 4,096 records, so exactly one was sealed.
     let bytes = cluster.disks[&leader].bytes(&file(1)).expect("it was sealed");
     for id in 1..=3 {
         assert_eq!(cluster.disks[&id].bytes(&file(1)).as_ref(), Some(&bytes));
@@ -482,7 +484,7 @@ async fn sealed_history_is_identical_on_nodes() {
     assert_eq!((files_written(&cluster, node), files_fetched(&cluster, node)), (1, 0));
     assert_eq!(cluster.disks[&node].bytes(&file(1)).as_ref(), Some(&bytes));
 
-    // A node that begins behind the entry fetches the file from a peer.
+    // A node whose state store is past the entry does not apply it again, and fetches the file from a peer.
     let index = record_audits(&cluster, leader, 10).await;
     wait_for_store(&mut cluster, node, index).await;
     cluster.kill(node).await;

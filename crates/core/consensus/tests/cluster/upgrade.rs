@@ -43,6 +43,7 @@ async fn upgrade_from(old: FeatureLevel) {
     cluster.found(3).await;
     for id in [1, 2] {
         cluster.stop(id).await;
+        // Without an entry in `levels`, a node restarts as the newest build.
         cluster.levels.remove(&id);
         cluster.start(id).await;
         cluster.leader().await;

@@ -34,6 +34,8 @@ impl Disk for Mount {
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         let mut state = enter(&self.state, self.boot, Operation::Rename)?;
+        // The rename becomes visible even after an injected fault: an error does not prove that nothing
+        // happened.
         let result = state.next_result(Operation::Rename);
         let file = *state.names.get(from).ok_or(io::ErrorKind::NotFound)?;
         state.change(NameChange::Rename { from: from.to_owned(), path: to.to_owned(), file });

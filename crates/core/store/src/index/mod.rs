@@ -33,8 +33,8 @@ use std::sync::Arc;
 
 const DIRECTORY: &str = "history-index";
 
-/// Time of a record without one. Only a range that begins with it finds such a record, and such a range skips
-/// no zone.
+/// Time of a record without one. Only a range that begins with it finds such a record, and such a query
+/// cannot skip records by their time.
 pub const NO_TIME: i64 = i64::MIN;
 
 /// Index keys of a record.

@@ -8,6 +8,9 @@
 //!
 //! Each request for closed orders runs a query. After 10,000 index entries the page ends early and names the
 //! next id.
+//!
+//! A *posting list* has the ids of all records with one term. A *zone* is the time range of 512 consecutive
+//! records, and a *segment* one file of the index.
 
 use super::segment::{self, Segment, Zone};
 use super::table::Reader;
@@ -53,6 +56,7 @@ pub(super) fn run(disk: &dyn Disk, segments: &[Segment], query: &IndexQuery) -> 
         let cursor = cursors.entry(at).or_insert_with(|| Cursor::new(disk, segment, query));
         let next_id = match cursor.step(id, &mut page.entries)? {
             Step::SkipTo(next_id) => next_id,
+            // If two segments have the same id, it is returned once.
             Step::Hit(hit) => {
                 if !is_last_hit {
                     page.hits.push(hit);
@@ -107,6 +111,7 @@ impl<'a> Cursor<'a> {
         // A zone whose times are all outside the range is skipped as a whole.
         if id < self.overlaps_from {
             *entries += 1;
+            // `seek` returns the last row up to its key: here the zone that contains the id.
             let Some([first_id, least_ms, greatest_ms]) = self.zones.seek(&[id])? else {
                 return Ok(Step::SkipTo(None));
             };

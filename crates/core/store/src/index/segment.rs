@@ -10,6 +10,9 @@
 //!
 //! A record with five terms takes 121 bytes. Each file gets a segment, and segments are merged. A segment
 //! gets its name only when it is complete and durable.
+//!
+//! A *posting* pairs a search term with the id of a record that has it. A *zone* is the time range of
+//! consecutive records, by which a query skips them.
 
 use super::table::{Reader, Table};
 use super::{DIRECTORY, IndexHit, IndexedRecord, NO_TIME, Term};

@@ -65,7 +65,7 @@ impl Ballast {
         Ok(())
     }
 
-    /// Removes the file. Returns false if there was none.
+    /// Removes the file. Returns false if there was none, and true even if the removal fails.
     pub(super) fn release(&mut self) -> bool {
         if self.file.take().is_none() {
             return false;

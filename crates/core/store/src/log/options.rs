@@ -66,7 +66,8 @@ impl WalOptions {
         (2 * self.segment_bytes).min(self.reserve_bytes / 2)
     }
 
-    /// Rejects sizes that the format cannot hold.
+    /// Rejects sizes that are too large for the format. Panics on an empty queue, and on a segment size that
+    /// is too small or not a multiple of the sector size.
     pub(super) fn check(&self) -> Result<(), Error> {
         let bytes = self.segment_bytes;
         assert!(bytes.is_multiple_of(SECTOR_BYTES as u64), "a segment is made of whole sectors");

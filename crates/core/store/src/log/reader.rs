@@ -56,7 +56,8 @@ impl Shared {
             let offset = (place.span.start - first_sector * body_bytes) as usize;
             match record::read_entry(&body, offset) {
                 Ok(entry) if entry.id == *id => entries.push(entry),
-                // No damage: the entry was purged during the read, and its segment is being zeroed for reuse.
+                // No damage: the entry is no longer above the purged one. It was purged during the read, and
+                // its segment is being zeroed for reuse.
                 _ if !above(id.index, self.log.lock().window.purged()) => return Err(missing),
                 _ => {
                     return Err(Error::Corrupt {

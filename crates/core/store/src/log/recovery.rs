@@ -11,6 +11,9 @@
 //!
 //! [`crate::Wal::open`] calls it at every start. Damage is refused, never repaired, and the node does not
 //! start: this node may have acknowledged entries that it can no longer read.
+//!
+//! A *segment* is one file of the log, and begins with a *head* that sums up all segments before it. The
+//! *chain* is the running checksum that links each record to the one before.
 
 use super::record::{self, Chain, Head, Record, RecordError, Span};
 use super::sector::{BODY_BYTES, SECTOR_BYTES, Tag, bodies};
@@ -186,6 +189,7 @@ impl Scan<'_> {
             }
 
             let mut write = self.collect_write(segment.number, bytes, at)?;
+            // A deliberate bug that only tests switch on: it also cuts the write before a torn one.
             if planted::is_active(Bug::TailCutTooMuch)
                 && is_torn(bytes, at + write.sectors, self.next_write + 1)
             {
@@ -230,8 +234,8 @@ impl Scan<'_> {
         Ok(ScannedWrite { body, sectors: end - at, is_complete })
     }
 
-    /// Reads the records of a write. In a torn write, the records before the missing sector must be valid
-    /// too: all their sectors are written.
+    /// Reads the records of the write that begins at sector `at`. Only a complete one advances the chain. In
+    /// a torn write, the records before the missing sector must be valid too: all their sectors are written.
     fn parse_records(
         &mut self,
         segment: u64,
@@ -332,7 +336,8 @@ impl Scan<'_> {
                 })?;
                 segment.index_max = segment.index_max.max(Some(entry.id.index));
 
-                // The ticket is only for entries that still wait for the writer. This one has its position.
+                // The 0 is the ticket, by which the writer finds a queued entry. This one has its position
+                // already.
                 let place = EntryPosition { segment: segment.number, span };
                 self.window.append(entry.clone(), 0, Some(place));
             }
@@ -364,7 +369,7 @@ impl Scan<'_> {
     }
 
     /// Returns the sectors after the last complete write that are not zero. They must all belong to the
-    /// interrupted write, and to one segment.
+    /// interrupted write. With `has_ended` the log has ended in an earlier segment, and there must be none.
     fn torn_sectors(
         &self,
         segment: u64,

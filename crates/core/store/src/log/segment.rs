@@ -113,6 +113,7 @@ impl Segments {
     ) -> Result<Segments, Error> {
         let names = directory.disk.list(&directory.name).context(|| format!("listing {}", directory.name))?;
         let has_spare = names.iter().any(|name| name == SPARE);
+        // A killed process can have left names that are visible but not durable.
         directory.sync()?;
         Ok(Segments { directory, segment_bytes, sealed, active, used, next, preparing: None, has_spare })
     }

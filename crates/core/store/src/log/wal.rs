@@ -4,6 +4,9 @@
 //! [`Writer`]; it never touches the files itself, except to read old entries. While the queue is full,
 //! appends wait. A damaged log cannot be opened, and the node does not start. After the writer has stopped,
 //! calls fail with [`Error::Stopped`].
+//!
+//! A *mark* is a record without data, which proves at the next start that the write before it was synced. The
+//! *window* is the log in memory.
 
 use super::options::{AppendCallback, CrashCallback, DiskSpace, OpenReport, WalOptions};
 use super::record::Record;
@@ -122,6 +125,7 @@ impl Wal {
         let recovered = recovery::recover(&directory, &numbers, options.window_bytes)?;
 
         let opened = OpenReport {
+            // A segment without a complete write counts as new too: its first start was interrupted.
             created: created || recovered.used == 0,
             closed_cleanly: recovered.closed,
             cut_sectors: recovered.cut_sectors,
@@ -263,9 +267,11 @@ impl Wal {
         for entry in &entries {
             let ticket = log.next_ticket;
             log.next_ticket += 1;
+            // `None`: the writer adds the position on disk after its sync.
             log.window.append(entry.clone(), ticket, None);
         }
 
+        // A planted bug is switched on only by tests, to prove that the checkers find it.
         let done = if planted::is_active(Bug::AckBeforeSync) { acknowledge_early(done) } else { done };
         self.send(&mut log, Work::Append { entries, first_ticket }, Some(done), Some(room))
     }
@@ -322,6 +328,7 @@ impl Wal {
     pub async fn purge(&self, id: LogId) -> io::Result<()> {
         let durable = {
             let mut log = self.shared.log.lock();
+            // The log is purged that far already.
             if !above(id.index, log.window.purged()) {
                 return Ok(());
             }

@@ -97,6 +97,7 @@ impl Window {
     pub(crate) fn last(&self) -> Option<LogId> {
         let last =
             self.slots.back().map(|slot| LogId { term: slot.term, index: self.first + self.len() - 1 });
+        // During recovery, the last entry can be in a segment that is gone.
         last.or(self.hole).or(self.purged)
     }
 
@@ -124,6 +125,7 @@ impl Window {
     /// Rejects entries that leave a gap, overlap, or have a falling term. An empty log accepts any index
     /// above the purged one, because the next entry can follow an installed snapshot.
     pub(crate) fn check_append(&self, entries: &[Entry]) -> Result<(), Error> {
+        // Without entries, only the `hole` of a recovery dictates the next index.
         let mut before = if self.slots.is_empty() { self.hole } else { self.last() };
         for entry in entries {
             let id = entry.id;

@@ -6,6 +6,10 @@
 //! error: the batch waits unwritten until there is space.
 //!
 //! It runs on a thread of its own, from the start of the node until the log is closed.
+//!
+//! A *mark* is a record without data, which proves at the next start that the write before it was synced. The
+//! *commit hint* is the last committed entry, and may be out of date. The *ballast* is a file that only holds
+//! space in reserve.
 
 use super::ballast::Ballast;
 use super::record::{Chain, Head, Record, WriteBuffer};
@@ -94,7 +98,8 @@ impl Writer {
             writer.flush()?;
         }
 
-        // Prepares the next segment now, while no request waits, rather than after the first batch.
+        // Prepares the next segment now, while no request waits, rather than after the first batch. `false`:
+        // only as far as it is behind.
         writer.prepare_next_segment(false)?;
         writer.publish_status();
         Ok(writer)
@@ -146,6 +151,7 @@ impl Writer {
     /// Writes the closing mark after all handles have been dropped.
     fn stop(&mut self) {
         let committed = self.shared.log.lock().committed;
+        // No requests are left, and `true` adds the closing mark.
         if let Err(error) = self.write(&[], committed, true) {
             // There are no requests left to fail, only the process to end.
             let _ = self.fail(Vec::new(), &error);
@@ -174,8 +180,8 @@ impl Writer {
         Batch { requests, committed: self.state.committed }
     }
 
-    /// Returns whether there is space for the whole batch. If it does not fit into the active segment, the
-    /// next one must be ready first.
+    /// Returns whether there is space for the whole batch. If it does not fit into the active segment, this
+    /// call prepares the next one, and removes the ballast if it has to.
     fn has_room(&mut self, batch: &Batch) -> bool {
         let bytes: usize = batch.requests.iter().map(|request| request.work.bytes()).sum();
         if self.pending.sectors_with(bytes + FRAME_BYTES) <= self.segments.room() {

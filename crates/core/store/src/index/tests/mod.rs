@@ -172,5 +172,6 @@ fn record_with_five_terms_takes_121_bytes() {
     let record = |id| Bytes::from(format!("order-{id} {id} 1=main 2=maker 3=BTCUSDT 4=canceled 5=key-{id}"));
     add(&index, 1, &(0..4096).map(record).collect::<Vec<_>>());
     let bytes = disk.bytes(&index.segments_from(1)[0].path).unwrap().len();
+    // 40 bytes for the record and 16 for each of five postings, and a little for checksums and zones.
     assert_eq!(bytes.div_ceil(4096), 121);
 }

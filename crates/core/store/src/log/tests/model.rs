@@ -195,6 +195,7 @@ impl Model {
             Call::Purge { ahead } => {
                 let index = step.purged.map_or(0, |id| id.index) + ahead;
                 let to = step.entries.get(&index).map_or(id(self.term, index), |entry| entry.id);
+                // A purge beyond the end of the log must not go back in term.
                 if step.last().is_some_and(|last| last.index < index && last.term > to.term) {
                     return;
                 }
