@@ -4,6 +4,9 @@
 //! lease or account in it. Answers that list something are filtered with [`Gate::read_scope`]. While rights
 //! are not enforced, everything passes, and what would be refused is counted. Without users nothing is
 //! counted either.
+//!
+//! An *edge* is one of the servers for gRPC, HTTP and Redis. The *first admins* are the users in a node's
+//! config file, who log in until the cluster has users of its own.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -206,9 +209,9 @@ impl Gate {
             .and_then(|rights| allows(rights, permission, Subject::Cluster).map_err(Refused::Denied));
         self.conclude(&access, caller, permission, Subject::Cluster, decided)?;
 
-        // The cluster that this node joins may have revoked the token. A node keeps a stop of trading until
-        // it has a quorum, and would deliver it there. Status, init and restore need one of these two
-        // permissions, and no stop does.
+        // A first admin must not stop trading here: the node would keep that command until it has a quorum,
+        // and deliver it to a cluster that may have revoked the token. Status, init and restore need one of
+        // these two permissions, and no such command does.
         if !matches!(permission, Permission::Connect | Permission::Administer) && is_provisional(&access) {
             return Err(Refused::NotJoined);
         }
@@ -282,6 +285,7 @@ impl Gate {
         let found = access.users.get(user).ok_or(Refused::LoginEnded)?;
 
         let is_valid = match proof {
+            // These proofs are not in the log, so they hold as long as the user exists.
             Proof::Certificate | Proof::NodePassword => true,
             Proof::Token { hash, .. } => {
                 access.tokens.get(hash).is_some_and(|token| !token.is_expired((self.0.wall_ms)()))
@@ -307,6 +311,7 @@ impl Gate {
 
         if access.enforced {
             let denied = || denied_act(caller, subject);
+            // `is_recorded` is a rate limit: it allows one record a minute for the same denial.
             if permission.is_administrative() && self.0.refusals.is_recorded(caller, denied(), now_ms) {
                 (self.0.record)(denial_record(caller, denied(), &refused, now_ms));
             }
@@ -483,6 +488,8 @@ mod tests {
         assert_eq!(gate.check(&bot, Subject::Lease(b"other")), Ok(()));
         assert_eq!(gate.admit(&Caller::default(), Permission::Read), Ok(()));
         assert_eq!(gate.check(&Caller::default(), Subject::Lease(b"other")), Ok(()));
+        // One request without a login and one of the bot were counted. The former counts only at its
+        // admission.
         let counts: Vec<_> =
             gate.dry_run().0.into_iter().map(|row| (row.user.is_some(), row.count)).collect();
         assert_eq!(counts, [(false, 1), (true, 1)]);

@@ -318,6 +318,7 @@ mod tests {
             assert_eq!(*verdict.borrow(), Some(Verdict::Right));
         }
         assert!(matches!(check(), PasswordCheck::Known(Verdict::Right)));
+        // One worker has served them all.
         assert_eq!(count.load(Ordering::Relaxed), 1);
 
         // A new password makes the old one unknown again.

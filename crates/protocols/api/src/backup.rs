@@ -120,7 +120,8 @@ impl BackupService for Backups {
         &self,
         _: Request<v1::DescribeBackupRequest>,
     ) -> Result<Response<v1::DescribeBackupResponse>, Status> {
-        // In this order: the snapshot must not be newer than the point.
+        // The point is the last applied position of the log. It is read second, so that the snapshot is not
+        // newer.
         let snapshot = self.replica.latest_snapshot().await.map_err(from_backup)?;
         let point = self.replica.backup_point().await;
         let status = self.replica.status();

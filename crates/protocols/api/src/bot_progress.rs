@@ -12,6 +12,7 @@ use crate::limits::REPORT_WAIT;
 /// Records the phase of a report if it has changed. A failure is ignored: the holder's next report retries.
 pub(crate) async fn record(replica: &Replica, lease: &LeaseName, token: Token, report: &v1::HolderReport) {
     let progress = progress_of(report);
+    // Holders report all the time. Only a report that changes a strategy's record is worth a log entry.
     if replica.local().strategies_awaiting(lease, token, progress).is_empty() {
         return;
     }
@@ -20,6 +21,8 @@ pub(crate) async fn record(replica: &Replica, lease: &LeaseName, token: Token, r
     let _ = timeout(REPORT_WAIT / 2, replica.propose(vec![action])).await;
 }
 
+/// Converts the phase of a bot. The number in `Ended` is the time for which it has already not worked, in
+/// milliseconds.
 fn progress_of(report: &v1::HolderReport) -> Progress {
     match report.phase() {
         v1::BotPhase::Unspecified => Progress::Working,

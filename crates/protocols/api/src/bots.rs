@@ -1,5 +1,8 @@
 //! The problems of bots: none runs, they keep failing, one is cut off or cannot save its state, or it has
 //! left orders behind.
+//!
+//! A bot trades under its strategy's lease, and its *successor* is the next holder. An order is *unclaimed*
+//! if its bot ended before it had saved the order in its state files.
 
 use std::collections::BTreeMap;
 
@@ -50,6 +53,7 @@ fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingN
     let strategy = position.holder.strategy().map_or("", |strategy| strategy.as_str());
 
     let (effect, next) = match state.orders().get(id).filter(|order| order.is_open()) {
+        // No position depends on this order as its stop, so it can be canceled.
         Some(order) if !state.gives_needed_cover(order) => ("is open", cancel),
         Some(stop) if state.leaves_room_for_successor(stop) => (
             "is the stop of its position, and must stay until the successor places its own",
@@ -80,6 +84,7 @@ fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingN
 /// `standbys_min` above 0, it also warns if that bot has stopped.
 fn missing(state: &State, strategy: &Strategy, report: Option<&v1::HolderReport>) -> Option<v1::TradingNote> {
     let Strategy { id, lease, standbys_min, .. } = strategy;
+    // `stopped` has the words with which a bot calls itself stopped. It is empty while the bot trades.
     let stopped = report.map(|report| report.stopped.as_str()).filter(|words| !words.is_empty());
 
     let cause = match stopped {

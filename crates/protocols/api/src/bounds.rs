@@ -69,6 +69,7 @@ where
         // first.
         let deadline = timeout_of(request.headers()).map(sleep);
 
+        // A listener at its limit closes only connections that have sent no request, so this one is marked.
         let connection = request.extensions().get::<StreamingRoom>();
         if let Some(connection) = connection {
             connection.remote().requested.set();

@@ -2,6 +2,9 @@
 //!
 //! All services use them. An error of `consensus` or a refusal by the state is returned as a status for the
 //! client. Nothing is retried here.
+//!
+//! A *serial* is the sequence number of a change of the state. A *quorum round* confirms the leader with a
+//! majority, which makes a read linearizable.
 
 use consensus::{Reading, Replica};
 use domain::trading::command::{TradingAction, TradingAnswer};
@@ -53,7 +56,7 @@ pub(crate) fn reused_request_id() -> Status {
     Reason::Invalid.status("request_id: already used by a different request; use a new one for each request")
 }
 
-/// Returns the header of the reply to a write.
+/// Returns the header of the reply to a write. `outcome.made` is the position in the log at which it ran.
 pub(crate) fn header(replica: &Replica, outcome: &Outcome) -> v1::ReplyHeader {
     v1::ReplyHeader {
         cluster_id: cluster_id(replica),
@@ -96,6 +99,7 @@ pub(crate) async fn propose_trading(
 ) -> Result<(v1::ReplyHeader, TradingAnswer), Status> {
     let outcome = propose(replica, id, Action::Trading(Box::new(action))).await?;
     let header = header(replica, &outcome);
+    // An answer of another kind is that of an earlier request under the same `request_id`.
     let Answer::Trading(answer) = outcome.answer else { return Err(reused_request_id()) };
     Ok((header, *answer))
 }

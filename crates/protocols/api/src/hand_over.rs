@@ -1,5 +1,7 @@
 //! The planned switch to a standby: an operator's request, and the reports of the holder, whose answers
 //! deliver it.
+//!
+//! A *standby* is a process that waits for the lease. It is *fit* if it could start its bot.
 
 use std::time::Duration;
 
@@ -29,6 +31,7 @@ pub(crate) async fn ask(
 
     let reading = replica.read().await.map_err(from_read)?;
     let (_, held) = read_state(replica, &reading, |state, now| state.lease(&lease.key(), now));
+    // The read fails if a Redis client keeps a value of another type under this name.
     let Some(held) = held.map_err(from_refusal)? else {
         return Err(Reason::Expired.status(format!("{name} is free, so there is nothing to hand over")));
     };
@@ -84,6 +87,7 @@ fn check_parties(lease: &v1::Lease) -> Result<(), Status> {
         )));
     }
 
+    // `unfit` is the reason why a standby could not start, so one without it is enough.
     if standbys.iter().any(|standby| standby.unfit.is_empty()) {
         return Ok(());
     }

@@ -99,6 +99,7 @@ pub(crate) async fn update_health(replica: Replica, health: HealthReporter) {
     loop {
         let status = replica.status();
         let is_serving = status.connected && !status.draining && !status.out_of_service;
+        // A leader that is cut off can still believe that it leads.
         let is_leading = status.leader == Some(status.node) && status.connected;
 
         if last_reported != Some((is_leading, is_serving)) {

@@ -44,6 +44,7 @@ fn in_other_databases<'a>(
     lease: &LeaseName,
 ) -> impl Iterator<Item = (u8, Token)> + use<'a> {
     let in_database_0 = lease.key();
+    // `counts` is keyed by the number of the database.
     state.counts().keys().filter_map(move |&database| {
         let key = Key { database, ..in_database_0.clone() };
         let held = state.lease(&key, state.now()).ok().flatten()?;

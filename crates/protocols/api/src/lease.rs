@@ -165,6 +165,7 @@ impl Leases {
         let key = Key::new(DATABASE, name.as_bytes());
         let state = self.replica.local();
         match state.lease(&key, state.now()) {
+            // The key has got another type. The next read reports that to the watcher.
             Err(_) => false,
             Ok(None) => sent.token.is_none(),
             Ok(Some(lease)) => {
@@ -224,6 +225,7 @@ pub(crate) fn token(token: u64) -> Result<Token, Status> {
 fn not_held(holder: &str, token: Option<Token>, outcome: &LeaseOutcome) -> Status {
     let (reason, why) = match &outcome.lease {
         None => (Reason::Expired, "the lease is free: it has expired or was released".to_owned()),
+        // Holder and token match, so the log can have refused only because a recovery has blocked the lease.
         Some(lease) if Some(lease.token) == token && *lease.holder == *holder.as_bytes() => (
             Reason::Fenced,
             "the cluster was recovered: the holder of this lease is unknown until it expires".to_owned(),
@@ -287,7 +289,8 @@ impl LeaseService for Leases {
         let id = WriteId::of(Method::LeaseRelease, &request);
         let v1::ReleaseRequest { name, holder, token: number, request_id: _, failed } = request.into_inner();
         let token = Some(token(number)?);
-        // An unfinished upgrade must not keep a lease from being released.
+        // An unfinished upgrade must not keep a lease from being released. So below that level the report
+        // that the holder's program has failed is dropped.
         let is_failure = failed && self.replica.local().level() >= domain::level::RISK_RULES;
         let action = Action::Release { key: key(&name)?, holder: parse_holder(&holder)?, token, is_failure };
         let outcome = self.execute(&id, action).await?;

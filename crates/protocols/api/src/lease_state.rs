@@ -1,6 +1,9 @@
 //! Reads and writes of the state of a lease, and the warning when it fills up.
 //!
 //! Each limit is checked here as well, because a refusal by the log cannot name the value.
+//!
+//! The *state* of a lease is a set of named values that each holder leaves to the next. A bot *claims* an
+//! order by saving it; one that it has not saved when it ends is *unclaimed*.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -96,6 +99,7 @@ fn page(
 /// Returns the time since a value of a lease was last written; `None` if it has none.
 pub(crate) fn age_ms(state: &State, now: LogTime, lease: &str) -> Option<u64> {
     let states = state.lease_states();
+    // A list calls this for every lease, so the name is parsed only if any lease has state.
     if states.is_empty() {
         return None;
     }
@@ -121,6 +125,7 @@ pub(crate) async fn write(
             Ok(v1::WriteStateResponse { header: Some(header(replica, &outcome)) })
         }
         Answer::Lease { granted: false, lease } => Err(fenced(lease.as_ref())),
+        // The write had a guard: a key, and the revision that its value must have.
         Answer::Conflict => {
             Err(Reason::StaleRevision.status("guard: the value has another revision; nothing was written"))
         }

@@ -133,6 +133,7 @@ mod tests {
     fn pages_are_limited_by_rows_and_bytes() {
         let many = state((0..2500).map(|n| (0, format!("{n:04}").into_bytes(), b"me".to_vec())));
         assert_eq!(pages(&many, "", 0).iter().map(Vec::len).collect::<Vec<_>>(), [1000, 1000, 500]);
+        // With their names, only 15 holders of 64 KiB fit into the 1 MiB of a page.
         let long = state((0..40).map(|n| (0, format!("{n:02}").into_bytes(), vec![b'x'; VALUE_BYTES_MAX])));
         assert_eq!(pages(&long, "", 0).iter().map(Vec::len).collect::<Vec<_>>(), [15, 15, 10]);
     }

@@ -50,7 +50,7 @@ pub fn is_repeated(status: &Status) -> bool {
 
 /// Returns the refusal of an order. The first reason is in the `google.rpc.ErrorInfo`; all are in the
 /// message, and one by one in a `google.rpc.PreconditionFailure`. `denied` is the id under which the order is
-/// recorded.
+/// recorded. `repeated` marks the answer to a request that had run before.
 pub(crate) fn from_reasons(reasons: &[OrderReason], denied: Option<OrderId>, repeated: bool) -> Status {
     let first = reasons.first().map_or(Reason::Refused, of_order);
     let mut metadata = HashMap::new();
@@ -237,6 +237,7 @@ mod tests {
         let rate = OrderReason::MessageRate { scope, count: 50, per_ms: 10_000, retry_ms: 400 };
         let duplicate = OrderReason::Duplicate { scope, window_ms: 1_000, age_ms: 100 };
         let pause = |reasons: &[OrderReason]| retry_after(&from_reasons(reasons, None, false));
+        // The duplicate's window lasts another 900 ms, which is longer than the 400 ms of the rate limit.
         assert_eq!(pause(&[rate.clone(), duplicate]), Some(Duration::from_millis(900)));
         assert_eq!(pause(&[rate, OrderReason::NoReferencePrice]), None);
     }

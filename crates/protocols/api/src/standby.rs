@@ -1,4 +1,7 @@
 //! The standbys of leases in replies, and the problem of a strategy that has too few.
+//!
+//! A *standby* is a process that waits for a strategy's lease. It is *fit* if it could start its bot;
+//! otherwise its field `unfit` has the reason.
 
 use std::collections::BTreeMap;
 
@@ -138,6 +141,7 @@ mod tests {
     #[test]
     fn installation_ends_with_standby_or_grace() {
         let at = |ms| LogTime::default().plus_ms(ms);
+        // The next stage of a strategy that needs one standby and has none.
         let lacking = |stage: Stage, is_held, ms| stage.next(is_held, true, 1, at(ms));
         assert_eq!(lacking(Stage::NeverStarted, false, 9 * FIRST_STANDBY_GRACE_MS), Stage::NeverStarted);
         assert_eq!(Stage::NeverStarted.next(false, false, 1, at(0)), Stage::NeverStarted);

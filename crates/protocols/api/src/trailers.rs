@@ -84,6 +84,7 @@ mod tests {
     #[test]
     fn only_oversized_status_is_cut() {
         let status = |bytes| Status::not_found("a".repeat(bytes));
+        // The longest message that fits: the limit less the size of the fields without their one letter.
         let largest = TRAILER_BYTES_MAX + 1 - size(&fields_of(&status(1)));
         assert_eq!(fitted(&status(largest)).message().len(), largest);
         assert!(fitted(&status(largest + 1)).message().contains('…'));

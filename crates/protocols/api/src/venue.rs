@@ -3,6 +3,9 @@
 //!
 //! This crate knows no exchange: the node passes in [`LocalVenues`] and [`LeaderRelay`]. No call is forwarded
 //! to the leader, and only the audit records of `configure` are proposed.
+//!
+//! An *exchange port* serves the exchange's own API to unchanged bots. The leader *relays* its reads to the
+//! exchange. A *probe* is a series of questions to a test exchange.
 
 mod configure;
 

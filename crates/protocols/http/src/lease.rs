@@ -66,6 +66,8 @@ pub(crate) async fn show(State(leases): State<Leases>, Name(name): Name) -> Resu
     Ok(Reply::new(header, lease.unwrap_or_default().into()))
 }
 
+/// Lists the caller for some seconds as a standby, a process that waits for the lease. `unfit` is the reason
+/// why it could not start its bot, if there is one.
 pub(crate) async fn stand_by(
     State(leases): State<Leases>,
     Name(name): Name,

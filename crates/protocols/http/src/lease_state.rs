@@ -56,6 +56,7 @@ pub(crate) async fn write(
     Body(body): Body<WriteState>,
 ) -> Result<Reply<StateWritten>, Refusal> {
     let header = leases.write_state(Request::new(body.into_wire(name)?)).await?.into_inner().header;
+    // The revision of a value is the sequence number of the write that has set it.
     let revision = header.as_ref().map_or(0, |header| header.serial);
     Ok(Reply::new(header, StateWritten { revision }))
 }

@@ -194,13 +194,14 @@ pub(crate) async fn force_cancel(
     Ok(Reply::new(reply.header.take(), reply.into()))
 }
 
-/// Acknowledges an unclaimed order, and returns it.
+/// Acknowledges an unclaimed order, one that its bot did not save before it ended, and returns it.
 pub(crate) async fn acknowledge(
     State(orders): State<Orders>,
     Name(name): Name,
     Body(why): Body<ChangeReason>,
 ) -> Result<Reply<View>, Refusal> {
     let (reason, request_id) = why.into_wire()?;
+    // The service's reply has no order, so it is read first.
     let order = find(&orders, name).await?.order.unwrap_or_default();
 
     let request = v1::AcknowledgeOrderRequest { order_id: order.order_id, reason, request_id };
@@ -239,7 +240,8 @@ pub(crate) async fn watch(
     Parameters(Watched { after, account, strategy, include_owned }): Parameters<Watched>,
     LastEventId(last_event_id): LastEventId,
 ) -> Result<Events<View>, Refusal> {
-    // A browser reconnects with the same URL, so its `after` is older than the header.
+    // A browser reconnects with the same URL, so its `after` is older than the header. Without either, the
+    // present number is looked up, so that the stream can begin with an id to resume after.
     let after_serial = match last_event_id.or(after) {
         Some(after) => after,
         None => present_serial(&orders).await?,

@@ -285,6 +285,7 @@ async fn wrong_method(method: Verb, uri: Uri) -> Refusal {
 
 /// Marks the connection as in use, counts the response, and forbids caching and content sniffing.
 async fn finish(State(metrics): State<Arc<Metrics>>, request: Request, next: Next) -> Response {
+    // A listener at its limit closes only connections that have sent no request.
     if let Some(remote) = request.extensions().get::<Remote>() {
         remote.requested.set();
     }

@@ -208,12 +208,14 @@ async fn admit(admission: Admission, request: Request, next: Next) -> Response {
 
     let remote = request.extensions().get::<Remote>();
     let authorization = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
+    // Only the status page accepts a basic login; `password_as_token` has the reason.
     let basic_login = authorization.filter(|_| row == STATUS_PAGE).and_then(password_as_token);
     let authorization = basic_login.as_deref().or(authorization);
     let caller = Caller {
         login: gate.login(remote.and_then(|remote| remote.identity.as_ref()), authorization),
         address: remote.and_then(|remote| remote.address).map(|address| address.ip()),
         request: name.into(),
+        // The permission decides whether a later denial of a lease or an account enters the audit history.
         admitted: match row {
             Row::Method(method) => Some(access::permission(method)),
             Row::Endpoint(_) | Row::Document | Row::Console => None,
@@ -253,7 +255,8 @@ fn password_as_token(authorization: &str) -> Option<String> {
     Some(format!("Bearer {password}"))
 }
 
-/// Returns the deadline of a request, and whether the request can change something.
+/// Returns the deadline of a request, and whether the request can change something. The slow inspections use
+/// POST, but change nothing.
 fn deadline(verb: &str, row: Row) -> (Duration, bool) {
     match row {
         Row::Method(

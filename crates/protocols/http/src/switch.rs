@@ -40,6 +40,7 @@ pub(crate) async fn engage(
     Name(scope): Name,
     OptionalBody(Engage { cancel, keep_stops, flatten, actor, reason, request_id }): OptionalBody<Engage>,
 ) -> Result<Reply<SwitchedKillSwitch>, Refusal> {
+    // In gRPC this field starts a mass cancel by itself. In JSON `keep_stops` only qualifies one.
     let cancel_except_stops = (cancel || flatten) && keep_stops;
     let request = v1::SetKillSwitchRequest {
         engaged: true,
@@ -146,6 +147,7 @@ pub(crate) async fn reset(
     set_breaker(&config, venue, false, why).await
 }
 
+/// Trips the venue's breaker if `forced_open` is true, and otherwise resets it.
 async fn set_breaker(
     config: &Config,
     venue: String,

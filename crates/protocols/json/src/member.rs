@@ -131,6 +131,7 @@ impl MemberChange {
     /// gRPC request.
     pub fn into_wire(self, id: u64) -> (Option<v1::Member>, Option<v1::Reason>) {
         let Self { name, peer, api, redis, sentinel, http, actor, reason } = self;
+        // `voter` is no part of the change: a new member is a learner, and an update keeps the role.
         let member = v1::Member { id, name, peer, api, redis, sentinel, http, voter: false };
         (Some(member), ClusterChange { actor, reason }.into_wire())
     }
@@ -148,6 +149,7 @@ impl From<v1::Tenure> for LeaderChange {
             applied_ms: tenure.applied_ms,
             reconciled_ms: tenure.reconciled_ms,
             active_ms: tenure.active_ms,
+            // The change is complete when the new leader is active.
             total_ms: tenure.active_ms,
             at: rfc3339(tenure.at_unix_ms),
         }

@@ -181,6 +181,7 @@ impl From<v1::StatusResponse> for NodeView {
             ways: list(ways),
             exchange_clocks: list(exchange_clocks),
             key_faults: list(key_faults),
+            // gRPC keeps the notes of the leader, of the risk rules and about this node's clients apart.
             notes: list([notes, risk_notes, node_notes].concat()),
             certificates: list(certificates),
             optional_tls,

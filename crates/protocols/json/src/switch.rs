@@ -220,7 +220,7 @@ impl Breaker {
         let mut all: BTreeMap<String, Self> = venues.collect();
 
         // The leader sets the automatic states. An operator's forced opening comes later in the chain, so it
-        // overrides them.
+        // overrides them. `turn` has the actor, the reason and the time of a breaker's last change.
         let automatic = switches.turned_breakers.into_iter().map(|breaker| {
             (breaker.turn.clone().unwrap_or_default(), breaker.state(), breaker.retry_after_ms)
         });

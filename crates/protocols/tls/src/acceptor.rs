@@ -143,6 +143,7 @@ impl Secured {
         if self.is_optional && !matches!(first, Ok(HANDSHAKE_RECORD)) {
             return Ok((Either::Left(socket), None));
         }
+        // The handshake reads that byte again, so only a failure to get it matters here.
         first?;
 
         let acceptor = TlsAcceptor::from(self.keyring.server(self.protocol));

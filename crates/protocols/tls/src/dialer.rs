@@ -80,6 +80,7 @@ impl Dialer {
         };
 
         if self.failures.is_new(&format!("{node} {error}")) {
+            // The log line shows whether the connection goes on without TLS.
             let without = self.is_optional;
             tracing::warn!(peer = node, address, why = %error, without, "TLS to another node failed");
         }

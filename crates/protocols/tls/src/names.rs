@@ -55,6 +55,7 @@ impl Resolver {
 
         let (mut name, started) = self.start_look_up(address)?;
         let is_known = !name.borrow().addresses.is_empty();
+        // A look-up is identified by its start, because the next one may already run when this task wakes.
         let answered = async { drop(name.wait_for(|name| name.running_since != Some(started)).await) };
 
         // The wait counts from the start of the look-up, so one that hangs does not delay each later
@@ -73,7 +74,7 @@ impl Resolver {
     }
 
     /// Starts a look-up unless one is running. Returns a watch of the name's state, and the start of its
-    /// look-up.
+    /// look-up. A full cache drops the name that sorts first.
     fn start_look_up(&self, address: &str) -> io::Result<(watch::Receiver<Name>, Instant)> {
         let mut names = self.names.lock();
         if names.len() >= NAMES_MAX && !names.contains_key(address) {

@@ -248,7 +248,8 @@ async fn replaced_files_take_effect_once_they_fit_together() {
     let (now, first) = (SystemTime::now(), shown());
     assert!(!keyring.reload(now).unwrap(), "nothing has changed");
 
-    // In the middle of a renewal the certificate is new, and the key still old.
+    // In the middle of a renewal the certificate is new, and the key still old. `renewed` is the same CA with
+    // another directory.
     let renewed = Authority { pair: Pair { ..ours.pair }, ..Authority::new("unused") };
     let new = renewed.issue(Owner::Node(1));
     fs::copy(&new.certificate, &files.certificate).unwrap();

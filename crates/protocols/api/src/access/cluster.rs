@@ -1,5 +1,8 @@
 //! `tenure.v1.ClusterService` with proven actors in the audit history, and without foreign accounts in the
 //! status.
+//!
+//! A *foreign* account is one outside the caller's permissions. A *verdict* states whether an account can
+//! trade, and lists the obstacles if it cannot.
 
 use access::{Caller, ReadScope};
 use consensus::Replica;
@@ -13,6 +16,7 @@ use super::guard::{Guarded, guarded};
 
 guarded! {
     ClusterService {
+        // These methods name no lease or account, so the role that was checked at the login is enough.
         init(InitRequest) -> InitResponse = |_, _| Ok(());
         members(MembersRequest) -> MembersResponse = |_, _| Ok(());
         history(HistoryRequest) -> HistoryResponse = |_, _| Ok(());
@@ -80,6 +84,7 @@ guarded! {
             }
             change
         });
+        // The watch needs no permission beyond a valid login.
         Ok(Response::new(self.while_allowed(visible, |_, _| true)))
     }
 }

@@ -1,5 +1,8 @@
 //! Rights to the desk, for `tenure.v1.ConfigService`. Switches of one account need a right to it; all others,
 //! and the audit history, need a right to all accounts.
+//!
+//! The *desk* is the configuration of venues, accounts and strategies. A *switch* is a kill switch, a trading
+//! mode or a circuit breaker. A *foreign* account is one outside the caller's permissions.
 
 use access::Caller;
 use domain::access::Subject;
@@ -23,6 +26,7 @@ guarded! {
     }
 
     async fn show(&self, request: Request<v1::ShowRequest>) -> Result<Response<v1::ShowResponse>, Status> {
+        // A caller with limited accounts sees only those, and the strategies that trade on them.
         let mut shown = self.service.show(request).await?;
         let read_scope = self.gate.read_scope(&Caller::current());
         if let Some(desk) = &mut shown.get_mut().configuration

@@ -56,6 +56,7 @@ impl<S> Guarded<S> {
     ) -> Request<T> {
         let caller = Caller::current();
         if caller.login.is_some() || self.gate.has_users() {
+            // A retry must match its first attempt, so the fingerprint of the request excludes this change.
             WriteId::keep_as_sent(&mut request);
             let reason = reason_of(request.get_mut()).get_or_insert_default();
             reason.actor = caller.author(std::mem::take(&mut reason.actor));

@@ -30,6 +30,7 @@ guarded! {
         if read_scope.has_all_leases() {
             return self.service.list(request).await;
         }
+        // Without a login there are no prefixes, and the list is empty.
         let prefixes = read_scope.rights().into_iter().flat_map(|rights| &rights.leases);
         self.list_within(request.into_inner(), disjoint(prefixes)).await
     }

@@ -1,5 +1,7 @@
 //! Rights to accounts, for `tenure.v1.OrderService`. An order of a foreign account looks like one that does
 //! not exist.
+//!
+//! A *foreign* account is one outside the caller's permissions.
 
 use access::Caller;
 use domain::access::Subject;
@@ -21,6 +23,7 @@ guarded! {
         submit(SubmitRequest) -> SubmitResponse = |guard, request| guard.new_orders(request.order.iter());
         authorize(AuthorizeRequest) -> AuthorizeResponse = |guard, request| guard.new_orders(request.order.iter());
         submit_batch(SubmitBatchRequest) -> SubmitBatchResponse = |guard, request| guard.new_orders(request.orders.iter());
+        // The target leg of an OCO list has the account and the lease of its stop leg.
         submit_oco(OcoRequest) -> OcoResponse = |guard, request| guard.new_orders(request.stop.iter());
         authorize_oco(OcoRequest) -> OcoResponse = |guard, request| guard.new_orders(request.stop.iter());
         check(CheckOrderRequest) -> CheckOrderResponse = |guard, request| guard.new_orders(request.order.iter());
@@ -155,6 +158,7 @@ fn is_visible(read_scope: &access::ReadScope, order: &v1::Order) -> bool {
 /// Makes the order of a foreign account look like one that does not exist.
 fn hide(refused: Status) -> Status {
     match reason_of(&refused) {
+        // This equals the service's own refusal: no order is recorded, and the request is no repetition.
         Some(Reason::AccessDenied) => from_reasons(&[OrderReason::Unknown(Field::Order)], None, false),
         _ => refused,
     }

@@ -10,6 +10,7 @@ use wire::v1;
 
 use crate::faults::RequestErrors;
 
+/// Parses a new user. Returns `None` if its name or role is missing or malformed, after adding the errors.
 pub(super) fn user(user: Option<v1::User>, faults: &mut RequestErrors) -> Option<(UserName, Rights)> {
     let v1::User { name, role: number, scope: requested_scope, has_password: _, tokens: _ } =
         user.unwrap_or_default();

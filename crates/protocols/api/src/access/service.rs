@@ -51,6 +51,7 @@ impl AccessControl {
         let _ = self.replica.read().await;
 
         let header = header(&self.replica, &outcome);
+        // An answer of another kind is that of an earlier request under the same `request_id`.
         let Answer::Access(answer) = outcome.answer else { return Err(reused_request_id()) };
         match answer {
             AccessAnswer::Changed(_) | AccessAnswer::Issued(_) => Ok((header, answer)),

@@ -33,6 +33,8 @@ pub(super) fn list(trading: &Trading, accounts: &[&AccountId]) -> v1::BalancesRe
 fn balances_of(account: &AccountId, balances: &Balances) -> impl Iterator<Item = v1::Balance> {
     balances.assets.iter().map(move |(asset, balance)| {
         // A difference is pending until it either vanishes or has lasted long enough to be a finding.
+        // Balances are provisional if the account was trading when they were first read, until they are
+        // confirmed.
         let state = match (balances.findings.contains_key(asset), balances.is_provisional) {
             (true, _) => "finding",
             (false, true) => "provisional",

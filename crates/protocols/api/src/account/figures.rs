@@ -3,6 +3,9 @@
 //!
 //! The state is locked for a few positions at a time, and other tasks run in between, so that a large desk
 //! does not hold up the log.
+//!
+//! A position is kept for each *holder* in an account: a strategy, trades by hand, or orders found after a
+//! restore. An *owner* is an account or a strategy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -100,6 +103,7 @@ impl DeskFigures {
 
         // One lock covers the day and its profits, so that they belong together at midnight too.
         let mut day_keys = keys_of(replica, |trading| &trading.profits.today).await;
+        // The row without a symbol is an owner's sum over all symbols.
         day_keys.retain(|key| key.limit.symbol.is_none());
         figures.add_today(replica.local().trading(), day_keys);
         figures

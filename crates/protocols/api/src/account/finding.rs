@@ -1,4 +1,7 @@
 //! Converts the findings of balances and of futures symbols to one message. An operator ends each by its id.
+//!
+//! A *finding* is an unexplained difference between the log and the exchange, an order that the exchange has
+//! forced, or a period whose trades can no longer be read.
 
 use std::collections::BTreeSet;
 
@@ -20,6 +23,7 @@ pub(crate) fn all(trading: &Trading) -> Vec<v1::Finding> {
 
 /// Returns the findings of an account's balances, then those of its symbols.
 pub(super) fn of_account(trading: &Trading, account: &AccountId) -> Vec<v1::Finding> {
+    // The account's setting decides how a differing balance restricts trading.
     let effect =
         trading.configuration.account(account).map(|account| account.on_difference).unwrap_or_default();
     let of_balances = trading.balances.get(account).into_iter().flat_map(|balances| &balances.findings);
@@ -44,6 +48,8 @@ fn of_balance(asset: &Asset, Finding { id, difference }: &Finding) -> v1::Findin
     }
 }
 
+/// Converts a finding of a futures symbol, which allows only reducing orders there. The caller sets the
+/// account.
 fn of_symbol(id: Serial, SymbolFinding { symbol, kind }: &SymbolFinding) -> v1::Finding {
     let finding = match kind {
         FindingKind::Position(side, position) => v1::Finding {

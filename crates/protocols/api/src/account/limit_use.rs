@@ -1,4 +1,7 @@
 //! The most used limit of each kind, for each account and strategy. The pre-trade check computes the use.
+//!
+//! An *owner* is the account or the strategy that has the limit. A *share* is the used part of a limit: 1 at
+//! the limit.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +72,8 @@ fn traded_places(keys: &[PositionKey]) -> Vec<Place<'_>> {
     places
 }
 
-/// Returns a place for each table of limits, so that a limit is shown before the first order.
+/// Returns a place for each table of limits, so that a limit is shown before the first order. Any one symbol
+/// stands in for the table that covers all symbols.
 fn configured_places(configuration: &Configuration) -> Vec<Place<'_>> {
     let first_symbol = |account: &AccountId| {
         configuration.venue(&configuration.account(account)?.venue)?.symbols.keys().next()

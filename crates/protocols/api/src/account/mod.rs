@@ -4,6 +4,9 @@
 //! `position`, `balance`, `finding`, `report`, `overview` and `series` build the answers. The overview reads
 //! `figures` and `limit_use`, and `sampler` records the figures for the series. A change needs a reason, and
 //! is recorded in the audit history.
+//!
+//! A *finding* is an unexplained difference from the exchange, or a liquidation, that waits for an operator.
+//! An answer of an unexpected kind is that of an earlier request under the same `request_id`.
 
 use access::ReadScope;
 use consensus::Replica;
@@ -135,6 +138,7 @@ impl AccountService for Accounts {
                 let positions = position::all_to_wire(&state, positions);
                 Ok(Response::new(v1::AdjustPositionResponse { header: Some(header), positions }))
             }
+            // The source of the adjustment does not hold the quantity.
             TradingAnswer::Stale => Err(position::not_held(&adjustment, &positions)),
             TradingAnswer::Unknown => {
                 Err(Reason::UnknownName.status("the account or the strategy was just removed"))

@@ -65,6 +65,7 @@ impl Accounts {
 
         // The log has no trading day before the first desk is applied. Until then the clock gives it.
         let day = if desk.day == Day::default() { configuration.day_at((self.wall_ms)()) } else { desk.day };
+        // A day counts from 1970 in the desk's time zone, which is `day_offset_minutes` ahead of UTC.
         let midnight_ms = day.0.saturating_mul(DAY_MS);
         Ok(v1::OverviewResponse {
             header: Some(header),
@@ -100,6 +101,7 @@ fn strategy_to_wire(
 
     let mut lease = lease::to_wire(name, held);
     standby::add_to(&mut lease, replica.standbys());
+    // A holder's name can have 64 KiB. It is cut to the length with which standbys are listed.
     if let Some(holder) = &mut lease.holder {
         holder.truncate(holder.floor_char_boundary(STANDBY_NAME_BYTES_MAX));
     }

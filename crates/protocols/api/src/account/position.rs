@@ -1,5 +1,8 @@
 //! Lists positions, and parses and checks their adjustments. A malformed request is refused as `INVALID`,
 //! with all its errors.
+//!
+//! Each position in an account has a *holder*: a strategy, trades by hand, or restored orders, which were
+//! placed after the backup that the cluster was restored from. The *holdings* are the coins in no position.
 
 use domain::orders::PositionSide;
 use domain::trading::command::Adjustment;
@@ -73,6 +76,7 @@ pub(super) fn acknowledged(request: &v1::AcknowledgeLostStopRequest) -> Result<P
     let mut faults = RequestErrors::default();
     let account = faults.parse("account", &request.account);
     let symbol = faults.parse("symbol", &request.symbol);
+    // The stop of restored orders has no known strategy, so the request names none.
     let holder = faults.filter("strategy", &request.strategy).map_or(Holder::Restored, Holder::Strategy);
     let position_side = position_side(request.position_side, &mut faults);
     faults.into_result(Reason::Invalid)?;
@@ -116,8 +120,8 @@ pub(super) fn adjustment(request: &v1::AdjustPositionRequest) -> Result<Adjustme
     Ok(Adjustment { account, symbol, position_side, from, to, quantity, price })
 }
 
-/// Rejects an adjustment for a strategy that could never trade the position, unless it takes a position away
-/// from it.
+/// Rejects an adjustment with an unknown name, with the wrong side for the account's position mode, or for a
+/// strategy that could never trade the position. One that only lowers an existing position always passes.
 pub(super) fn check(state: &State, adjustment: &Adjustment) -> Result<(), Status> {
     let Adjustment { account, symbol, position_side, to, .. } = adjustment;
     if moves_towards_zero(state, adjustment) {
@@ -168,6 +172,7 @@ fn moves_towards_zero(
     // The result must lie between zero and the present position, whether that is long or short.
     let before = state.trading().quantity(&key);
     let allowed = before.min(Total::ZERO)..=before.max(Total::ZERO);
+    // `is_left_behind` holds for any position other than zero, from the feature level of the risk rules on.
     state.is_left_behind(&key) && allowed.contains(&before.plus(change))
 }
 
@@ -230,6 +235,7 @@ pub(super) fn all_to_wire(state: &State, positions: Vec<Position>) -> Vec<v1::Po
 }
 
 fn to_wire(state: &State, position: Position) -> v1::Position {
+    // The cover is the part of the position that confirmed stop-loss orders would close.
     let cover = state.cover_of_row(&position);
     let is_futures = state
         .trading()

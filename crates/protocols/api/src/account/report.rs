@@ -2,6 +2,9 @@
 //! operator's next step.
 //!
 //! It reads the log alone, and asks no exchange.
+//!
+//! A *finding* is a lasting difference or a liquidation that an operator must accept. A *closed* account or
+//! symbol takes no new orders.
 
 use std::fmt::Display;
 
@@ -37,6 +40,7 @@ pub(super) fn of(state: &State, term: u64, accounts: &[&AccountId]) -> Vec<v1::A
 fn blocks(account: &GatewayAccount) -> Vec<v1::Discrepancy> {
     let mut lines = Vec::new();
     if !account.is_reconciled {
+        // Without a logged cause the account only waits for a new leader's reconciliation, the take-over.
         let cause = account.blocks.account.as_ref().map_or(BlockCause::TakeOver, |block| block.cause);
         lines.push(line("closed", cause.meaning().into(), cause.remedy()));
     }
@@ -98,7 +102,8 @@ fn restored_orders(state: &State, account: &AccountId) -> Option<v1::Discrepancy
     let open = state.orders().restored(account);
     let (stops, others): (Vec<_>, Vec<_>) = open.partition(|order| state.is_protective_stop(order));
 
-    // The next step must not take the stop of a position away.
+    // The next step must not take the stop of a position away. Only a stop-loss order without an open
+    // position is known to be useless.
     let is_needed = |stop: &Order| !stop.is_stop_loss() || state.position_behind(stop).is_some();
     let next = if !others.is_empty() {
         format!("tenure kill-switch engage --scope account:{account} --cancel --keep-stops")

@@ -3,6 +3,8 @@
 //!
 //! A sample needs a quorum round, because a node that is cut off would repeat its last figures as if nothing
 //! happened.
+//!
+//! The charts divide time into *steps* of equal length, with one sample each.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +48,8 @@ impl Sampler {
         sleep(Duration::from_millis(due_ms.abs_diff(now_ms))).await;
     }
 
-    /// Takes a sample, and returns whether it was recorded.
+    /// Takes a sample, and returns whether it was recorded. It is not without accounts, without a quorum, or
+    /// if the previous step was missed.
     pub async fn sample(&mut self) -> bool {
         let configuration = self.replica.local().trading().configuration.clone();
         if configuration.accounts().next().is_none() {
@@ -134,6 +137,7 @@ mod tests {
         let account = |assets: &[&str]| -> ByAsset {
             assets.iter().map(|asset| (asset.parse().unwrap(), Figures::default())).collect()
         };
+        // Each asset of each account is a row. With the next account they fill a sample exactly.
         let mut accounts = vec![account(&["USDT"]); SAMPLE_ROWS_MAX - 2];
         accounts.push(account(&["BTC", "USDT"]));
         assert_eq!(sampled_assets(accounts.iter()).len(), 2);

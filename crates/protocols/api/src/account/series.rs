@@ -44,6 +44,7 @@ impl Accounts {
         let mut points = Vec::new();
         let mut rows_by_asset = BTreeMap::<String, usize>::new();
         let mut last_day = None;
+        // `step` is the index in the reply, and `number` identifies the step in the store of samples.
         for (step, number) in (0..).zip(range.steps_until(now_ms)) {
             let Some(mut sample) = samples.get(range, number) else { continue };
             sample.accounts.retain(is_wanted);

@@ -55,6 +55,8 @@ impl Cluster {
         });
 
         let jobs = state.jobs().iter().map(job::last_to_wire).collect();
+        // The availability of leases is also the base for those of bots and accounts: it has the period and
+        // the cluster's outages.
         let leases = of_period(records, from_ms, to_ms);
         let stops = state.stops();
         let strategies =
@@ -189,6 +191,7 @@ mod tests {
             shown(&some.unknown),
             [(0, 100, "unrecorded"), (200, 100, "restore"), (900, 100, "unconfirmed")]
         );
+        // 700 ms are known, and the crash took 70 of them.
         assert_eq!((some.up_ms, some.downtime_ms, some.availability), (630, 70, Some(0.9)));
     }
 

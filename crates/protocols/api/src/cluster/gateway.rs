@@ -1,5 +1,8 @@
 //! The accounts in a node's status, with their blocks: all gateway accounts, and the direct ones that wait
 //! for a reconciliation.
+//!
+//! The cluster sends the orders of a *gateway* account, and a bot those of a *direct* one. A *block*
+//! (`Closure` in gRPC) is the logged cause for which an account or a symbol takes no new orders.
 
 use std::collections::BTreeMap;
 
@@ -18,6 +21,7 @@ pub(crate) fn gateway_accounts(state: &State, term: u64) -> Vec<v1::GatewayAccou
     let awaits_reconciliation = |account: &&Account| {
         account.mode == AccountMode::Direct
             && account.reconciliation
+            // A reconciliation counts only for the term in which it was made.
             && !trading.reconciled.is_in(&account.id, term)
     };
     let direct = trading.configuration.accounts().filter(awaits_reconciliation).map(unreconciled);

@@ -16,6 +16,7 @@ pub(super) fn action(
     wall_ms: i64,
 ) -> Result<Action, Status> {
     let job = job.ok_or_else(|| Reason::Invalid.status("job: missing"))?;
+    // `drill` is the name of the action in the audit history.
     let (kind, drill) = match job.kind() {
         v1::JobKind::Backup => (JobKind::Backup, None),
         v1::JobKind::FailoverDrill => (JobKind::FailoverDrill, Some("drill failover")),

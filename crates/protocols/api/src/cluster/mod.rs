@@ -3,6 +3,9 @@
 //!
 //! Without a quorum, `Status`, `Diagnose`, `UpgradeStatus`, `History`, `Availability` and `Watch` still
 //! answer, and changes fail.
+//!
+//! A *tenure* is the log's record of one change of leader, which the new leader writes once it can act. A
+//! *drain* prepares a node for a stop: it gives up leadership, and sends its watchers to other nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -130,6 +133,7 @@ impl Cluster {
         let mut watch = self.replica.watch();
         let mut last_sent = None;
         loop {
+            // A wait of zero skips the quorum round.
             let status = self.view(Duration::ZERO).await;
             let node = status.node.clone().unwrap_or_default();
             let tenure = self.replica.local().tenure().map(|tenure| tenure.term);
@@ -214,6 +218,7 @@ impl ClusterService for Cluster {
             return Err(Reason::Invalid.status("members: missing; a cluster needs at least one"));
         }
 
+        // A cluster that replaces a lost one must issue greater fencing tokens than that one did.
         let initialised = match tokens_above {
             None => self.replica.init(&members).await,
             Some(number) => {
@@ -282,6 +287,7 @@ impl ClusterService for Cluster {
         let known = self.replica.members().into_iter().find(|member| member.id == new.id);
         let known = known.ok_or_else(|| from_admin(AdminError::NotFound(new.id)))?;
 
+        // An empty field of the request keeps its present value.
         let member = known.clone().with(new);
         let subject = format!("{}: {}", member.id, differences(&known.contact(), &member.contact()));
         self.change(Change::Update(Box::new(member)), "member update", subject, reason).await?;

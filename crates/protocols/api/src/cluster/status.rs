@@ -63,6 +63,7 @@ impl Cluster {
                 risk::upgrade_effects(&state, (self.wall_ms)()),
             )
         };
+        // A verdict states whether an account can trade, and lists the obstacles if it cannot.
         let (verdicts, lacks_voters) = {
             let state = self.replica.local();
             (diagnosis::verdict::of_state(&state, status.term), state.lacks_voters())

@@ -64,9 +64,11 @@ async fn ask_peers(replica: Replica) -> Arc<Survey> {
     for peer in replica.peer_statuses(QUORUM_WAIT).await {
         match peer {
             PeerStatus::Whole(status) => survey.answers.push(*status),
+            // A node of an older version gives no status, only its version and its newest feature level.
             PeerStatus::Older(member, build) => survey.builds.push(build_to_wire((member, Some(build)))),
         }
     }
+    // The diagnosis uses the state of trading only from the newest answer, so the other copies are freed.
     survey.drop_older_trading();
     Arc::new(survey)
 }

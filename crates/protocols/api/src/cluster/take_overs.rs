@@ -1,4 +1,6 @@
 //! The take-overs of one strategy in a period, and its time without a working bot.
+//!
+//! A *take-over*, recorded as a `Gap`, is the time from a bot's last sign of life to its successor's first.
 
 use domain::StrategyId;
 use domain::reliability::bot_gaps::{Gap, GapCause, StrategyGaps};
@@ -54,6 +56,7 @@ mod tests {
 
         let bots = of(&"grid".parse().unwrap(), &StrategyGaps { since_ms: 0, bot: None, gaps }, &period);
         assert_eq!(bots.recorded_ms, 100);
+        // 10 ms of the second gap and 30 ms of the third lie in the period.
         assert_eq!(bots.without_bot_ms, 40);
 
         // The second gap is listed whole, although only 10 ms of it lie in the period.

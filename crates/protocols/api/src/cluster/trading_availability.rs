@@ -2,6 +2,9 @@
 //! whole cluster.
 //!
 //! Time without records is left out, whether the cluster or only the account has none.
+//!
+//! A *stop* here is no order: it is a period in which the account, or a symbol that it uses, took no orders.
+//! It is *planned* if an operator has ordered it.
 
 use std::ops::Range;
 
@@ -91,7 +94,8 @@ fn of_outage(outage: &v1::Outage) -> v1::TradingStop {
     }
 }
 
-/// Whether a stop begins during an outage or right after it, and both are planned or both unplanned.
+/// Whether a stop begins during an outage or right after it, and both are planned or both unplanned. The
+/// start of a stop is recorded up to `STOP_PRECISION_MS` late.
 fn is_followed_by(outage: &v1::TradingStop, stop: &v1::TradingStop) -> bool {
     outage.planned == stop.planned
         && span(outage.at_unix_ms, outage.duration_ms + STOP_PRECISION_MS).contains(&stop.at_unix_ms)
@@ -164,6 +168,7 @@ mod tests {
         let account = availability(&stops, leases);
         let listed = Vec::from_iter(account.stops.iter().map(|stop| (stop.cause.as_str(), stop.duration_ms)));
         assert_eq!(listed, [("crash", 400), ("unresolved_order", 600)]);
+        // The stops overlap, and together last from 2000 to 2900 ms.
         assert_eq!((account.downtime_ms, account.recorded_ms, account.availability), (900, 9000, Some(0.9)));
     }
 
@@ -181,6 +186,8 @@ mod tests {
         ];
 
         let account = availability(&stops, leases);
+        // The crash precedes the records, and the drain and the kill switch are planned. The ban and the key
+        // cover 3500 ms, of which the ban has 3000. The unknown second is subtracted from both.
         assert_eq!(Vec::from_iter(account.stops.iter().map(|stop| stop.planned)), [true, true, false, false]);
         assert_eq!(
             (account.downtime_ms, account.exchange_downtime_ms, account.recorded_ms),

@@ -2,6 +2,9 @@
 //! the state checks what the configuration says.
 //!
 //! If a value is malformed, the client gets a refusal with all errors, and nothing is proposed.
+//!
+//! A `Draft` is a configuration that has not been validated as a whole yet. The cluster sends the orders of a
+//! *gateway* account, and a bot those of a *direct* one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -139,6 +142,7 @@ fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account>
         mode,
         lease: lease.flatten(),
         window_ms: account.window_ms.unwrap_or(WINDOW_MS_DEFAULT),
+        // Evidence counts like a report of the exchange. A hint is shown, but settles nothing.
         bot_reports: if account.trust_bot_reports && !is_gateway { Weight::Evidence } else { Weight::Hint },
         reconciliation: is_gateway || account.reconciliation.unwrap_or(mode.reconciliation_default()),
         watch: account.watch,

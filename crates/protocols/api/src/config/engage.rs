@@ -2,6 +2,8 @@
 //! log takes it.
 //!
 //! A flatten must never be kept: hours later it would close positions that were opened after the incident.
+//!
+//! A *flatten* closes the positions in the switch's scope with market orders.
 
 use consensus::ClientRequest;
 use domain::trading::Subject;
@@ -17,7 +19,8 @@ use crate::refusal::{Reason, reason_of};
 use crate::write_id::WriteId;
 
 impl Config {
-    /// Engages a kill switch. Without a quorum the client gets an error, so that it asks the next node.
+    /// Engages a kill switch, and returns whether that changed its state. Without a quorum the client gets an
+    /// error, so that it asks the next node.
     pub(super) async fn engage(
         &self,
         id: WriteId,
@@ -47,7 +50,9 @@ impl Config {
             return switched;
         }
 
-        // There is no quorum: keep the switch for later, but never a flatten.
+        // There is no quorum: keep the switch for later, but never a flatten. `logged_as` is the id for that
+        // later proposal, and `left_out` the end of the message to the client. A planted bug is a deliberate
+        // fault that shows that a test can fail.
         let request = id.parse()?.filter(|_| !planted::is_active(planted::Bug::LateSwitchUnderNewId));
         let (logged_as, kept, left_out) = match set {
             // The client's id stays free for the flatten itself, at the next node.
@@ -57,6 +62,7 @@ impl Config {
             }
             set => (request, set, ""),
         };
+        // A lower feature level has no delayed form, so the plain command is kept.
         let can_delay = self.replica.local().level() >= level::PROTECTION;
         let kept = if can_delay { delayed(kept, seen, request) } else { kept };
 

@@ -3,6 +3,9 @@
 //!
 //! The list is a forecast from the log. The leader decides on each order after the cancels, by what the
 //! exchange shows then.
+//!
+//! The cluster sends no orders for a *direct* account: its bot does. *Dust* is a quantity below the
+//! exchange's minimum order. `Market::Linear` is futures.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -150,6 +153,7 @@ pub(super) fn overshoots(state: &State, subject: &Subject) -> Vec<String> {
     }
 
     let stops = state.protective_stops_in(subject);
+    // No order depends on an earlier one here: the flatten of one strategy ignores the account's position.
     let closed = |key: &PositionKey| closable(state, subject, key, &stops, &BTreeMap::new()).0;
     state.positions_to_flatten(subject).iter().filter_map(|key| overshoot(state, key, closed(key))).collect()
 }

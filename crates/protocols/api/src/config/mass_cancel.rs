@@ -22,11 +22,14 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
         ref flatten,
     } = *state.trading().switches.mass_cancels.get(subject)?;
 
+    // A planted bug is a deliberate fault that shows that a test can fail. This one reports the end as soon
+    // as no order is being sent any more.
     let is_early = stage == Stage::Drained && planted::is_active(planted::Bug::DrainedIsCanceled);
     let stage = if is_early { Stage::Canceled } else { stage };
 
     // An order counts as open only if it is known to rest at the exchange. Otherwise its outcome is unknown.
     let orders = state.orders();
+    // The flag `forgotten` means that the exchange no longer finds an order that was last reported as open.
     let is_known =
         |id| orders.get(id).is_some_and(|order| orders.is_resting(order) && !order.flags().forgotten);
     let (resting, unknown): (Vec<_>, Vec<_>) = open.values().flatten().copied().partition(|id| is_known(*id));

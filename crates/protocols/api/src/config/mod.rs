@@ -3,6 +3,9 @@
 //!
 //! Changes that resume trading need a reason. Changes that stop it need none, and an overlong reason is cut
 //! instead of refused.
+//!
+//! The *desk* is the configuration of venues, accounts, strategies and limits, and its *revision* identifies
+//! one content of it. A *flatten* closes the positions in a kill switch's scope.
 
 use consensus::{AuditPage, AuditQuery, Replica};
 use domain::Audit;
@@ -202,7 +205,9 @@ impl ConfigService for Config {
             );
         }
 
-        // The local state serves for these checks, because a kill switch must not wait for a quorum.
+        // The local state serves for these checks, because a kill switch must not wait for a quorum. An
+        // overshoot is a closing order that takes its account further from zero, because other positions
+        // offset the closed one.
         let mut overshoots = String::new();
         if flatten {
             flatten::check(&self.replica.local(), &subject, keep_stops)?;
@@ -232,6 +237,7 @@ impl ConfigService for Config {
             self.switch(&id, set).await?
         };
 
+        // A repeated request gets its first answer, which would hide that the switch is no longer engaged.
         let warning = if engaged && self.is_taken_back(&header, &subject).await {
             "this request_id has run before, and the kill switch was released since; to engage it again, use a new one".into()
         } else if flatten {
@@ -257,6 +263,7 @@ impl ConfigService for Config {
         let reading = self.replica.read().await.map_err(from_read)?;
         let (header, plan) = read_state(&self.replica, &reading, |state, now| {
             let present = TermAndTime { term: reading.term, now };
+            // `false` is `keep_stops`, which a flatten never allows.
             flatten::check(state, &subject, false).and_then(|()| flatten::plan(state, &subject, present))
         });
         Ok(Response::new(v1::PlanFlattenResponse { header: Some(header), ..plan? }))

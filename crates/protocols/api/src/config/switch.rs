@@ -47,7 +47,7 @@ pub(super) fn subject(subject: Option<v1::Subject>) -> Result<Subject, Status> {
 }
 
 /// Returns a warning for an operator who has stopped a trader without any order: a misspelled name stops
-/// nobody.
+/// nobody. It is empty for any other scope, and if no trader has an order.
 pub(super) fn unknown_trader_warning(state: &State, subject: &Subject) -> String {
     let Subject::Trader(name) = subject else { return String::new() };
     let orders = state.orders().iter().filter_map(|order| order.intent());

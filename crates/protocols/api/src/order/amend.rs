@@ -2,6 +2,9 @@
 //!
 //! A refusal by the log is an error. Once the amendment is authorised the call succeeds, and its reply has
 //! the state: an amendment without an outcome must never look applied or refused.
+//!
+//! An amendment is identified by the *serial*, or sequence number, of its authorisation. An order keeps only
+//! its last amendment.
 
 use std::time::Duration;
 
@@ -56,6 +59,7 @@ impl Orders {
             price,
             lease: lease.clone(),
             token,
+            // The leader sets the time that is signed.
             wall_ms: None,
         };
         let outcome = self.execute(write_id, action(OrderAction::Amend(amend))).await?;
@@ -64,6 +68,7 @@ impl Orders {
             OrderAnswer::Amending { attempt, .. } => *attempt,
             OrderAnswer::Refused { reasons } => {
                 let refused = from_reasons(reasons, None, outcome.repeated);
+                // This adds a hint if the token is that of a lease in another Redis database.
                 return Err(self.with_database(refused, reasons, &lease, token).await);
             }
             _ => return Err(reused_request_id()),
@@ -72,6 +77,7 @@ impl Orders {
         // After the timeout the reply shows the amendment as pending or unknown.
         let _ = timeout(wait, self.until_decided(row.id, serial)).await;
 
+        // The key finds the order's tombstone if it has moved to the history by now.
         let key = row.strategy_key();
         let order = self.read_after_write(&outcome, |view| order(view, row.id, key.as_ref())).await?;
         let amendment = order.amendment.clone().filter(|last| last.serial == serial.0);
@@ -129,6 +135,7 @@ pub(super) fn to_wire(amendment: &Amendment, present: TermAndTime) -> v1::Amendm
             (v1::AmendmentState::NotApplied, Some(reason.as_str().to_owned()))
         }
         Some(AmendOutcome::Unknown) => (v1::AmendmentState::Unknown, None),
+        // No answer is expected any more, so only a query can find the outcome.
         None if amendment.is_in_doubt(present) => (v1::AmendmentState::Unknown, None),
         None => (v1::AmendmentState::Pending, None),
     };

@@ -64,6 +64,8 @@ impl Orders {
         self.propose_cancel(write_id, found, Authority::Operator(Box::new(audit))).await
     }
 
+    /// Logs the cancel, and returns the order. The reply has the timestamp and window to sign, unless no
+    /// cancel goes to the exchange.
     async fn propose_cancel(
         &self,
         write_id: &WriteId,
@@ -80,6 +82,8 @@ impl Orders {
             OrderAnswer::Withdrawn { order } => (*order, None),
             OrderAnswer::Refused { reasons } => {
                 let refused = from_reasons(reasons, None, outcome.repeated);
+                // Only a bot gets hints: about a lease in another Redis database, and about a stop that must
+                // stay.
                 let Authority::Lease { lease, token } = by else { return Err(refused) };
 
                 let refused = self.with_database(refused, reasons, &lease, token).await;
@@ -98,7 +102,8 @@ impl Orders {
     }
 }
 
-/// Explains why a control on new orders has refused the cancel of a stop.
+/// Explains why a control on new orders has refused the cancel of a stop or of a leg of an OCO list. It
+/// offers a forced cancel, which exists only for orders that the cluster sends.
 fn kept_stop_hint(order: &Order, sender: Sender, reasons: &[OrderReason]) -> Option<String> {
     let is_of_stop = order.is_stop_loss() || order.is_target() || order.list().is_some();
 

@@ -15,6 +15,7 @@ impl Orders {
         request: v1::CheckOrderRequest,
     ) -> Result<v1::CheckOrderResponse, Status> {
         let mut faults = RequestErrors::default();
+        // The sender is a placeholder: only the order's terms, its intent, are used.
         let submit = request::submit(request.order.as_ref(), Sender::Cluster, &mut faults);
         faults.into_result(Reason::InvalidOrder)?;
         let intent = submit.expect("the request has no errors").intent;
@@ -30,6 +31,7 @@ impl Orders {
         let (header, reasons) = self.read(check).await?;
 
         if !reasons.is_empty() {
+            // A check records no order, and is never a repetition.
             let refused = from_reasons(&reasons, None, false);
             return Err(self.with_database(refused, &reasons, &lease, token).await);
         }

@@ -2,6 +2,9 @@
 //!
 //! Without a quorum the client gets `NO_QUORUM`, and `HISTORY_INCOMPLETE` if the index of this node is
 //! incomplete.
+//!
+//! The *history* holds closed orders that have left the memory, and its *extent* is the part that exists at
+//! one moment. A *tombstone* stays in memory, and maps the idempotency key of such an order to its id.
 
 use consensus::archive::HistoryExtent;
 use domain::orders::table::Row;
@@ -13,7 +16,7 @@ use crate::order::request::OrderRef;
 use crate::refusal::{from_archive, from_read};
 
 impl Orders {
-    /// Returns the order with this id, client order id or key.
+    /// Returns the order with this id, client order id or idempotency key; `None` if there is no such order.
     pub(super) async fn get_any(
         &self,
         name: &OrderRef,

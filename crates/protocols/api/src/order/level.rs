@@ -1,6 +1,9 @@
 //! Refuses OCO lists and the newer fields of an order by name, until the cluster has their feature level.
 //!
 //! The log would refuse them too, but could not name them.
+//!
+//! The *feature level* is the newest log format that the cluster may use. An operator raises it after an
+//! upgrade.
 
 use domain::level;
 use tonic::Status;
@@ -17,6 +20,7 @@ impl Orders {
         orders: impl IntoIterator<Item = &v1::NewOrder>,
     ) -> Result<(), Status> {
         let orders = Vec::from_iter(orders);
+        // An order that changes the state of its lease needs a later level than the other fields.
         if orders.iter().copied().any(has_state) {
             require_state_level(&self.replica, "state").await?;
         }

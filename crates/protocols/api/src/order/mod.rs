@@ -3,6 +3,10 @@
 //!
 //! `request` and `report` parse requests; `view`, `get` and `page` build answers; `watch` streams changes.
 //! Only the state decides whether an order may be sent.
+//!
+//! An *authorised* order may be sent once: by the cluster for a gateway account, by the bot for a direct one.
+//! A *held* one waits for a temporary obstacle to pass. A *denied* one is recorded, and a *refused* one is
+//! not. A *tombstone* keeps the idempotency key of an order that has moved to the history.
 
 use std::sync::Arc;
 
@@ -131,8 +135,8 @@ impl Orders {
     }
 
     /// Builds the reply to an authorised order from the outcome alone, so that the sender need not wait until
-    /// this node has applied it. Returns `None` if the order was not authorised, or if this node does not
-    /// know its account yet.
+    /// this node has applied it. Returns `None` if the order was not authorised, is by amount of the quote
+    /// asset, has a repeated outcome, or has an account that this node does not know yet.
     fn granted(
         &self,
         outcome: &Outcome,
@@ -162,6 +166,7 @@ impl Orders {
     ) -> Result<T, Status> {
         if !outcome.repeated && has_applied(&self.replica, outcome.made.serial).await {
             let state = self.replica.local();
+            // Only a quorum round reads the leader's clock, so this node's own converts the log times.
             let wall_ns = (self.wall_ms)().saturating_mul(1_000_000);
             let wall_zero = WallClockOffset::new(wall_ns, state.now());
             let present = TermAndTime { term: outcome.made.term, now: state.now() };
@@ -308,7 +313,8 @@ fn result(view: View<'_>, answer: &OrderAnswer, key: Option<&StrategyKey>) -> v1
     };
     let order = id.map(|id| order(view, id, key));
 
-    // A repeated answer may list reasons for a hold that has ended since.
+    // A repeated answer may list reasons for a hold that has ended since. A held order has the status
+    // `Intent`.
     let is_refused_or_held = order.as_ref().is_none_or(|order| order.status() == v1::OrderStatus::Intent);
     v1::OrderResult {
         order,
@@ -317,7 +323,7 @@ fn result(view: View<'_>, answer: &OrderAnswer, key: Option<&StrategyKey>) -> v1
     }
 }
 
-/// Returns the answers of a transaction, which must all be about orders.
+/// Returns the `count` order answers of a transaction. Any other outcome shows a reused `request_id`.
 fn answers(outcome: &Outcome, count: usize) -> Result<Vec<&OrderAnswer>, Status> {
     let Answer::All(answers) = &outcome.answer else { return Err(reused_request_id()) };
     if answers.len() != count {

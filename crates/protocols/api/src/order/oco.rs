@@ -1,6 +1,8 @@
 //! Submits or authorises an OCO list: both legs, or neither.
 //!
 //! If the outcome is unknown, the client can repeat the request under the same keys.
+//!
+//! An OCO list is a *stop* leg and a *target* leg, which takes the profit. One cancels the other.
 
 use domain::Answer;
 use domain::orders::command::{OrderAction, SubmitOco};
@@ -65,6 +67,7 @@ fn check_prices(stop: &Intent, target: &Intent) -> Result<(), Status> {
         return Ok(());
     }
 
+    // The target takes effect at its limit price or at its trigger price, depending on its type.
     let target_price = match target.order_type {
         OrderType::LimitMaker => target.price,
         kind if kind.is_take_profit() => target.stop_price,

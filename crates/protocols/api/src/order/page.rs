@@ -3,6 +3,9 @@
 //!
 //! Without a quorum a list is refused as `NO_QUORUM`, and with an incomplete index as `HISTORY_INCOMPLETE`. A
 //! page that reaches a limit ends early, and says where the next one begins.
+//!
+//! Open and recent orders are in memory, and older ones in the *history* on disk. A *step* reads both for one
+//! range of ids. An *external* order was not placed through this cluster.
 
 use std::cmp::Reverse;
 
@@ -121,7 +124,8 @@ fn parse_status(status: i32) -> Option<domain::orders::Status> {
 }
 
 impl Listing {
-    /// Returns the matching orders in memory, newest first, as far as the limits of one step allow.
+    /// Returns the matching orders in memory, newest first, as far as the limits of one step allow. `room` is
+    /// the number of orders that still fit on the page.
     fn step_in_memory(&self, view: View<'_>, before: OrderId, room: usize) -> PageStep {
         // A settled order is never unresolved, so it can be skipped without reading it.
         let may_match =
@@ -153,6 +157,7 @@ impl Listing {
 
     fn meets(&self, order: &Order, view: View<'_>) -> bool {
         self.selection.meets(order, view.present)
+            // An orphaned order is an open one of a direct account whose bot has lost the lease.
             && (!self.unresolved || order.is_unresolved(view.present) || view.state.is_orphaned(order))
     }
 }

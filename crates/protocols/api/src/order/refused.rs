@@ -3,6 +3,8 @@
 //!
 //! It runs after the log has refused or denied a new order. If the time cannot be read, the client gets the
 //! refusal without it.
+//!
+//! An *exit* is an order that makes its strategy's position smaller. Many limits let it pass.
 
 use std::time::Duration;
 
@@ -41,6 +43,7 @@ impl Orders {
         }
 
         // Only a node that has applied the refusal can explain it, and a fenced bot must not wait for that.
+        // `spares_exits` marks the controls that the order might have passed as an exit.
         let has_explanation = |reason: &Reason| reason.spares_exits() || *reason == Reason::NoReferencePrice;
         if !reasons.iter().any(has_explanation) {
             return refused;
@@ -99,6 +102,7 @@ fn passing_quantity(view: View<'_>, intent: &Intent, reasons: &[Reason]) -> Opti
 
     // The greatest quantity with which this order would count as an exit.
     let reducible = match trading.difference_stop(&intent.account, view.state.level()) {
+        // An unexplained difference from the exchange has stopped the account, exits included.
         Some((Mode::CancelOnly, _)) => Total::ZERO,
         // On futures the flags of an order make it reducing, never its quantity.
         _ if trading.configuration.market_of(&intent.account) == Market::Linear => Total::ZERO,
@@ -129,6 +133,7 @@ fn passing(reason: &Reason, intent: &Intent, reducible: Total) -> Option<Total> 
             Some(Total::from(intent.quantity).minus((*found).into()).plus((*allowed).into()))
         }
         Reason::LongOnly { sellable, .. } => Some((*sellable).into()),
+        // These reasons and the next let only an exit pass.
         Reason::Invalid(Field::ReduceOnly, Fault::WouldNotReduce)
         | Reason::Mode(_, Mode::ReduceOnly)
         | Reason::Limit { limit: Limit::DailyLoss, .. } => Some(reducible),

@@ -43,6 +43,8 @@ fn is_of_other_order(state: &State, action: &Action, answer: &Answer) -> bool {
     }
 }
 
+/// Compares a cancel by the id of its order. A new order has no id yet, so its terms are compared with those
+/// of the order in the answer.
 fn names_other_order(state: &State, action: &OrderAction, answer: &OrderAnswer) -> bool {
     match (action, answer) {
         (

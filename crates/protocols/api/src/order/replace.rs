@@ -30,6 +30,7 @@ impl Orders {
             Some(v1::replace_request::Which::ClientOrderId(text)) => OrderRef::client(&text, &mut faults),
             None => OrderRef::missing(&mut faults),
         };
+        // The sender is a placeholder until the old order is found.
         let submit = request::submit(new.as_ref(), Sender::Cluster, &mut faults);
         faults.into_result(Reason::InvalidOrder)?;
         let (name, mut submit) = name.zip(submit).expect("the request has no errors");
@@ -47,7 +48,8 @@ impl Orders {
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         let (old_id, new_id) = match &**answer {
             OrderAnswer::Replacing { canceled, order, .. } => (*canceled, *order),
-            // `Authorized`: the old order was held and is withdrawn.
+            // `Existing`: the idempotency key of the new order is known already. `Authorized`: the old order
+            // was held, not sent yet, and is withdrawn without a cancel.
             OrderAnswer::Existing { order } | OrderAnswer::Authorized { order, .. } => (row.id, *order),
             OrderAnswer::Refused { reasons } => {
                 return Err(self.refused(&outcome, (&intent, Some(row.id)), reasons, None).await);

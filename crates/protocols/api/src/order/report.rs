@@ -1,6 +1,8 @@
 //! Converts reports of bots to facts for the log. One report of a bot can contain several facts.
 //!
 //! If one report is malformed, the call is refused with all errors, and nothing is recorded.
+//!
+//! A *fact* is one statement about an order, such as an acknowledgement, some fills or a final status.
 
 use domain::orders::PositionSide;
 use domain::orders::fill::{Commission, Fill, FillKey};
@@ -60,6 +62,7 @@ impl ParsedReport {
         Some(Self {
             name: name?,
             venue_ms,
+            // A valid report has at most one of the two, and the log keeps either in the same field.
             venue_order_id: venue_order_id.or(venue_stop_id),
             position_side,
             is_of_stop,
@@ -151,6 +154,7 @@ fn reported_status(
     faults: &mut RequestErrors,
 ) -> Option<Fact> {
     let status = match report.ended() {
+        // `ended` is unset while the order is open.
         v1::OrderStatus::Unspecified => VenueStatus::Open,
         v1::OrderStatus::Filled => VenueStatus::Filled,
         v1::OrderStatus::Canceled => VenueStatus::Canceled,

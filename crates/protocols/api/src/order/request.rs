@@ -40,9 +40,12 @@ pub(super) fn submit(
         v1::StateFiles::Saved => StateFiles::Saved,
         v1::StateFiles::Unsaved => StateFiles::Unsaved,
     };
+    // An order can carry new values for the state of its lease, and reports whether the bot's files are
+    // saved.
     let state = BotState { change: parse_change("state", &order.state, faults), files };
 
     let intent = intent(order, faults)?;
+    // The leader sets `wall_ms`, the time that the sender signs.
     Some(Submit { intent, sender, hold_ms, wall_ms: None, state })
 }
 
@@ -113,6 +116,7 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
         position_side: position_side(order.position_side, faults),
         working_type: working_type(order.working_type()),
         close_position: *close_position,
+        // Only the cluster sets this, when it adds `reduce_only` to a futures order.
         made_reducing: false,
     };
     let (lease, token) = authority(lease, *token, faults).unzip();

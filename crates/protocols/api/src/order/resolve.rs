@@ -3,6 +3,8 @@
 //! The node refuses a request without a reason, an order whose state is known, and a gateway order that can
 //! still appear at the exchange. Below the feature level of resolutions it can only report that the exchange
 //! does not have the order.
+//!
+//! An order is *unresolved* while its state at the exchange is unknown. A *resolution* ends that doubt.
 
 use std::time::Duration;
 
@@ -101,6 +103,8 @@ fn closing_report(order: &Order, present: TermAndTime) -> Result<Report, Status>
         venue.ends.canceled && venue.final_quantity.is_none() && venue.missing().is_zero();
 
     let verdict = order.verdict(present).map_err(|obstacle| refusal(*id, obstacle))?;
+    // `Absent`: the exchange never had the order. `Gone`: it no longer has it. `KeepsStatus`: the status is
+    // certain, and a report can supply only the missing final quantity of a canceled order.
     let fact = match verdict {
         Verdict::Absent => Fact::Absent,
         Verdict::Gone => canceled,

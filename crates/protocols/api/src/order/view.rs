@@ -1,4 +1,7 @@
 //! Converts orders to the protobuf message that clients see. An unknown value stays empty.
+//!
+//! An order's *intent* is the request of its bot; an *external* order, which was not placed through this
+//! cluster, has none. Its *evidence* is the sum of all reports about it.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -52,7 +55,9 @@ const CLOSING: &str = "closing";
 #[derive(Clone, Copy)]
 pub(super) struct View<'a> {
     pub(super) state: &'a State,
+    /// The term and the log time. An order without an answer gets its status by them.
     pub(super) present: TermAndTime,
+    /// The wall time at log time zero, which converts log times for people.
     pub(super) wall_zero: WallClockOffset,
 }
 
@@ -60,8 +65,10 @@ pub(super) struct View<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Grant {
     pub(super) order: OrderId,
+    /// The position in the log at which the authorisation ran.
     pub(super) made: Made,
     pub(super) sender: Sender,
+    /// The client order id, the timestamp and the window that the sender signs.
     pub(super) signing: Signing,
 }
 
@@ -238,6 +245,7 @@ fn updated_ms(order: &Order) -> Option<i64> {
             let wall_zero = WallClockOffset::new(authorized_ns, authorization.at);
             Some(wall_zero.wall_ms(order.updated_at))
         }
+        // An order that was refused at once has not changed since it was recorded.
         (None, Some(Denial::Refused(_))) => order.recorded_ms,
         _ => None,
     })
@@ -249,8 +257,8 @@ pub(super) fn granted(state: &State, grant: Grant, intent: Intent) -> v1::Order 
     let Grant { order: id, made: Made { serial, term, .. }, sender, signing } = grant;
     let Signing { client_order_id, wall_ms, window_ms } = signing;
 
-    // The order is built again as the log has recorded it. Any log time will do, as long as all parts use the
-    // same.
+    // This node may not have applied the order yet, and the sender must not wait for that. So the order is
+    // built here as the log has recorded it. Any log time will do, as long as all parts use the same.
     let now = LogTime::ZERO;
     let mut order = Order::recorded(id, intent, now);
     let authorization = Authorization { serial, term, at: now, sender, wall_ms, window_ms };
@@ -258,11 +266,13 @@ pub(super) fn granted(state: &State, grant: Grant, intent: Intent) -> v1::Order 
 
     let wall_zero = WallClockOffset::new(wall_ms.saturating_mul(1_000_000), now);
     let view = View { state, present: TermAndTime { term, now }, wall_zero };
+    // The conversion derives this id from the local state, which can lag. The outcome has the one to sign.
     let client_order_id = client_order_id.map(|id| id.to_string()).unwrap_or_default();
     v1::Order { client_order_id, ..view.order(&order) }
 }
 
-/// Converts the tombstone of an order that is in the history. It does not contain the final status.
+/// Converts a tombstone: the little that stays in memory of an order that has moved to the history. It does
+/// not contain the final status.
 pub(super) fn archived((strategy, key): &StrategyKey, tombstone: &Tombstone) -> v1::Order {
     let flags = Flags { archived: true, ..Flags::default() };
     v1::Order {

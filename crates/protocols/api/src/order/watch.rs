@@ -3,6 +3,9 @@
 //!
 //! Each watch runs in a task of its own. It ends with an error for the client if this node drains, finds no
 //! quorum or cannot read the history. The client can then resume at another node.
+//!
+//! Closed orders move from memory to the *history* on disk, so a watch reads both. A *progress* message has
+//! no order, only the sequence number to resume after.
 
 use std::time::Duration;
 
@@ -113,7 +116,8 @@ impl Watcher {
     }
 
     /// Returns the read for the next messages. A change that this node has applied is committed, and needs no
-    /// quorum round of its own. Only a round can show that there is no change.
+    /// quorum round of its own. Only a round can show that there is no change. `advanced` also requires one
+    /// after a change of term.
     async fn read_again(&mut self, last: &Reading, has_changes: bool) -> Result<Reading, StreamClosed> {
         let is_round_due = self.progress.is_due() || Instant::now() >= self.round_due_at;
         if has_changes
@@ -179,6 +183,7 @@ impl Watcher {
 
         // The last page covers everything up to the state that it was read from.
         self.after = more_after.unwrap_or(Serial(header.serial));
+        // Fills that arrive during the pause share the next message.
         if !pause.is_zero() {
             sleep(pause).await;
         }

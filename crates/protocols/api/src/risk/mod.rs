@@ -2,6 +2,10 @@
 //! an upgrade.
 //!
 //! Each problem names the command that ends it, or says that it ends by itself.
+//!
+//! An *exit* is an order that makes a position smaller. A position is *stranded* if the desk, the
+//! configuration of accounts and strategies, no longer has or allows its names. The *holdings* are the coins
+//! in no position.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
@@ -185,6 +189,7 @@ fn subject(problem: &RiskProblem) -> String {
 /// Returns the warnings about a new configuration: limits that would trap a trader, positions that it would
 /// strand, and losses that it would no longer count.
 pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
+    // The warnings are about rules that hold only from this feature level on.
     if state.level() < level::RISK_RULES {
         return Vec::new();
     }
@@ -280,7 +285,8 @@ fn next_step(state: &State, Stranded { position, missing, quantity, open_orders 
     let PositionKey { account, symbol, holder, .. } = position;
     let strategy = holder.strategy().map_or("", |strategy| strategy.as_str());
 
-    // A cancel would take its stops away, and an adjustment would only hide it.
+    // A cancel would take its stops away, and an adjustment would only hide it. LONG and SHORT exist only on
+    // futures, so the side shows that even for an account that has left the desk.
     let is_futures = position.position_side != PositionSide::Both
         || state.trading().configuration.market_of(account) == Market::Linear;
     if is_futures && !quantity.is_zero() {
@@ -302,6 +308,7 @@ fn next_step(state: &State, Stranded { position, missing, quantity, open_orders 
         );
     }
 
+    // Only the quantity is left. The adjustment moves it to the holdings.
     if *open_orders == 0 {
         let by = Total::ZERO.minus(*quantity);
         return format!(

@@ -1,4 +1,7 @@
 //! Messages for the problems of a position that has lost its stop, or whose exits fail.
+//!
+//! An *exit* is an order that makes a position smaller. A *flatten* is a kill switch that closes positions.
+//! The *holdings* are the coins of an account that are in no position.
 
 use domain::limits::UNCOVERED_MS_MAX;
 use domain::orders::{OrderId, PositionSide, explanation};
@@ -30,6 +33,7 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> De
             format!("start the bot, or close the position: {close}"),
         ),
         LostStop::Ended(order, end) => other_cause(ended(state, order, end)),
+        // A stop-limit order has triggered, but cannot fill at its limit.
         LostStop::Passed(order) => other_cause(format!("the market has passed the limit of stop {order}")),
         LostStop::Unknown => other_cause(
             "one from after the backup may have ended; decide before you release the kill switch".into(),
@@ -111,7 +115,8 @@ fn ended(state: &State, order: OrderId, end: StopEnd) -> String {
     }
 }
 
-/// Returns the command that closes a position at the market.
+/// Returns the command that closes a position at the market. If the position has no strategy, or trades by
+/// hand may have closed it, returns the advice to assign it instead.
 fn closing_command(state: &State, position: &PositionKey) -> String {
     let PositionKey { account, symbol, position_side, holder } = position;
     let Some(strategy) = holder.strategy() else {
@@ -134,6 +139,7 @@ fn closing_command(state: &State, position: &PositionKey) -> String {
     }
     let lease = lease_name(state, position);
 
+    // The sequence number in the key below makes it differ from that of an earlier closing order.
     let held = state.trading().held(position);
     let (side, size) = if held < Total::ZERO { ("buy", held.negated()) } else { ("sell", held) };
     let step = state.trading().configuration.instrument_of(account, symbol).map(|instrument| instrument.step);

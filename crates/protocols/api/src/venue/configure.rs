@@ -40,6 +40,8 @@ impl FuturesAccount {
 }
 
 impl Venues {
+    /// Returns the settings that differ between the exchange and the desk file, and sets those to the desk's
+    /// value that the operator has confirmed. Without a confirmed difference it only reads.
     pub(super) async fn change_settings(
         &self,
         request: v1::ConfigureVenueRequest,

@@ -105,6 +105,7 @@ async fn repeated_request_amends_once() {
         (AmendmentState::Pending, "1", "100")
     );
 
+    // An order has one pending amendment at a time, so a new request is refused.
     let another = v1::AmendRequest { request_id: vec![8; 16].into(), ..request.clone() };
     assert_eq!(api::reason_of(&fixture.amend(another).await.unwrap_err()), Some(api::Reason::OrderState));
 

@@ -28,6 +28,7 @@ impl Fixture {
         self.config().apply(Request::new(request)).await.map(Response::into_inner)
     }
 
+    /// Engages or releases a kill switch, and returns whether that changed it.
     async fn kill(&self, subject: Option<v1::Subject>, engaged: bool) -> Result<bool, Status> {
         let request = v1::SetKillSwitchRequest { subject, engaged, reason: reason(), ..Default::default() };
         self.config().set_kill_switch(Request::new(request)).await.map(|reply| reply.into_inner().changed)
@@ -88,6 +89,7 @@ async fn dry_run_lists_changes() {
     // The real run lists the same changes, and the new limit takes effect.
     assert_eq!(fixture.apply(after.clone(), false).await.unwrap().changes, expected);
     assert_eq!(fixture.shown().await, after);
+    // The order's quantity of 1 exceeds the new maximum of 0.5.
     let refused = fixture.authorize(fixture.order("k1")).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(Reason::Limit));
     let audit = fixture.replica.local().last_audit().cloned().unwrap();

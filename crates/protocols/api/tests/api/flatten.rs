@@ -67,6 +67,8 @@ async fn plan_closes_each_side() {
 
 #[tokio::test]
 async fn spot_plan_leaves_dust() {
+    // The step is 0.001, and the minimum order 1 USDT, which is 0.01 at the price of 100. A short position is
+    // not bought back.
     for (held, sold, left) in [("1.0004", &["1"][..], "0.0004"), ("0.009", &[], "0.009"), ("-1", &[], "-1")] {
         let fixture = Fixture::new().await;
         fixture.assign("desk", PositionSide::Both, held).await;

@@ -271,6 +271,7 @@ async fn long_and_short_are_never_netted() {
     let mut request = Request::new(v1::OverviewRequest {});
     request.extensions_mut().insert(access::ReadScope::Everything);
     let totals = fixture.accounts().overview(request).await.unwrap().into_inner().totals;
+    // Each side is worth 100, and they add up.
     assert_eq!((totals[0].exposure(), totals[0].positions), ("200", 2));
 }
 
@@ -414,6 +415,7 @@ async fn inherited_stop_is_canceled_last() {
     fixture.traded(fixture.entry("long", Long)).await;
     let id = fixture.rest_long_stop().await;
 
+    // The desk renames the strategy, so the stop belongs to a name that it no longer has.
     let mut renamed = hedged();
     for strategy in renamed.strategies.iter_mut().filter(|strategy| strategy.id.as_str() == "mm") {
         strategy.id = name("new");

@@ -189,9 +189,11 @@ async fn archived_orders_stay_listed() {
     let page = |limit| v1::ListOrdersRequest { limit, ..Default::default() };
     let before = fixture.listed(page(3)).await;
     assert_eq!(before.iter().map(|order| order.order_id).collect::<Vec<_>>(), ids);
+    // A denied order goes to the history at once.
     assert!(before.iter().all(|order| archived(order) == (order.status() == v1::OrderStatus::Denied)));
 
     fixture.archive(1).await;
+    // Each of the four long orders fills a history file, which is then sealed.
     assert!(fixture.replica.local().sealed_count() >= 4);
     for limit in [1, 3, 1000] {
         let after = fixture.listed(page(limit)).await;
@@ -320,6 +322,7 @@ async fn key_finds_latest_order() {
     let by_key = |key: &str| Which::Key(v1::StrategyKey { strategy: "mm".into(), key: key.into() });
     let first = fixture.denied("k").await;
     assert_eq!(fixture.get_by(by_key("k")).await.unwrap().order_id, first);
+    // A denied order does not use its key up.
     let second = fixture.denied("k").await;
     assert_eq!(fixture.get_by(by_key("k")).await.unwrap().order_id, second);
     let filled = fixture.filled("k", 1).await;

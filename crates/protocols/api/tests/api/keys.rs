@@ -114,6 +114,7 @@ async fn full_store_admits_only_desk_leases() {
     }
     assert_eq!(problems(&fixture, CODE).await, [""; 0]);
 
+    // This key fills the store. The desk's lease can be acquired again all the same.
     set(&fixture, [Key::new(2, *b"last")]).await;
     delete(&fixture, desk_lease(0)).await;
     let found = problems(&fixture, CODE).await;

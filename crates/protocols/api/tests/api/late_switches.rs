@@ -128,6 +128,9 @@ async fn released_switch_stays_released() {
 
 #[tokio::test(start_paused = true)]
 async fn delayed_switch_cancels_unless_released() {
+    // Each row: the scope that is released during the partition, whether the request has a flatten, and
+    // whether the late switch cancels orders. It does not after a release of its scope or of all, and a
+    // flatten is kept as a plain switch.
     for (released, flatten, cancels) in [
         (SCOPE, false, false),
         ("all", false, false),

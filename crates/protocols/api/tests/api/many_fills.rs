@@ -58,7 +58,8 @@ async fn write_reply_omits_many_fills() {
 #[tokio::test(flavor = "multi_thread")]
 async fn fullest_page_fits_one_message() {
     let fixture = Fixture::new().await;
-    // The newest order leaves just enough room on the page for another one.
+    // The newest order leaves just enough room on the page for another one. A fill is estimated at 512 bytes,
+    // so 2040 of them stay just below the page's 1 MiB.
     for (key, fills) in [("k1", 0), ("k2", FILLS_PER_ORDER_MAX + 1), ("k3", 2040)] {
         fill(&fixture, fixture.authorized(key).await.order_id, 0..fills).await;
     }

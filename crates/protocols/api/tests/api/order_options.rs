@@ -99,6 +99,7 @@ async fn repeated_request_returns_both_legs() {
     let first = fixture.submit_oco(request.clone()).await.unwrap();
     let again = fixture.submit_oco(request).await.unwrap();
 
+    // The reply is that of the first run, in which the keys were new.
     assert!(!again.existing);
     assert_eq!(legs(first), legs(again));
 }
@@ -197,6 +198,7 @@ async fn order_shows_its_options() {
     assert_eq!((stop.venue_strategy_id, stop.venue_strategy_type), (Some(-7), Some(1_000_000)));
 
     let buy = fixture.submit(fixture.buy_by_amount()).await.unwrap().order.unwrap();
+    // The estimate of 2.0004 is rounded to the symbol's step.
     assert_eq!((buy.quote_quantity(), buy.quantity.parse()), ("200", Ok(2.0)));
 }
 

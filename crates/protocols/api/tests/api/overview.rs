@@ -171,7 +171,9 @@ async fn overview_keeps_assets_apart() {
     desk.price("ETHBTC", "103", 0).await;
     desk.assign("BTCUSDT", "-3").await;
 
-    // The long and the short position of two accounts do not offset each other.
+    // The long and the short position of two accounts do not offset each other. In USDT, the purchase at 100
+    // has lost 19.5 and its fee of 0.5, and the exposure is (1 + 3) × 80.5. In BTC, it has gained 3 less the
+    // fee.
     let overview = desk.overview(ReadScope::Everything).await;
     assert_eq!(shown(&overview.totals), ["BTC 2.5 103", "USDT -20 322"]);
     assert_eq!(overview.strategies[0].figures, overview.totals);
@@ -211,6 +213,8 @@ async fn figures_without_price_are_unknown() {
     desk.price("BTCUSDT", "101", 0).await;
     desk.sample_after(1).await;
     let series = desk.series(ReadScope::Everything, "", "").await.unwrap();
+    // Only the last step has a current price of BTCUSDT: the position of 2 has gained 1 each. ETHBTC never
+    // has one.
     assert_eq!(points(&series), ["177: 0 orders", "178: 1 orders", "179: 0 orders, USDT 2 202"]);
 }
 
@@ -317,6 +321,7 @@ async fn series_has_gaps_and_days() {
 
     let series = desk.series(ReadScope::Everything, "", "").await.unwrap();
     assert_eq!((series.range.as_str(), series.from_unix_ms), ("15m", WALL_MS + 5 * STEP_MS - 179 * STEP_MS));
+    // The purchase at 100 has gained 10, less its fee of 0.5. The new day begins at zero.
     assert_eq!(points(&series), ["175: 1 orders, USDT 9.5 110", "179: 0 orders, USDT 0 110, new day"]);
     assert!(series.points[0].median_ms() >= 190.0 && series.points[1].p99_ms.is_none(), "{series:?}");
     assert_eq!(

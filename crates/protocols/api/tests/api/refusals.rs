@@ -78,6 +78,7 @@ async fn invalid_order_is_refused_with_reason() {
             Reason::DuplicateKey,
             Code::AlreadyExists,
         ),
+        // The key begins with a time in 2010, and may be at most two days old.
         (|order| order.key = "1264534000000-1".into(), Reason::KeyExpired, Code::FailedPrecondition),
     ];
     for (change, reason, code) in cases {

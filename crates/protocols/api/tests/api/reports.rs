@@ -48,6 +48,7 @@ async fn bot_report_is_shown_as_unconfirmed() {
     };
     let order = fixture.report(vec![ended]).await.unwrap().results[0].order.clone().unwrap();
     assert_eq!((order.status(), order.filled_quantity.as_str()), (v1::OrderStatus::Filled, "1"));
+    // The fills add up to only 0.4 of the reported quantity of 1.
     assert_eq!(order.flags, ["fills_pending", "unconfirmed"]);
 }
 
@@ -91,6 +92,7 @@ async fn reported_facts_set_order_status() {
         let order = fixture.report(vec![report]).await.unwrap().results[0].order.clone().unwrap();
         assert_eq!((order.status(), order.reason.as_deref()), (status, reason));
     }
+    // Only the order with the timeout has an unknown state.
     let unresolved = v1::ListOrdersRequest { unresolved: true, ..Default::default() };
     assert_eq!(fixture.list(unresolved).await.orders.len(), 1);
 }

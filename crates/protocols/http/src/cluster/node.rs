@@ -19,6 +19,7 @@ use crate::reply::{List, Reply};
 use crate::services::Cluster;
 
 pub(crate) async fn show(State(cluster): State<Cluster>) -> Result<Reply<NodeView>, Refusal> {
+    // The status waits this long for a quorum round to confirm the leader, and then answers without one.
     let request = v1::StatusRequest { quorum_wait_ms: PROOF_TIMEOUT.as_millis() as u32 };
     let mut status = cluster.status(Request::new(request)).await?.into_inner();
     Ok(Reply::new(status.header.take(), status.into()))

@@ -29,7 +29,7 @@ pub(crate) struct Document {
 
 impl Document {
     /// Adds a route. `fields` has its summary and the other fields that no type provides. `parts` add the
-    /// rest.
+    /// rest: first the errors that every route has, then the parameters, body and responses of its handler.
     pub(crate) fn add(&mut self, verb: &str, path: &str, fields: Value, parts: [fn(&mut Operation<'_>); 2]) {
         let verb = verb.to_ascii_lowercase();
         let mut operation = Operation::new(fields, path, &mut self.schemas, &mut self.responses);

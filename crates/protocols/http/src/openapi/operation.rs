@@ -80,7 +80,8 @@ impl<'a> Operation<'a> {
     pub(crate) fn query<T: IntoParams>(&mut self) {
         for parameter in T::into_params(|| Some(ParameterIn::Query)) {
             let mut parameter = json!(parameter);
-            // An `Option` can be left out of a query, but cannot be null there.
+            // An `Option` can be left out of a query, but cannot be null there. Its type is a list such as
+            // `["integer", "null"]`, of which the first stays.
             if let Some(kind) = parameter["schema"]["type"].get(0).cloned() {
                 parameter["schema"]["type"] = kind;
             }

@@ -42,6 +42,8 @@ impl Schemas {
         json!({"$ref": format!("#/components/schemas/{}", T::name())})
     }
 
+    /// Adds schemas by name. Many routes add the same one, so only a different schema under a known name is
+    /// an error.
     fn insert(&mut self, schemas: Vec<(String, RefOr<Schema>)>, direction: Direction) {
         for (name, schema) in schemas {
             let schema = json!(schema);

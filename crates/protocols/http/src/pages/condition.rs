@@ -15,7 +15,8 @@ pub(super) fn leases(diagnosis: &v1::Diagnosis) -> Condition {
     if diagnosis.leader.is_some() { Condition::Up } else { Condition::Down }
 }
 
-/// Trading is down if no account takes orders.
+/// Returns the condition of trading from the verdicts, one for each account. It is down if no account takes
+/// orders, also if there is none.
 pub(super) fn trading(diagnosis: &v1::Diagnosis) -> Condition {
     let are_all = |state| diagnosis.verdicts.iter().all(|verdict| verdict.state() == state);
     if are_all(TradingState::Stopped) {
@@ -38,6 +39,7 @@ pub(super) fn exchange(diagnosis: &v1::Diagnosis, venue: &str) -> Condition {
         return if breaker.state() == BreakerState::HalfOpen { Condition::Limited } else { Condition::Down };
     }
 
+    // `ways` are a node's routes to the exchanges.
     match leader.ways.iter().find(|route| route.venue == venue) {
         Some(route) if route.fault.is_some() => Condition::Down,
         Some(_) => Condition::Up,

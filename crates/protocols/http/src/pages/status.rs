@@ -155,6 +155,8 @@ mod tests {
             unknown: vec![period(0, 39 * DAY_MS as u64)],
             ..Default::default()
         });
+        // The objective allows 8.64 s a day, so the second before midnight meets it, and the nine after miss
+        // it.
         let days: Vec<&str> = days.lines().collect();
         assert_eq!(days.len(), 30);
         assert!(days[27].contains("\"idle\" title=\"1970-02-08: no records"), "{}", days[27]);

@@ -43,6 +43,7 @@ async fn malformed_body_names_the_field() {
 #[tokio::test(flavor = "multi_thread")]
 async fn lengths_out_of_range_are_refused() {
     let node = single().await;
+    // The second is one above the limit of 2^40, and the third is `u64::MAX`.
     for ttl_ms in ["0", "1099511627777", "18446744073709551615"] {
         let body = format!(r#"{{"holder": "bot", "ttl_ms": {ttl_ms}}}"#);
         let answer = node.post("/api/v1/leases/desk/acquire", &body).await;
@@ -89,7 +90,7 @@ async fn oversized_body_is_refused() {
     fits.assert_refused(400, "INVALID", "unknown field `x`");
     let over = node.post(path, &body(http::limits::BODY_BYTES_MAX + 1)).await;
     over.assert_refused(413, "INVALID", "limit of 524288 bytes");
-    // A chunked body does not announce its length.
+    // A chunked body does not announce its length. Nine chunks of 64 KiB exceed the limit of 512 KiB.
     let chunk = "b".repeat(0x1_0000);
     let chunks = format!("10000\r\n{chunk}\r\n").repeat(9);
     let head =

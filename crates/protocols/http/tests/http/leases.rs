@@ -4,6 +4,7 @@ use store::FaultyDisk;
 use crate::client::EventStream;
 use crate::nodes::{Network, pair, single, start};
 
+/// Checks the remaining time, which differs from run to run, and replaces it with null.
 #[track_caller]
 fn without_remaining(mut lease: Value) -> Value {
     let remaining = lease["remaining_ms"].take().as_u64().unwrap();

@@ -22,6 +22,7 @@ async fn sampled(is_enforced: bool) -> Node {
         TradingAction::Configure { draft: draft("lead"), expected: None, tag: Tag::of(1), audit: audit() };
     node.replica.propose(vec![Action::Trading(Box::new(configure))]).await.pop().unwrap().unwrap();
 
+    // A step has 5 s. An empty profit is one without a current price, and bucket 80 stands for 1.024 ms.
     for (day, age_ms, profit) in [(1, 10_000, ""), (2, 0, "-1.5")] {
         let asset = peer::AssetSample { asset: "USDT".into(), profit: profit.into(), exposure: "7".into() };
         let latencies = vec![peer::LatencyBucket { index: 80, orders: 3 }];
