@@ -8,7 +8,8 @@
 use crate::Refusal;
 use crate::limits::TEXT_BYTES_MAX;
 
-/// Audit record: who did what, and why. No decision depends on its wall time.
+/// Audit record: who did what, and why. Its wall time decides nothing, except that the record of a new
+/// configuration dates the trading day.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Audit {
     pub wall_ms: i64,

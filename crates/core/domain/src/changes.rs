@@ -7,6 +7,9 @@
 //!
 //! The state writer takes the changes about every second. If it cannot write them, it stops, and the next
 //! start rebuilds the state from snapshot and log.
+//!
+//! An [`Image`] is the whole state as flat data. An *outcome* is the deduplication entry of a command, and a
+//! *tenure* the record of a new leader.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -288,6 +291,7 @@ mod tests {
                 // Knuth's multiplier scatters the steps over keys and kinds.
                 let random = step.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
                 let number = random % 40;
+                // Counters and leases have keys of their own, from 1,000 and from 2,000 on.
                 log.apply(match random % 10 {
                     0 => set(number, Expiry::Never),
                     1 => set(number, Expiry::InMs(random as i64 % 200)),
@@ -337,8 +341,8 @@ mod tests {
         copy.follow(&mut log.state);
         assert_eq!(log.state.extent().rows, 0);
 
-        // One less than the limit: the outcome of the command above expires in between, which is a change
-        // too.
+        // Each command changes one key and one outcome, and the limit holds for each table. The loop stays
+        // one below it: the outcome of the command above expires in between, which is a change too.
         for number in 1..TOUCHED_ROWS_MAX as u64 {
             log.apply(set(number, Expiry::Never));
             assert!(!log.state.extent().everything);

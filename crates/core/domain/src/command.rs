@@ -175,7 +175,8 @@ impl Action {
 
     /// Sets the time that the sender of an order signs: that of the exchange if the cluster sends the order
     /// and `exchange_ms` knows it, and else `majority_ms`. A new configuration gets `majority_ms` too,
-    /// because the trading day depends on its time.
+    /// because the trading day depends on its time. `majority_ms` is the wall time of a majority of the
+    /// nodes.
     pub fn resolve_signing_clock(
         &mut self,
         majority_ms: i64,
@@ -278,6 +279,7 @@ impl Action {
             | Self::Take { .. }
             | Self::Touch { .. }
             | Self::MoveElement { .. } => VALUE_BYTES_MAX,
+            // A pop is among these, and returns the elements that it removes.
             Self::Alter { alteration, .. } if alteration.only_shrinks() => VALUE_BYTES_MAX,
             Self::Transaction { actions, .. } => actions.iter().map(Self::answer_bytes_max).sum(),
             _ => 0,
@@ -331,7 +333,8 @@ impl Action {
     /// full.
     pub fn frees_space(&self) -> bool {
         if let Self::Transaction { actions, .. } = self {
-            // A client that releases a lock can notify the waiting ones.
+            // A client that releases a lock can notify the waiting ones. So messages pass beside an action
+            // that frees space, but not alone.
             let is_message = |action: &Self| matches!(action, Self::Publish(_));
             let is_all_messages = !actions.is_empty() && actions.iter().all(is_message);
             return !is_all_messages

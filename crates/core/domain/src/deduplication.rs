@@ -14,6 +14,10 @@
 //!   hold a copy for any time. The newest [`LASTING_OUTCOMES_MAX`] of each kind do not expire. They are in
 //!   `lasting`, and all other rows in `by_end`.
 //! * `bytes` is the sum of [`StoredOutcome::bytes`] over all rows.
+//!
+//! A *switch* is a kill switch, a trading mode, or a circuit breaker that an operator sets. In a *take-over*
+//! a holder acquires its own lease again, under a new token. [`Made`] is the serial, the log index and the
+//! term at which a command ran.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -113,6 +117,7 @@ impl DeduplicationTable {
         is_lasting: bool,
     ) {
         let until = match once.id {
+            // A planted bug for the checkers, absent from the product: the row expires too early.
             _ if planted::is_active(Bug::OutcomesTrimmed) => now.plus_ms(100),
             // Commands are valid for a far shorter time. `max` ensures that the row outlives every copy in
             // any case.

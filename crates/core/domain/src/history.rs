@@ -86,6 +86,7 @@ impl History {
 
     /// Adds a record to the open file, and seals the file if it is full.
     pub(crate) fn append(&mut self, record: HistoryRecord, level: FeatureLevel) {
+        // From this feature level on, files are larger, and the list of the sealed ones has a limit.
         let is_bounded = level >= level::BOUNDED_HISTORY;
         let bytes_max = if is_bounded { HISTORY_BYTES_PER_FILE } else { HISTORY_BYTES_PER_FILE_BEFORE };
 

@@ -232,6 +232,7 @@ impl Keyspace {
             self.scan_order.insert(&key);
         }
 
+        // A renewal keeps the token, and so is no change of a desk's lease.
         if before.is_none_or(|before| before.token != entry.token) && self.desk_leases.contains(&key) {
             self.changed_desk_leases.insert(key.clone());
             self.desk_lease_count += usize::from(is_new);
@@ -341,7 +342,8 @@ impl Keyspace {
         Ok(Answer::Count(removed.count() as u64))
     }
 
-    /// Changes the expiry of a key, as `EXPIRE` and `PERSIST` do. Answers whether it did.
+    /// Changes the expiry of a key, as `EXPIRE` and `PERSIST` do. Answers whether it did. It does not if the
+    /// key is absent, has another `holder`, or is a lease that is blocked after a recovery.
     pub(crate) fn expire(
         &mut self,
         change: Change,
@@ -379,6 +381,8 @@ impl Keyspace {
     }
 
     /// Copies a key with its expiry, as `COPY` does, or with `moves` renames it. The target gets a new token.
+    /// Answers false if `if_absent` finds the target, or a copy has no source. A rename without one is
+    /// refused.
     pub(crate) fn copy(
         &mut self,
         change: Change,
@@ -453,6 +457,7 @@ impl Keyspace {
         let Change { now, epoch, serial } = change;
         let entry = match self.entries.get(&key) {
             Some(entry) => {
+                // `TokenKept` is a planted bug for the checkers, and never active in the product.
                 let keeps_token = entry.value == value || planted::is_active(Bug::TokenKept);
                 let token = if keeps_token { entry.token } else { Token::new(epoch, serial) };
                 let (end, ttl_ms) = resolve_expiry(expiry, now, entry)?;
@@ -508,6 +513,7 @@ fn resolve_expiry(
     let ms = match expiry {
         Expiry::Keep => return Ok((entry.expires_at, entry.ttl_ms)),
         Expiry::Never => return Ok((None, None)),
+        // `apply` has no wall clock: the leader must have converted the time to a TTL.
         Expiry::AtWallMs(_) => return Err(Refusal::WallClock),
         Expiry::InMs(ms) => ms,
         Expiry::LaterByMs(ms) => {

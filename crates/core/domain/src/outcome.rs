@@ -93,7 +93,8 @@ impl Answer {
 }
 
 impl Outcome {
-    /// Returns the number of serials that the command took, without those of expired keys.
+    /// Returns the number of serials that the command took, without those of expired keys. A transaction that
+    /// runs takes one for itself, and one for each action.
     pub fn serials(&self) -> u64 {
         match &self.answer {
             Answer::All(answers) if !self.repeated => 1 + answers.len() as u64,

@@ -152,6 +152,7 @@ impl State {
         }
 
         self.serial = self.serial.next();
+        // Every outcome names the position at which its command first ran.
         let made = Made { serial: self.serial, index: at.index, term: at.term };
         let fresh_outcome = |answer| Outcome { made, repeated: false, answer };
         if is_stale {
@@ -191,12 +192,14 @@ impl State {
             return fresh_outcome(Answer::Refused(Refusal::Overload));
         }
 
+        // A switch is a kill switch, a mode or a forced breaker. In a take-over a holder acquires its own
+        // lease again, under a new token.
         let sets_switch = matches!(&action, Action::Trading(action) if action.sets_switch());
         let is_take_over = matches!(&action, Action::Acquire { take_over: true, .. });
         let answer = self.run(at, action);
 
         // A frozen node can deliver a copy hours late. That would undo the release of a switch, or fence the
-        // holder that has sent it.
+        // holder that has sent it. So their entries are lasting: they do not expire.
         let is_lasting = match &answer {
             Answer::Trading(answer) => sets_switch && answer.is_switched() && self.level >= level::PROTECTION,
             Answer::Lease { .. } => is_take_over && self.level >= level::TAKE_OVERS_RUN_ONCE,
@@ -209,7 +212,8 @@ impl State {
     /// Moves the clock and handles everything that is due: expires keys in the order of (expiry, database,
     /// name), then denies held orders in the order of (deadline, id), then archives settled orders.
     fn advance(&mut self, at: Position, time: LogTime) {
-        // Both checks compare the new time with `self.now`, so they come before the clock moves.
+        // These record stops of trading and outages. Both compare the new time with `self.now`, so they come
+        // before the clock moves.
         self.check_for_stops(time);
         self.check_for_gap(at.term, time);
 
@@ -249,6 +253,7 @@ impl State {
 
     /// Passes an action to the part of the state that executes it.
     fn try_run(&mut self, at: Position, action: Action) -> Result<Answer, Refusal> {
+        // The log index takes the serial's place only in a planted bug, which the checkers must find.
         let serial = if planted::is_active(Bug::TokenFromIndex) { Serial(at.index) } else { self.serial };
         let change = Change { now: self.now, epoch: self.epoch, serial };
         Ok(match action {
@@ -363,11 +368,13 @@ impl State {
             }
             Action::BeginEpoch { after, share, audit } => {
                 self.audit(at, *audit)?;
+                // Each recovered node has its own `share` of the epochs, so that no two grant the same token.
                 self.epoch = self.epoch.max(after).next(share);
                 self.keys.block_leases(change);
 
                 self.note_new_epoch(share);
                 self.begin_recovery();
+                // A blocked lease has no holder, so its bot counts as failed.
                 self.follow_bot_gaps(GrantEnd::Failure);
                 // The bots must come back to a recovered cluster, and get the whole delay for it.
                 self.update_lease_timers(GrantEnd::Ordinary);
@@ -407,6 +414,7 @@ impl State {
             self.note_keeping_mass_cancels();
             self.write_off_earlier_fees();
         }
+        // `follow_grants` itself does nothing if the new level is still too low.
         if before < level::STANDBYS {
             self.follow_grants(GrantEnd::Ordinary);
         }

@@ -211,6 +211,7 @@ impl fmt::Display for Rights {
             return Ok(());
         }
 
+        // `all`: the scope covers every name, so none is listed.
         let list = |all: bool, names: Vec<String>| match all {
             true => "all".to_owned(),
             false if names.is_empty() => "none".to_owned(),

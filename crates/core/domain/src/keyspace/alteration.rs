@@ -55,6 +55,8 @@ impl Keyspace {
             Some(entry) => entry.value.clone(),
             None => alteration.empty(),
         };
+        // The method `change` runs its closure, and then computes the size and the digest of the collection
+        // anew.
         let AlterationResult { answer, written } = match (&mut value, alteration) {
             (Value::Hash(hash), Alteration::Hash(change)) => {
                 Arc::make_mut(hash).change(|hash| hash.alter(change))?

@@ -75,12 +75,14 @@ impl Keyspace {
         let expiry = match ttl_ms.or(entry.ttl_ms) {
             Some(0) => return Err(Refusal::InvalidTtl),
             Some(ttl_ms) => Expiry::InMs(i64::try_from(ttl_ms).map_err(|_| Refusal::InvalidTtl)?),
+            // A Redis client can set a lease without an expiry, which then has no TTL.
             None => Expiry::Keep,
         };
         let (end, ttl_ms) = resolve_expiry(expiry, change.now, entry)?;
         let entry = Entry { expires_at: end, ttl_ms, revision: change.serial, ..entry.clone() };
         let lease = entry.lease(change.now)?;
 
+        // Only a planted bug, which the checkers must find, skips the write.
         if !planted::is_active(Bug::EndNotProlonged) {
             self.put_back(change, key, entry);
         }

@@ -97,6 +97,7 @@ impl Amendment {
     /// The terms alone are not enough: of two in one millisecond the evidence keeps the greater, which need
     /// not be the later.
     pub(super) fn size_over(&self, evidence: &Evidence) -> Option<Size> {
+        // A missing time compares as the earliest.
         let described_ms = evidence.terms.as_ref().and_then(|(venue_ms, _)| *venue_ms);
         if described_ms > self.as_of_ms || evidence.ends.is_closed_after_acceptance() {
             return None;

@@ -82,7 +82,8 @@ impl Order {
             return Some((side, excess));
         }
 
-        // Busts of fills that never existed move the position to the other side.
+        // Busts of fills that never existed move the position to the other side. That counts as far as the
+        // net quantity is below zero, and below the one that the venue confirms.
         let shortfall = confirmed.min(Decimal::ZERO).saturating_minus(counted);
         shortfall.is_positive().then_some((side.opposite(), shortfall))
     }

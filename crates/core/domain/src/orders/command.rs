@@ -6,6 +6,8 @@
 //! The sender signs a timestamp into each request, and the venue accepts the request only for a *window*
 //! after it. The state machine must never read a clock, so the leader writes that timestamp into the command
 //! before it is logged.
+//!
+//! The *elected node* is the Raft leader. A *flatten* closes the positions in the scope of a kill switch.
 
 use crate::Audit;
 use crate::digest::Hasher;
@@ -249,7 +251,8 @@ impl OrderAction {
     }
 
     /// Returns the account of a request that the cluster sends at most once: a new order or an amendment.
-    /// Returns `None` for an order that a bot sends itself, and for a cancel, a report or a resolution.
+    /// Returns `None` for an order that a bot sends itself, and for a cancel, a report or a resolution. A
+    /// step of a flatten always has its account, even if it cancels a stop.
     pub fn gateway_account(&self) -> Option<&AccountId> {
         match self {
             Self::Amend(amend) => Some(&amend.account),

@@ -147,7 +147,7 @@ impl Contradiction {
             Self::BustedBeyondFilled => fills.busted() > evidence.filled_ever().max(Decimal::ZERO),
             Self::OtherSide => match (order.intent(), &evidence.terms) {
                 (Some(intent), Some((_, terms))) => {
-                    // A bot need not report the position side.
+                    // A bot need not report the position side, which then is `Both`.
                     let possible = [PositionSide::Both, intent.options.position_side];
                     terms.side != intent.side || !possible.contains(&terms.position_side)
                 }

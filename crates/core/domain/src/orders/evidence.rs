@@ -184,7 +184,8 @@ impl Evidence {
 
     /// Adds everything but the fills of `other`. Returns whether anything was new.
     pub(super) fn join_without_fills(&mut self, other: &Self) -> bool {
-        // An array and not `||`: every field must be joined, also after the first change.
+        // An array and not `||`: every field must be joined, also after the first change. Each helper joins
+        // its second argument into the first, and returns whether that has changed.
         [
             either(&mut self.acknowledged, other.acknowledged),
             union(&mut self.venue_order_ids, &other.venue_order_ids, VENUE_ORDER_IDS_MAX),

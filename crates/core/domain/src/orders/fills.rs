@@ -189,6 +189,7 @@ impl Fills {
     /// Adds the kept fills of `other`. Returns whether anything was new.
     pub fn join(&mut self, other: &Self) -> bool {
         self.layout = self.layout.max(other.layout);
+        // `either` sets the flag if its second argument is true, and returns whether that has changed it.
         let mut changed = either(&mut self.conflict, other.conflict);
 
         // Beyond the limit a fill counts only if its trade id is above the last one, so they are added in

@@ -109,7 +109,7 @@ impl Intent {
     /// by the same key.
     pub fn payload(&self) -> u128 {
         // Every field is named, here and in `terms`, so that a new one does not compile until it is hashed or
-        // left out on purpose.
+        // left out on purpose. Except for the lease, the fields ignored here enter through `terms`.
         let Self {
             key,
             algorithm,

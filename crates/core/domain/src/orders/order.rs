@@ -66,6 +66,7 @@ pub struct Order {
     /// Reports of bots that the account does not trust.
     pub hints: Evidence,
     pub joined_fills: JoinedFills,
+    /// Whether the venue still finds the order, while it is open by its evidence.
     pub presence: Presence,
     /// Last decision of an operator about the order.
     pub resolution: Option<Box<Resolution>>,
@@ -135,6 +136,7 @@ impl Order {
         let origin = Origin::External(External::new(report.account.clone(), report.symbol.clone()));
         let mut order = Self { recorded_ms: report.venue_ms, ..Self::new(id, origin, at) };
 
+        // The id of an order is the serial under which it is recorded.
         order.report(report, Weight::Evidence, id.0, at, level);
         order.venue.is_alive().then_some(order)
     }
@@ -240,6 +242,7 @@ impl Order {
         at: LogTime,
         level: FeatureLevel,
     ) -> bool {
+        // A planted bug for the checkers. The product takes reports about a closed order, too.
         if planted::is_active(Bug::LateFillIgnored) && status::end(self, &self.venue).is_some() {
             return false;
         }
@@ -282,7 +285,7 @@ impl Order {
         reported.cancels.retain(|cancel, _| self.cancels.contains(cancel));
 
         // No client order id links an external stop to the order that it triggers, which is an external order
-        // of its own.
+        // of its own. So the stop itself is closed here, without a fill.
         if report.fact == Fact::Triggered && self.is_external() {
             reported.expire_unfilled(Text::new("triggered: its order is listed by itself"));
         }

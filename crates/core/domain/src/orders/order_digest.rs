@@ -322,7 +322,7 @@ mod tests {
         let text_header = 2 * size_of::<usize>();
 
         // The estimates must be the same in all builds. They leave out the fields of options, lists, futures
-        // and conditions.
+        // and conditions. An order has two sets of evidence, each with its own conditions.
         let of_futures =
             size_of::<(Option<Box<Amendment>>, Market, Option<StrategyId>, Option<ForcedCause>)>();
         let of_conditions =
@@ -331,7 +331,9 @@ mod tests {
         let newer_in_fill = size_of::<Option<Decimal>>();
 
         assert!(ORDER_BYTES + newer >= size_of::<(Order, Intent)>() + 8 * text_header);
+        // The three texts of a fill are its trade id, the venue's order id, and the asset of its commission.
         assert!(FILL_BYTES >= in_map(size_of::<(FillKey, Fill)>() - newer_in_fill) + 3 * text_header);
+        // A cancel is in the order's set, and in both sets of evidence.
         assert!(
             CANCEL_BYTES >= in_map(size_of::<Serial>()) + 2 * in_map(size_of::<(Serial, CancelEvidence)>())
         );

@@ -145,6 +145,7 @@ mod tests {
     /// Adds a report of the venue to the order.
     fn add_report(order: &mut Order, fact: Fact) {
         let report = Report::of(order, ReportSource::Venue, fact);
+        // The weight is that of the reports of bots, and has no effect on one of the venue.
         order.report(&report, Weight::Hint, Serial(10), NOW, FeatureLevel::NEWEST);
     }
 
@@ -201,6 +202,7 @@ mod tests {
             add_report(&mut order, fact(name));
         }
 
+        // `open_1` only states the filled quantity. This is the trade behind it.
         if status == PartiallyFilled {
             add_report(&mut order, trade("first", "1", false));
         }

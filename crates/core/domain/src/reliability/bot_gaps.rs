@@ -7,6 +7,8 @@
 //!
 //! `standbys_min` is the number of standby bots that the strategy should have. A *grant* is one holding of
 //! its lease, under one fencing token.
+//!
+//! The *watchdog* ends a bot that has hung for a time which the operator has set.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -157,6 +159,7 @@ impl StrategyGaps {
     fn begin_gap(&mut self, cause: GapCause, start_ms: i64, watchdog_ms: u64) {
         let has_hardly_worked = |end_ms: i64| start_ms < end_ms.saturating_add_unsigned(BOT_WORK_MS_MIN);
         if let Some(last) = self.gaps.back_mut() {
+            // An open gap always goes on. An ended one opens again only if neither bot was stopped in order.
             let are_failures = ![cause, last.cause].contains(&GapCause::Released);
             if last.end_ms.is_none_or(|end_ms| are_failures && has_hardly_worked(end_ms)) {
                 last.end_ms = None;
@@ -240,6 +243,7 @@ mod tests {
         records
     }
 
+    /// The last argument of each call is its time. Every grant has a TTL of 10 ms.
     #[test]
     fn gap_lasts_until_successor_works() {
         let mut records = with_first_bot();

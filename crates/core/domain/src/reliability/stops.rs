@@ -51,7 +51,8 @@ impl Stops {
     pub(crate) fn differ(&self, account: &AccountId, present: &BTreeSet<StopKey>) -> bool {
         match self.0.get(account) {
             Some(records) => !records.ongoing.keys().eq(present),
-            // A new account is not down while it waits for its first reconciliation, or for its key.
+            // A new account is not down while it waits for its first reconciliation, or for its key. So its
+            // records begin only once nothing stops the whole account.
             None => present.iter().all(|key| key.symbol.is_some()),
         }
     }
@@ -112,6 +113,7 @@ impl Stops {
     /// their room.
     fn drop_removed(&mut self, at_ms: i64) {
         let has_room = self.0.len() <= ACCOUNTS_MAX;
+        // A removed account has this ongoing stop, which began at its removal.
         let removal = StopKey { symbol: None, cause: StopCause::Removed };
         self.0.retain(|_, records| {
             let removed_ms = records.ongoing.get(&removal);

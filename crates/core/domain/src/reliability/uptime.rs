@@ -185,6 +185,7 @@ impl Uptime {
         // had stopped before it, or the successor had to wait for a majority.
         let (start_ms, cause) = match (cause, tenure.cause) {
             (Some(cause), _) => (last_ms, cause),
+            // A leader that has heard no other since its start has no heartbeat to time from.
             (None, Cause::Start) => (last_ms, OutageCause::Restart),
             (None, Cause::Transfer) => (start_ms, OutageCause::Transfer),
             (None, Cause::Drain) => (start_ms, OutageCause::Drain),
@@ -195,9 +196,11 @@ impl Uptime {
             (None, Cause::Timeout) => (start_ms, OutageCause::Timeout),
         };
 
-        // A node that was cut off earlier than the others has timed too much.
+        // A node that was cut off earlier than the others has timed too much. So the outage begins at most
+        // `CLOCK_STEP_MS` before the last entry.
         self.push(start_ms.max(last_ms.saturating_sub_unsigned(CLOCK_STEP_MS)), end_ms, cause, term);
         self.clock = clock(term, now, end_ms);
+        // The offsets were measured against the old leader's clock.
         self.ahead_ms.clear();
     }
 

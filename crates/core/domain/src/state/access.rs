@@ -120,6 +120,7 @@ impl State {
 
                 let is_new = std::mem::replace(&mut access.enforced, *enforced) != *enforced;
                 let word = |enforced| if enforced { "enforced" } else { "not enforced" };
+                // `access` is a copy, so `self.access` still has the old setting.
                 let what = format!("rights: {} → {}", word(self.access.enforced), word(*enforced));
                 Ok((AccessAnswer::Changed(is_new), what))
             }

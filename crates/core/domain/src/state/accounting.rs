@@ -26,7 +26,8 @@ impl State {
     /// position, or both.
     ///
     /// Answers [`TradingAnswer::Stale`] if the source does not hold the quantity, as after another operator
-    /// has assigned it.
+    /// has assigned it. Answers [`TradingAnswer::Unknown`] if the desk lacks its names, unless a position is
+    /// left under them.
     pub(super) fn adjust_position(
         &mut self,
         at: Position,

@@ -5,6 +5,9 @@
 //! An *exit* makes its strategy's position smaller, even if all other open orders on its side are filled.
 //! Exits pass many controls that refuse other orders, so most advice explains why an order is no exit.
 //! *Unassigned* trades belong to no strategy: they were made by hand, or found after a restore.
+//!
+//! An [`Overlap`] is the rule by which an order counts beside the one that it replaces: both count, or only
+//! the greater. A *reducing* order is one that a futures venue keeps within its position.
 
 use std::fmt;
 
@@ -62,7 +65,8 @@ impl State {
         let is_against_position =
             desk.closing_side(&key) == intent.side && !self.trading.held(&key).is_zero();
 
-        // On futures only a reducing order is an exit.
+        // On futures only a reducing order is an exit. An old order that is not reducing counts towards
+        // `position_max` until it is canceled.
         if self.trading.configuration.market_of(&intent.account) == Market::Linear {
             advice.extend(is_against_position.then_some(Advice::SetReduceOnly));
             advice.extend(
@@ -106,6 +110,8 @@ impl State {
             competes && order.side() == Some(intent.side) && Some(order.id) != replaced
         });
 
+        // `open_in` goes by the venue's reports, and `is_open` also by those of untrusted bots. `false` sorts
+        // first.
         open.sort_by_key(|order| order.is_open());
 
         let advise = |order: &Order| match order.is_open() {

@@ -3,6 +3,9 @@
 //!
 //! An amendment gives a resting limit order on futures a new price or quantity, which together are its
 //! *size*.
+//!
+//! The *valuation* of an order is the price at which it counts towards limits on notionals. A *waiver* lets
+//! an exit of a strategy with `protect_positions` pass a control.
 
 use super::State;
 use super::orders::refused;
@@ -61,6 +64,7 @@ impl State {
             before,
             asked: size,
             outcome: None,
+            // Only what the venue reports after this time overrides the sizes above.
             as_of_ms: order.venue.venue_ms,
         }));
         order.changed(serial, self.now);
@@ -92,6 +96,7 @@ impl State {
         // An amendment has no waivers but that of the collar: the order rests, so the position has its exit.
         let waivers = Waivers { better_price: self.protects(&order.position_key()), ..Waivers::default() };
         let request = CheckContext { waivers, ..request };
+        // `with_agreement` adds a reason while the states of the nodes differ without a majority.
         let checked = self.with_agreement(self.desk().amend(amended, (counted.into(), notional), &request));
 
         let mut faults = Vec::new();

@@ -32,10 +32,12 @@ impl State {
     }
 
     /// Changes the state of a lease, whole or not at all. Answers like a renewal: not granted if the writer's
-    /// token is not the present one. Answers with a conflict if the guard fails.
+    /// token is not the present one. Answers with a conflict if the guard fails. Refuses a change that is too
+    /// large, or has no room.
     fn write_state(&mut self, at: Position, write: StateWrite) -> Result<Answer, Refusal> {
         let StateWrite { lease: name, token, guard, clear, change, claimed } = write;
         let lease = self.lease_of(&name);
+        // Always false in the product: the checkers must find this planted bug.
         let passes_by_bug = lease.is_some() && planted::is_active(planted::Bug::FencedStateWritten);
         if !is_held_under(lease.as_ref(), token) && !passes_by_bug {
             return Ok(Answer::Lease { granted: false, lease });
@@ -61,6 +63,7 @@ impl State {
         }
 
         self.lease_states.change(&name, change, self.serial, self.now);
+        // The bot's saved files contain these orders now, or its successor has been shown them.
         self.claim_orders(&name, &claimed);
         Ok(Answer::Lease { granted: true, lease })
     }

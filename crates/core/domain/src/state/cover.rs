@@ -7,6 +7,9 @@
 //! A position has a *holder*: a strategy, the orders placed by hand, or the *restored* orders. Those were
 //! placed after the backup from which the cluster was restored, so their strategy is unknown. A stop is
 //! *confirmed* once the venue has shown it (`is_alive`).
+//!
+//! `held` is the quantity of a position as its exits and stops see it; below zero it is short. A position is
+//! *protected* (`protects`) if the setting `protect_positions` holds for it.
 
 use super::State;
 use crate::Decimal;
@@ -66,6 +69,7 @@ impl State {
         let desk = self.desk();
         let side = desk.closing_side(key);
         let mut cover = self.own_cover(key, counts);
+        // On futures `own_cover` has counted the stops of every holder already.
         if self.trading.configuration.market_of(&key.account) == Market::Linear {
             return cover;
         }
@@ -126,6 +130,7 @@ impl State {
         let taken = needed_by_earlier.plus(self.trading.held(&restored).max(Total::ZERO));
 
         let stops = self.own_cover(&restored, counts);
+        // The quantity can be below zero here, which `Cover::join` ignores.
         Cover { quantity: stops.quantity.minus(taken), ..stops }
     }
 
@@ -141,6 +146,7 @@ impl State {
         // restored purchases.
         let desk = self.desk();
         let others = desk.strategies_beside(key).filter(|other| *other != key);
+        // Their unconfirmed stops count too.
         let uncovered = others.map(|other| self.own_cover(other, &|_| true).uncovered);
         let greatest_other = uncovered.fold(self.trading.held(&restored), Total::max);
 
@@ -165,6 +171,8 @@ impl State {
 
         self.orders.open_in(&key.account, &key.symbol).into_iter().filter(move |order| {
             let is_against = order.is_stop_loss() && order.side() == Some(side) && belongs(order);
+            // A firm cancel is repeated until the order is closed. The venue no longer finds a forgotten
+            // order.
             is_against && !self.has_firm_cancel(order) && !order.flags().forgotten
         })
     }
@@ -219,7 +227,8 @@ impl State {
         }
     }
 
-    /// Returns whether a part of a position is below its symbol's minimum order, and so needs no stop.
+    /// Returns whether a part of a position is below its symbol's minimum order, and so needs no stop. A
+    /// quantity that is not above zero is dust. Outside the desk no minimum is known, so no other is.
     pub fn is_dust(&self, key: &PositionKey, quantity: Total) -> bool {
         let instrument = self.trading.configuration.instrument_of(&key.account, &key.symbol);
         let Some(instrument) = instrument.filter(|_| quantity > Total::ZERO) else {

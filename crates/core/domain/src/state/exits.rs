@@ -96,6 +96,7 @@ impl State {
             // A strategy sends one exit at a time to a failing venue. An authorised one has had its turn.
             failed_breaker: id.is_some() || !self.has_exit_in_flight(intent, present),
             message_rate: self.has_allowance(&intent.strategy),
+            // The check itself waives the collar only for a price that is better than the market's.
             better_price: true,
         }
     }
@@ -103,7 +104,8 @@ impl State {
     /// Returns whether an authorised order may be sent although failed requests have opened the venue's
     /// circuit breaker.
     pub fn passes_failed_breaker(&self, order: &Order) -> bool {
-        // The cluster has made such an order itself, for a flatten.
+        // The cluster has made such an order itself, for a flatten. Its Spot sale must wait: the stop is
+        // canceled first, and would be gone if the sale then failed.
         if order.is_closing {
             return self.level >= level::PROTECTION && (order.market == Market::Linear || order.is_stop());
         }
@@ -118,6 +120,7 @@ impl State {
 
     /// Returns whether an order is a plain stop-loss that is too far from the market to trade at once.
     fn is_resting_stop(&self, intent: &Intent, wall_ms: i64) -> bool {
+        // A plain stop is in no OCO list, and is good till canceled.
         let is_plain = intent.order_type.is_stop_loss()
             && intent.options.list_name.is_none()
             && intent.time_in_force.is_none_or(|time_in_force| time_in_force == TimeInForce::Gtc);
@@ -143,7 +146,7 @@ impl State {
         }
 
         // A Spot stop is an exit only if it fits, with its fees. The venue cuts a futures stop to the
-        // position.
+        // position. So the first one can have any size, and only a further one must fit.
         let is_spot = self.trading.configuration.market_of(&key.account) == Market::Spot;
         is_spot || cover.quantity.is_zero() || Total::from(stop.quantity) <= cover.uncovered
     }
@@ -205,6 +208,8 @@ impl State {
         let is_sale =
             order.market == Market::Spot && order.intent().is_some_and(|intent| intent.side == Side::Sell);
         if has_settled && is_sale && self.is_under_protection(order.account()) {
+            // A deficit beyond `excess_max` is a short position, unless the strategy has sold exactly what it
+            // has bought.
             self.trading.write_off_fees(&order.position_key(), excess_max(order.filled_quantity().into()));
         }
     }
@@ -215,6 +220,7 @@ impl State {
         let keys: Vec<_> =
             of_strategies.filter(|key| self.is_under_protection(&key.account)).cloned().collect();
         for key in &keys {
+            // With no excess allowed, only a strategy that has sold exactly what it has bought gets old fees.
             self.trading.write_off_fees(key, Total::ZERO);
             self.trading_touched.records = true;
         }

@@ -50,7 +50,8 @@ impl State {
             return action.submit().map(|submit| attempt(&submit.intent, Stage::Submitted(submit.sender)));
         };
 
-        // Any other report could only end a streak, and there is none.
+        // Any other report can only end a streak, so it matters only while there is one. A rejection is
+        // counted by a command of its own: see `count_rejection`.
         let can_fail = matches!(
             report.fact,
             Fact::Unknown(_) | Fact::Withheld(_) | Fact::Status { status: VenueStatus::Expired(_), .. }
@@ -175,6 +176,7 @@ impl State {
         // Streaks of several order types in one symbol share a stop, which lasts as long as any of them.
         for (key, streak) in outdated {
             if current.iter().all(|(other, _)| *other != key) {
+                // Here `remaining_ms` is the time since the last failure.
                 let end_ms = now_ms.saturating_sub_unsigned(self.now.remaining_ms(streak.last));
                 self.reliability_mut().stops.end(account, &key, end_ms);
             }
@@ -216,6 +218,7 @@ fn failure_of(order: &Order) -> Option<String> {
     if let Some(reason) = &evidence.withheld {
         return Some(format!("the order was not sent: {reason}"));
     }
+    // An expired order of any other type counts as placed: see `is_placed`.
     if let Some(reason) = &evidence.ends.expired {
         return Some(format!("the market order expired without a fill: {reason}"));
     }

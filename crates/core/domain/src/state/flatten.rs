@@ -7,6 +7,9 @@
 //! A *flatten* closes the positions in the scope (`subject`) of a kill switch. Each position gets a limited
 //! number of *rounds* of market orders. An account ends with its *rests*, the residual positions that could
 //! not be closed. The *kept stops* are the protective stops that the kill switch has not canceled.
+//!
+//! The cluster sends the orders of a *gateway* account. `disagreement` is the reason against all orders while
+//! the states of the nodes differ without a majority.
 
 use std::collections::BTreeSet;
 
@@ -37,7 +40,7 @@ impl State {
     pub(super) fn new_flatten(&self, subject: &Subject) -> Flatten {
         let configuration = &self.trading.configuration;
 
-        // A position outlasts the permission to trade it.
+        // A position outlasts the permission to trade it, so its account is covered in any case.
         let positions =
             if self.level >= level::PROTECTION { self.positions_to_flatten(subject) } else { Vec::new() };
 
@@ -63,6 +66,7 @@ impl State {
         let mut reasons = self.reasons_against_closing(&subject, &position, self.present(at));
         reasons.extend(intent.faults());
         reasons.extend(self.check_reduces(&subject, &intent, quantity.into()));
+        // `known` finds an order under the same key. Even an equal one refuses this order, which is no retry.
         reasons.extend(
             self.known(&intent).map(|known| known.map_or_else(|reason| reason, Reason::DuplicateKey)),
         );
@@ -136,7 +140,8 @@ impl State {
         for id in mass_cancel.kept_stops.clone() {
             let stop = self.orders.get(id).expect("a kept stop is open");
 
-            // A spot stop is kept only while it fits a position.
+            // A spot stop is given up as soon as it fits no position, so one that is still kept has its
+            // position.
             let has_position = stop.market == Market::Spot && self.level >= level::PROTECTION
                 || still_open.contains(&(stop.symbol().clone(), stop.position_side()));
             if *stop.account() == account && !has_position {
@@ -246,6 +251,7 @@ impl State {
     /// Returns the reasons of the desk against any closing order of this type for a position. It checks a
     /// sample order without a quantity.
     fn check_venue_of(&self, key: &PositionKey, order_type: OrderType, present: TermAndTime) -> Vec<Reason> {
+        // This check needs neither a lease nor a wall time, so `None` and 0 stand for them.
         match self.closing_intent(key, self.desk().closing_side(key), Decimal::ZERO, 0) {
             Some(intent) => self
                 .desk()
@@ -290,7 +296,8 @@ impl State {
         let reduces = match self.trading.configuration.market_of(&intent.account) {
             Market::Spot => {
                 // The venue would sell any coins of the account, so only this check keeps the sale within the
-                // position.
+                // position. `unlocked` are its coins that no open sale needs. `sale_limit` keeps the whole
+                // account from going short; the empty map means that no other sale is planned.
                 intent.side == Side::Sell
                     && added <= self.unlocked(&key)
                     && self.sale_limit(subject, &key, &[].into()).is_none_or(|limit| added <= limit)
@@ -311,6 +318,7 @@ impl State {
     fn awaits_cancels(&self, mass_cancel: &MassCancel, key: &PositionKey) -> bool {
         let mut to_cancel =
             mass_cancel.open.get(&key.account).into_iter().flatten().filter_map(|id| self.orders.get(*id));
+        // In the stage `Engaged` an order of the scope can still be on its way to the venue.
         mass_cancel.stage == Stage::Engaged && self.awaits_unknown_orders(&key.account)
             || to_cancel.any(|order| *order.symbol() == key.symbol && self.delays_closing(order))
     }
@@ -383,6 +391,7 @@ impl State {
         let lease = configured.or_else(|| LeaseName::new(ALGORITHM))?;
 
         Some(Intent {
+            // The timestamp lets the record of the key expire, and the serial makes the key unique.
             key: format!("{wall_ms}-{ALGORITHM}-{}", self.serial).parse().ok()?,
             account: key.account.clone(),
             strategy: strategy.clone(),
@@ -395,6 +404,7 @@ impl State {
             quantity,
             price: None,
             stop_price: None,
+            // Hedge mode forbids the flag: there the position side makes the order reducing.
             reduce_only: key.position_side == PositionSide::Both,
             options: Options { position_side: key.position_side, ..Options::default() },
             lease,

@@ -42,6 +42,7 @@ impl State {
 
     /// Returns the quantity that a flatten would find to sell, if it began now and canceled the open sales.
     pub fn forecast_sale(&self, key: &PositionKey, protective_stops: impl Iterator<Item = OrderId>) -> Total {
+        // The strategy's own stops are among its open sales, which are added back below.
         let is_restored = |id: &OrderId| self.orders.get(*id).is_some_and(|stop| stop.is_external());
         let sale = self.sale_beside_stops(key, protective_stops.filter(is_restored));
         sale.held.plus(self.exposures.own(key).sell).max(Total::ZERO)
@@ -84,6 +85,7 @@ impl State {
         for (holder, _) in PositionKey::rows_in(&self.trading.counters.positions, &key.account, &key.symbol) {
             let held = self.trading.held(holder);
             if holder.holder != Holder::ByHand {
+                // The open sales of the restored holder include the stops that are being assigned.
                 let selling =
                     holder.holder.strategy().map_or(Total::ZERO, |_| self.exposures.own(holder).sell);
                 room_by_holder.insert(holder, held.plus(excess_max(held)).minus(selling));
@@ -113,7 +115,8 @@ impl State {
             return held;
         }
 
-        // Restored sales take the coins of restored trades first.
+        // `certainly_held` has subtracted all open restored sales. They take the coins of restored trades
+        // first, so that part is added back.
         let restored = key.held_by(Holder::Restored);
         held.plus(self.exposures.own(&restored).sell.min(self.trading.quantity(&restored)).max(Total::ZERO))
     }

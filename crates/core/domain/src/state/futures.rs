@@ -82,7 +82,7 @@ impl State {
             let position = shown.get(name);
 
             // The mark price comes first. A position that was valued at an older price would count the move
-            // for today.
+            // for today. From feature level 7 on, the reading above has recorded it already.
             if let Some(position) = position {
                 self.record_mark_price(account, name, MarketPrice { price: position.mark_price, venue_ms });
             }
@@ -99,6 +99,7 @@ impl State {
         let Some(venue) = configuration.account(account).map(|account| account.venue.clone()) else { return };
 
         market_prices.record(configuration, (venue.clone(), symbol.clone()), price);
+        // A position without a market price gets no other.
         self.revalue(&venue, symbol, |_| None);
     }
 

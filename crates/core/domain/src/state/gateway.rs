@@ -1,6 +1,8 @@
 //! Status of the gateway accounts, for which the cluster sends orders.
 //!
 //! The count of unresolved orders stops at its limit.
+//!
+//! A *block* is a cause for which an account or one of its symbols takes no new orders.
 
 use super::State;
 use crate::AccountId;
@@ -40,6 +42,8 @@ impl State {
         let difference =
             self.trading.difference_stop(id, self.level).filter(|(mode, _)| *mode == Mode::CancelOnly);
         let account = self.trading.account_block(id).or(difference.map(|(_, block)| block));
+        // The account's block replaces the logged one, because it can also follow from the configuration or a
+        // difference.
         let blocks = TradingBlocks { account, ..logged };
 
         GatewayAccount {

@@ -4,6 +4,8 @@
 //! An *incident* is an event that an operator must hear of, and that nothing else in the state would show: a
 //! refused exit, a canceled or failed stop, an ignored price. An *exit* makes its strategy's position
 //! smaller. The setting `limit_exits` decides whether limits on size also refuse exits.
+//!
+//! An account is *under protection* from feature level 7 on, if the cluster sends its orders.
 
 use super::State;
 use crate::level;
@@ -18,9 +20,11 @@ use crate::trading::{Class, LimitKey, Overlap, PositionKey, Total};
 impl State {
     /// Records that an order was refused, if it is an exit.
     pub(super) fn note_refused_exit(&mut self, intent: &Intent, overlap: Overlap, reasons: &[Reason]) {
+        // The position's series of failed exits is kept apart from its incidents.
         self.watch_refusal(intent, overlap, reasons);
 
-        // A request of a fenced bot, or an invalid one, would not have passed with any limits.
+        // A request of a fenced bot, or an invalid one, would not have passed with any limits. A rate limit
+        // is no risk control, and is recognised by its wait time.
         let is_valid = reasons.iter().all(|reason| reason.is_risk_control() || reason.retry_ms().is_some());
         if is_valid && let Some(limit) = self.limit_against_exit(intent, overlap, reasons) {
             self.change_incidents(PositionKey::of(intent), |incidents| incidents.refused_exit = Some(limit));

@@ -8,6 +8,8 @@
 //! full store evicts the keys with the oldest timestamps, and a strategy's *watermark* is the newest
 //! timestamp among its evicted keys. A key without a timestamp is never evicted. The *reserves* let each
 //! strategy add some orders to a full store.
+//!
+//! An order is *settled* once no more reports are expected about it.
 
 use super::State;
 use crate::history::HistoryEvent;
@@ -42,6 +44,7 @@ impl State {
         let count = overlap.recorded_orders();
         let has_place = self.orders.len() + count <= ORDERS_MAX;
         let has_key = self.has_room_for_keys(intent, count);
+        // Earlier feature levels have no reserves.
         if has_place && has_key || self.level < level::RISK_RULES {
             return has_place && has_key;
         }
@@ -95,6 +98,7 @@ impl State {
         self.archive_settled(at);
         self.orders.tombstones.remove_expired(self.now);
 
+        // This reads every watermark, so only the first command of a log entry does it.
         if at.offset == 0 {
             self.orders.tombstones.remove_expired_watermarks(self.now);
         }

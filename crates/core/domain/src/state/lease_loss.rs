@@ -72,7 +72,8 @@ impl State {
         let Some(strategy) = strategy.filter(|strategy| self.has_lost_lease(strategy)) else { return false };
 
         // The orders of a flatten are the cluster's own. A protective stop stays with `keep_stops`, and
-        // always on futures.
+        // always on futures. After a restore the positions can be wrong, so every stop stays that might
+        // protect one.
         !order.is_closing
             && !self.is_spared_by_recovery(order)
             && (cancels_stop(order, strategy.keep_stops) || !self.is_protective_stop(order))

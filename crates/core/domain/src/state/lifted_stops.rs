@@ -13,6 +13,8 @@
 //! *flatten* closes the positions of a kill switch. A bot does not know a reinstated stop, a *restored* one
 //! (placed after the backup from which the cluster was restored), or an *unclaimed* one (its predecessor
 //! ended before saving it).
+//!
+//! `is_closing` marks the orders that the cluster has made itself, so a stop with it is a reinstated one.
 
 use super::State;
 use super::orders::refused;
@@ -57,9 +59,13 @@ impl State {
         (subject, key): (&Subject, &PositionKey),
         wall_ms: i64,
     ) -> Result<OrderAnswer, Vec<Reason>> {
+        // `sale.held` can be sold once the stops are canceled, and `sale.unlocked` while they stay. A
+        // restored stop can protect another position than `key`.
         let mut sale = self.flatten_sale(subject, key);
         let protected =
             sale.stops.remove(&stop.id).ok_or_else(|| vec![Reason::NotPermitted(Field::Order)])?;
+        // The limit keeps the whole account from going short. The empty map means that no other sale is
+        // planned.
         let quantity =
             self.sale_limit(subject, key, &[].into()).map_or(sale.held, |limit| limit.min(sale.held));
 
@@ -86,7 +92,7 @@ impl State {
     }
 
     /// Places a lifted stop again, for what is left of its position. One whose cancel has failed stays as it
-    /// is.
+    /// is. The answer is `Existing` then, and also if no new stop can be made.
     fn reinstate(
         &mut self,
         at: Position,
@@ -170,6 +176,7 @@ impl State {
                 let (_, terms) = stop.venue.terms.as_ref()?;
                 Intent {
                     order_type: terms.order_type?,
+                    // Only a stop with a limit price may have one.
                     time_in_force: terms.time_in_force.filter(|_| terms.price.is_some()),
                     price: terms.price,
                     stop_price: terms.conditions.stop_price,
@@ -181,6 +188,7 @@ impl State {
                 }
             }
         };
+        // A stop with an invalid field, or whose key is taken, is not placed either.
         (intent.faults().is_empty() && self.known(&intent).is_none()).then_some(intent)
     }
 
@@ -206,6 +214,7 @@ impl State {
         if matches!(answer, OrderAnswer::Authorized { .. }) {
             for stop in stops {
                 self.note_lifted(stop.id, key.clone());
+                // The bot's own order takes the stop's place, so this counts as the bot's cancel.
                 self.cancel_with_other_leg(at, (*stop).clone(), StopEnd::ByBot);
             }
         }
@@ -225,6 +234,7 @@ impl State {
                 continue;
             };
 
+            // Only a reinstated stop has attempts. They are reset, so that this runs once.
             if lifted.attempts > 0 && stop.venue.is_alive() {
                 self.use_up_rounds(&lifted.position);
                 self.trading.switches.lifted_stops.insert(id, LiftedStop { attempts: 0, ..lifted });
@@ -305,7 +315,8 @@ impl State {
         if is_exit(locked) && !is_exit(Total::ZERO) { stops } else { Vec::new() }
     }
 
-    /// Returns whether the successor of a bot can place its own stop while this unclaimed one is open.
+    /// Returns whether the successor of a bot can place its own stop while this unclaimed one is open. A
+    /// futures stop locks no coins, so it always can there.
     pub fn leaves_room_for_successor(&self, stop: &Order) -> bool {
         let giving_way = self.unclaimed_stops_of(&stop.position_key());
         stop.market == Market::Linear || giving_way.iter().any(|other| other.id == stop.id)
@@ -342,7 +353,8 @@ impl State {
             return Vec::new();
         };
 
-        // An unclaimed stop can have been claimed since this order has lifted it.
+        // An unclaimed stop can have been claimed since this order has lifted it. So a cancel under the
+        // order's own serial always counts, and a later one only while the bot does not know the stop.
         let gives_way = |stop: &Order, cancel: Serial| {
             cancel == authorized || (cancel > authorized && self.is_unknown_to_bot(stop))
         };

@@ -6,6 +6,9 @@
 //! *Cover* is the part of a position that confirmed stop-loss orders would close. *Dust* is a quantity below
 //! the symbol's minimum order. A *watch* records how the stops of a position have ended, and *incidents*
 //! record its canceled and failed stops.
+//!
+//! An account is *under protection* if the cluster sends its orders, from feature level 7 on. The cancel of a
+//! stop is *deferred* while its bot could not replace the stop.
 
 use std::collections::BTreeSet;
 
@@ -65,7 +68,8 @@ impl State {
             return None;
         }
 
-        // Bots cancel their stop before they place the next one, so that alone is no loss.
+        // Bots cancel their stop before they place the next one, so that alone is no loss. The last clause is
+        // a planted bug, and always holds in the product.
         let watch = self.trading.protection.watches.get(key);
         if let Some(EndedStop { order, end, .. }) = watch.and_then(|watch| watch.ended_stop)
             && end != StopEnd::ByBot
@@ -99,6 +103,7 @@ impl State {
     /// Returns whether a protected position has no stop at all while the kill switch of a restore is engaged,
     /// for no known cause.
     fn is_bare_after_recovery(&self, key: &PositionKey) -> bool {
+        // Until the leader has read the symbol again, the exchange can have a stop that the log lacks.
         if !self.trading.switches.is_recovering || self.is_unread_since_recovery(&key.account, &key.symbol) {
             return false;
         }
@@ -133,6 +138,7 @@ impl State {
         self.drop_stop_incidents(key);
         self.change_watch(key, |watch| {
             let deferred = watch.ended_stop.filter(|_| is_deferred);
+            // As `ByBot` the cancel stays deferred, but is no problem any more.
             watch.ended_stop = deferred.map(|stop| EndedStop { end: StopEnd::ByBot, ..stop });
             watch.acknowledged = Some(serial);
         });

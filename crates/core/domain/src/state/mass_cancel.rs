@@ -6,6 +6,9 @@
 //! A *mass cancel* lists the open orders in the scope (`subject`) of one kill switch. Its *kept stops* are
 //! protective stops that stay while they fit their positions; to *give up* one is to add it to the orders to
 //! cancel. A *flatten* also closes the positions. A *list* is an OCO pair of a stop leg and a target leg.
+//!
+//! A *restored* order was placed after the backup from which the cluster was restored. A *rest* is a position
+//! that a flatten could not close.
 
 use std::collections::BTreeSet;
 
@@ -26,6 +29,8 @@ impl State {
     /// Begins the mass cancel of an engaged kill switch. One that is under way goes on with its counts, and
     /// loses the spot stops that it has kept unless `keep_stops` is given again. A flatten begins anew.
     pub(super) fn begin_mass_cancel(&mut self, subject: Subject, keep_stops: bool, flatten: bool) {
+        // Only the legs of a restored list have the venue's id of it. They need a second pass to stay
+        // together.
         let list_legs = self.unsettled_in(&subject).filter(|order| order.list().is_some());
         let symbols: BTreeSet<_> =
             list_legs.map(|order| (order.account().clone(), order.symbol().clone())).collect();
@@ -41,6 +46,7 @@ impl State {
     fn list_orders_to_cancel(&mut self, subject: Subject, keep_stops: bool, flatten: bool) {
         // A flatten lifts each stop right before its sale. Below this level it cancels them all first.
         let keep_stops = if flatten { self.level >= level::PROTECTION } else { keep_stops };
+        // The record stores that choice only from feature level 7 on.
         let keeps_stops = keep_stops && self.level >= level::PROTECTION;
         let flatten = flatten.then(|| self.new_flatten(&subject));
 
@@ -128,6 +134,7 @@ impl State {
             return;
         }
 
+        // New fills of the order make the rests in its symbol smaller.
         self.reduce_rests(order);
 
         let is_lift_done = self.is_lifted(order) && order.end_at_venue().is_some();
@@ -168,6 +175,8 @@ impl State {
             let fitting: BTreeSet<_> =
                 positions.iter().flat_map(|position| self.stops_to_keep(subject, position)).collect();
 
+            // A reducing futures stop always fits, but goes once a flatten has ended and its position is
+            // closed.
             let is_needed =
                 |stop: &Order| fitting.contains(&stop.id) && !self.has_outlived_rest(mass_cancel, stop);
             surplus
@@ -197,6 +206,7 @@ impl State {
                 if mass_cancel.kept_stops.contains(&stop) && leg.cancels.is_empty() {
                     mass_cancel.spare(account, leg.id);
                 } else if covers(configuration, subject, leg) {
+                    // `None` lists the leg as open, and so to be canceled.
                     mass_cancel.note(account, leg.id, None);
                 }
             }
@@ -250,11 +260,13 @@ pub(super) fn cancels_stop(stop: &Order, keep_stops: bool) -> bool {
 /// is kept.
 fn note(mass_cancel: &mut MassCancel, orders: &Orders, order: &Order) {
     let was_kept = mass_cancel.kept_stops.contains(&order.stop_leg());
+    // The planted bug is for the checkers, and never active in the product.
     if was_kept && order.is_target() && !planted::is_active(Bug::KeptListLosesTarget) {
         return;
     }
 
     mass_cancel.note(order.account(), order.id, order.end_at_venue());
+    // If the kept stop has just closed, its target is no longer spared.
     if was_kept && !order.is_target() {
         note_other_leg(mass_cancel, orders, order);
     }

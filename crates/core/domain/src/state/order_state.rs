@@ -43,6 +43,7 @@ impl State {
         let answer = self.order_action(at, action)?;
         let Some(order) = authorized_order(&answer) else { return Ok(answer) };
 
+        // The product always makes the change: the exception is a planted bug for the checkers.
         if !(is_replacement && planted::is_active(planted::Bug::OrderWithoutState)) {
             self.lease_states.change(&lease, change, self.serial, self.now);
         }
@@ -77,6 +78,7 @@ impl State {
             None => return checked,
         };
 
+        // `Control::SavedState` applies only to entries.
         let class = self.desk().classify(intent, overlap.added_quantity(intent.quantity.into()));
         if spares_exits && !Control::SavedState.applies_to(class, Choices::default()) {
             return checked;

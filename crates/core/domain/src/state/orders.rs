@@ -9,6 +9,9 @@
 //! To *authorise* an order is to record that it may be sent. A *held* order is recorded, but not authorised
 //! yet. The *desk* is the trading configuration. `exposures` are the sums of the open orders, against which
 //! limits are checked.
+//!
+//! A *list* is an OCO pair of a stop leg and a target leg. A *restored* order was placed after the backup
+//! from which the cluster was restored.
 
 use super::State;
 use crate::limits::HOLDS_ENDED_PER_COMMAND_MAX;
@@ -100,6 +103,8 @@ impl State {
         // The desk can have changed while the order was held.
         order.market = self.trading.configuration.market_of(order.account());
 
+        // An exit beyond the message rates uses its strategy's extra allowance. That is judged before its own
+        // message counts.
         self.use_allowance(&order);
         self.count_messages(&order, 1);
         // A list is one request, and so one trial of a circuit breaker.
@@ -149,6 +154,8 @@ impl State {
             return Ok(Answer::Order(Box::new(OrderAnswer::Withdrawn { order: id })));
         }
 
+        // Only a bot's cancel counts towards the message rates. An operator's must not wait for a new stop,
+        // as a bot's can.
         match by {
             Authority::Lease { .. } => self.count_messages(&order, 1),
             Authority::Operator(_) => self.note_forced_cancel(id),
@@ -168,6 +175,8 @@ impl State {
             order.status_after(transition::OrderRequest::Cancel, self.present(at)) == Ok(Status::Denied);
 
         for mut leg in std::iter::once(order).chain(other_leg) {
+            // A firm cancel is one that is repeated until the order is closed. `cancel` fails for a closed
+            // leg.
             let is_first_cancel = !self.has_firm_cancel(&leg);
             let Ok(status) = leg.cancel(self.serial, self.present(at)) else { continue };
 
@@ -206,6 +215,7 @@ impl State {
         let request = self.request(present, sender, lease.as_ref(), wall_ms);
 
         let reasons = if order.restored_id().is_some() {
+            // Its strategy is unknown, so the lease of any strategy on its account serves.
             self.desk().cancel_restored(order.account(), name, *token, &request)
         } else if let Some(intent) = order.intent() {
             let cancel = check::CheckedCancel { order: intent, lease: name, token: *token };
@@ -266,6 +276,7 @@ impl State {
         self.trading_touched.records = true;
 
         let after = Row::new(after);
+        // `None` unless the caller wants log lines about this command.
         if let Some(position_before) = position_before {
             self.note_order(before.as_deref(), &after, position_before);
         }

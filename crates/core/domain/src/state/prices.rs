@@ -39,6 +39,7 @@ impl State {
             // A known fill was judged when it first came. The market may have moved since, and a repetition
             // must change nothing.
             let corrected = match order.hints.fills.get(key).or(evidence.fills.get(key)) {
+                // `bound` is `Some` only if the reported price is too far from the known one.
                 Some(known) => known.price.bound(fill.price, REPORTED_PRICE_BPS_MAX).map(|_| known.price),
                 None => self.refute(order.id, &position, fill.price),
             };
@@ -77,6 +78,8 @@ impl State {
             let trade = self.dated(LastTrade::of(key, fill), report, is_news);
             let is_from_bot = has_risk_rules && report.by == ReportSource::Bot;
             let Trading { counters, configuration, .. } = &mut self.trading;
+            // `observe_reported` sets the price for this account alone, and `observe` for the whole venue.
+            // The planted bug is absent from the product.
             if is_from_bot && !planted::is_active(Bug::BotSetsAllPrices) {
                 counters.observe_reported(configuration, (&report.account, &report.symbol), trade);
             } else {
@@ -92,6 +95,7 @@ impl State {
         else {
             return;
         };
+        // Below feature level 6 that fill values every position in the symbol.
         let fallback =
             |key: &PositionKey| (is_news && (!has_risk_rules || *key == position)).then_some(last_price);
         self.revalue(&venue, &report.symbol, fallback);

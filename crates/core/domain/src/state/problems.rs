@@ -212,6 +212,8 @@ impl State {
         let mut problems = Vec::new();
         for key in self.exposures.positions().filter(|key| self.protects(key)).filter(has_no_other_problem) {
             for stop in self.orders.resting(&key.account, &key.symbol) {
+                // A stop with a firm cancel is going anyway: that cancel is repeated until the stop is
+                // closed.
                 let is_own =
                     stop.is_stop_loss() && stop.position_key() == *key && !self.has_firm_cancel(stop);
                 if is_own && !self.reasons_against_size(stop).is_empty() {
@@ -288,7 +290,7 @@ impl State {
     }
 
     /// Returns the assets of which the strategies' long positions exceed the account's balance in the log.
-    /// Provisional balances are not compared.
+    /// Provisional balances are not compared: they were read while the account traded, and can be wrong.
     fn missing_coins(&self) -> Vec<RiskProblem> {
         let mut problems = Vec::new();
         for ((account, asset), positions) in self.trading.long_positions() {

@@ -222,7 +222,7 @@ impl State {
         })
     }
 
-    /// Returns the history files sealed since the last call, for the shell to write.
+    /// Returns the history files sealed since the last call, for the caller to write.
     pub fn take_unwritten_history(&mut self) -> Vec<(SealedHistory, Vec<HistoryRecord>)> {
         std::mem::take(&mut self.history.unwritten)
     }

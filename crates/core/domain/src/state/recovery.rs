@@ -25,8 +25,10 @@ impl State {
         let switches = &mut self.trading.switches;
         switches.is_recovering = true;
         switches.mass_cancels.clear();
+        // Every account must be compared with its venue again.
         self.trading.reconciled.terms.clear();
         self.trading_touched.records = true;
+        // A lift is the cancel of a stop for a sale. The lost part of the log may have that sale already.
         self.end_lifts();
 
         // The leader repeats a pending cancel until the order is closed. That would take the stops of

@@ -178,6 +178,7 @@ impl State {
             self.trading.failures.stops(&account.id).into_iter().map(|(kind, _)| StopKey::of_failures(kind)),
         );
 
+        // Only a switch or a block stops a single symbol, so without them no symbol is examined.
         let Trading { switches, reconciled, .. } = &self.trading;
         let has_switches = !switches.kills.is_empty() || !switches.modes.is_empty();
         if has_switches || reconciled.blocks.contains_key(&account.id) {

@@ -29,8 +29,10 @@ impl State {
     pub(super) fn replace_order(&mut self, at: Position, replace: Replace) -> Result<Answer, Refusal> {
         let Replace { cancel: id, submit: Submit { intent, sender, wall_ms, state, .. } } = replace;
         let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
+        // An order that names an amount to spend gets its estimated quantity.
         let mut intent = self.desk().sized(intent, wall_ms);
 
+        // A known key is a retry, or an error if its order has other content.
         match self.known(&intent) {
             Some(Err(reason)) => return Ok(refused(vec![reason])),
             Some(Ok(order)) => return Ok(Answer::Order(Box::new(OrderAnswer::Existing { order }))),
@@ -71,6 +73,7 @@ impl State {
         // Nothing is sent about a held order: it is withdrawn.
         self.learn_wall_time(at, wall_ms);
         let is_withdrawn = self.cancel_with_other_leg(at, old, StopEnd::ByBot);
+        // This message is the cancel. `authorize` counts that of the new order.
         if !is_withdrawn {
             self.count_messages(&new, 1);
         }
@@ -103,6 +106,8 @@ impl State {
             let checked = self.check_with_waivers((intent, overlap), &request, |request| {
                 self.desk().replace(replaced, overlap, intent, request)
             });
+            // Each `with_…` adds the reasons of one more check: the bot's state, the room for the order and
+            // its key, and the agreement of the nodes.
             let checked = self.with_saved_state((intent, overlap), state, checked);
             let valuation = self.with_agreement(self.with_key_store(intent, overlap, checked))?;
 
@@ -159,6 +164,7 @@ impl State {
 
         // The cancel of a leg is that of its list.
         for id in std::iter::once(old.id).chain(old.other_leg()) {
+            // Its serial is the id of the replacement, because one command has authorised both.
             let is_canceling =
                 |leg: &&Row| leg.end_at_venue().is_none() && leg.cancels.contains(&replacement.id.0);
             let Some(mut leg) = self.orders.get(id).filter(is_canceling).map(|row| (**row).clone()) else {
@@ -181,6 +187,7 @@ impl State {
                 .is_some_and(|replacement| replacement.is_conditional() && !replacement.venue.is_alive())
         };
 
+        // `all` also holds for an order without any cancel.
         !order.cancels.iter().all(is_conditional) && !self.is_lifted(order)
     }
 }

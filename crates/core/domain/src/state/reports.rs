@@ -42,9 +42,11 @@ impl State {
 
         let id = order.id;
         let weight = report.weight(self.weight_of_bots(&order));
+        // A bot's price that is too far from the exchange's is replaced by that.
         let screened = self.screen_prices(&order, report);
 
-        // Ask before the report is added, so that a repeated one causes no second finding or incident.
+        // The first report of a forced order is a finding, and that of a failed trigger an incident. Ask
+        // before the report is added, so that a repeated one causes no second finding or incident.
         let is_first_of_kind = weight == Weight::Evidence && order.lacks_futures_fact(&report.fact);
         let is_news = self.add_evidence(order, &screened);
         if is_first_of_kind {
@@ -99,9 +101,12 @@ impl State {
         }
 
         if is_news || adopts {
+            // `Order::adopt` has nothing to do with orphans: it drops a proof of absence if the venue shows
+            // the order.
             if self.level >= level::SHOWN_IS_NOT_ABSENT {
                 order.adopt();
             }
+            // Once the venue has closed the order, the reports of bots that did not send it are dropped.
             self.give_way_to_venue(&mut order);
             self.put_order_with(order, report.trades());
         }
@@ -109,7 +114,8 @@ impl State {
     }
 
     /// Returns whether nobody follows an open order of a direct account: its bot has lost the lease, and the
-    /// next holder has not reported it.
+    /// next holder has not reported it. The leader follows the orders of an account with `watch`, so none of
+    /// them is.
     pub fn is_orphaned(&self, order: &Order) -> bool {
         let Some(intent) = order.intent().filter(|_| order.is_sent_by(Sender::Bot)) else { return false };
 
@@ -154,6 +160,7 @@ impl State {
                 self.attribute(&mut order, report);
                 self.put_order_with(order, report.trades());
                 self.note_futures_fact(id, report);
+                // The venue's prices need no screening, and the report is news.
                 self.take_prices(id, report, report, Weight::Evidence, true);
                 OrderAnswer::Reported { order: id }
             }
@@ -182,6 +189,8 @@ impl State {
     /// be found again, and it was not recorded here. An order of this cluster that is not in memory is in the
     /// history, with all its trades.
     fn may_be_external(&self, report: &Report) -> bool {
+        // An id of an earlier epoch can belong to an order that a restore has lost. The planted bug is absent
+        // from the product.
         let is_ours = match &report.order {
             OrderName::Id(_) => true,
             OrderName::Client(_) if planted::is_active(Bug::TriggeredStopBookedTwice) => false,
@@ -199,6 +208,7 @@ impl State {
             OrderName::Client(client) => self.by_client_order_id(*client),
             OrderName::Venue(_) => None,
         };
+        // This filter drops an order only in a planted bug, which the checkers must find.
         let named = named.filter(|row| {
             !planted::is_active(Bug::TriggeredStopBookedTwice) || !is_triggered_by(row, report)
         });

@@ -25,6 +25,7 @@ impl State {
         }
 
         for (subject, mass_cancel) in &mut self.trading.switches.mass_cancels {
+            // The flatten of one strategy ignores the fills of the others.
             let is_of_other_strategy =
                 matches!((subject, order.strategy()), (Subject::Strategy(own), Some(other)) if own != other);
             let Some(flatten) = mass_cancel.flatten.as_mut().filter(|_| !is_of_other_strategy) else {
@@ -73,6 +74,8 @@ impl State {
         let accounts = self.flatten_of(subject).into_iter().flat_map(|flatten| &flatten.rests);
         let rests = accounts.flat_map(|(account, rests)| rests.iter().map(move |rest| (account, rest)));
 
+        // A rest names no holder, and `is_dust` needs a position for its price. So each one in the symbol is
+        // tried.
         let is_dust = |account: &AccountId, rest: &Rest| {
             let mut holders = PositionKey::rows_in(&self.trading.counters.positions, account, &rest.symbol);
             rest.kind == RestKind::Dust || holders.any(|(key, _)| self.is_dust(key, rest.quantity.absolute()))

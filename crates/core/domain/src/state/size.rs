@@ -35,7 +35,7 @@ impl State {
             }
             Action::Bot(_) => state_write(action)
                 .is_some_and(|write| self.lease_states.growth(&write.lease, &write.change) > 0),
-            // A command in flight can create the original.
+            // The source may be absent now, and be created by a command in flight. So a copy always counts.
             Action::Copy { moves: false, .. } => true,
             // A counter gains a few digits at most.
             Action::Increment { key, .. } if self.keys.get(key).is_some() => false,

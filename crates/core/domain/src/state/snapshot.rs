@@ -262,6 +262,7 @@ impl State {
         self.trading_touched =
             TradingTouched { configuration: everything, records: everything, removed_order_bytes_max: 0 };
         self.access_touched = everything;
+        // With `everything` the next changes are the whole state, which has these records anyway.
         self.reliability_touched = false;
     }
 
@@ -288,6 +289,7 @@ impl State {
     /// Returns the rows that changed since the last call, or everything if there were too many to track.
     pub fn take_changes(&mut self) -> TakenChanges {
         if self.extent().everything {
+            // The full copy has every row, so tracking begins anew with none changed.
             self.track_changes(false);
             return TakenChanges::Everything(Box::new(self.freeze()));
         }

@@ -6,6 +6,9 @@
 //! *Cover* is the part of a position that confirmed stop-loss orders would close. The *successor* of a stop
 //! is the bot's next stop or sale. A *restored* stop was placed after the backup from which the cluster was
 //! restored, so its strategy is unknown. A *list* is an OCO pair of a stop leg and a target leg.
+//!
+//! A position is *protected* if the setting `protect_positions` holds for it. A cancel is *firm* unless it
+//! belongs to a conditional replacement, or frees coins for a sale.
 
 use super::State;
 use crate::orders::command::Authority;
@@ -36,7 +39,8 @@ impl State {
         let Some(stop) = self.orders.get(self.orders.stop_leg_of(order)) else { return Vec::new() };
         let Some(key) = self.position_behind(stop) else { return Vec::new() };
 
-        // The rule holds with `protect_positions`, and under a kill switch that keeps stops.
+        // The rule holds with `protect_positions`, and under a kill switch that keeps stops. The product
+        // never has the planted bug.
         let desk = self.desk();
         let trader = stop.intent().map(|intent| &intent.trader);
         let is_protected = self.protects(&key);
@@ -91,6 +95,8 @@ impl State {
     ) -> Vec<Reason> {
         let desk = self.desk();
         let Some(intent) = stop.intent() else { return Vec::new() };
+        // Without such trades only a stop that exceeds its position is in danger. For one that fits, the list
+        // is empty.
         if desk.all_unassigned_against(key, intent.side).is_zero() {
             let long_only = self.reasons_against_size(stop);
             if !long_only.is_empty() || self.sellable_below_stop(stop).is_none() {
@@ -155,6 +161,8 @@ impl State {
         let with = self.cover_by(key, &|other| other.id == stop.id || other.venue.is_alive());
         let without = self.cover_by(key, &|other| other.id != stop.id && other.venue.is_alive());
         let gives_cover = !self.is_dust(key, with.quantity.minus(without.quantity));
+        // A stop that its bot has tried to cancel is in neither cover, and is needed all the same. One in a
+        // mass cancel goes anyway.
         self.awaits_successor(stop) || gives_cover && !self.is_in_mass_cancel(stop)
     }
 }

@@ -63,6 +63,7 @@ impl State {
         is_covered: impl Fn(&Order) -> bool,
     ) -> BTreeSet<OrderId> {
         let side = self.desk().closing_side(key);
+        // The quantity that the stops can have together: the position, with an allowance for its fees.
         let protectable = self.desk().protectable(key, side);
         open.retain(|order| order.side() == Some(side));
 
@@ -98,7 +99,7 @@ impl State {
                 let fits = protectable > Total::ZERO && committed.plus(added) <= protectable;
 
                 // A position that has shrunk keeps its only stop, as long as that would leave it nearer to
-                // zero.
+                // zero. It does if the stop is less than twice the position.
                 let is_only_stop = order.is_stop_loss() && committed.is_zero() && self.protects(key);
                 let is_better_than_none = is_only_stop && added < protectable.plus(protectable);
                 if !order.is_stop() || !(fits || is_better_than_none) {

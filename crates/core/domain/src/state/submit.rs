@@ -5,6 +5,8 @@
 //!
 //! A *held* order is recorded, and a retry under its key can still authorise it. A *denied* order is recorded
 //! in the history, and a *refused* one nowhere. An OCO list has a stop leg and a target leg, in that order.
+//!
+//! The *valuation* of a leg is the price at which it counts towards limits on notionals.
 
 use std::sync::Arc;
 
@@ -93,6 +95,7 @@ impl State {
         let stops = self.stops_in_the_way(&submission.legs[0]);
         submission.displaces_stops = !stops.is_empty();
 
+        // The closure runs as if those stops were gone. They are canceled if it authorises the order.
         let key = PositionKey::of(&submission.legs[0]);
         let answer =
             self.submit_past_stops(at, (&key, stops), |state| match state.known_legs(&submission.legs) {
@@ -120,7 +123,8 @@ impl State {
     fn known_legs(&self, legs: &[Intent]) -> Result<Vec<OrderId>, Reason> {
         let ids: Vec<_> = legs.iter().filter_map(|leg| self.known(leg)).collect::<Result<_, _>>()?;
 
-        // Each leg of a list can equal that of another list with the same name.
+        // Each leg of a list can equal that of another list with the same name. So known legs are a retry
+        // only if they are the two legs of one list.
         match ids.first() {
             Some(&stop) if legs.len() > 1 && ids != (Oco { stop }).legs() => Err(Reason::DuplicateKey(stop)),
             _ => Ok(ids),
@@ -142,7 +146,8 @@ impl State {
         // The orders have their place in the key store already, so that is not checked again.
         let valuations = match self.check_legs(present, &submission, |_, checked| checked) {
             Ok(valuations) => valuations,
-            // It remains held: a later attempt may still authorise it.
+            // It remains held: a later attempt may still authorise it. So a hold is allowed (`true`), and no
+            // reason denies the order.
             Err(reasons) => {
                 self.note_refused_exit(&submission.legs[0], submission.overlap(), &reasons);
                 return match Handling::from_reasons(&reasons, true) {
@@ -153,6 +158,7 @@ impl State {
         };
 
         let Submission { legs, sender, wall_ms, .. } = submission;
+        // The orders take the lease and the token of the retry.
         for (order, leg) in orders.iter_mut().zip(legs) {
             order.renew(leg);
         }

@@ -37,6 +37,7 @@ impl State {
                 self.set_kill_switch(at, subject, engaged, *audit)?
             }
             TradingAction::KillAndCancel { subject, keep_stops, flatten, audit } => {
+                // `true` engages the switch.
                 let answer = self.set_kill_switch(at, subject.clone(), true, *audit)?;
                 // The switch is not engaged if it was rejected.
                 if self.trading.switches.kills.contains_key(&subject) {
@@ -96,6 +97,7 @@ impl State {
                 match is_changed {
                     Some(true) => TradingAnswer::Switched(SwitchResult::Changed),
                     Some(false) => TradingAnswer::Switched(SwitchResult::Unchanged),
+                    // The desk has no such gateway account or symbol.
                     None => TradingAnswer::Unknown,
                 }
             }
@@ -209,6 +211,7 @@ impl State {
             return Ok(TradingAnswer::Switched(self.trading.switches.engage(subject, note)));
         }
 
+        // The release drops the mass cancel, so its open orders are read first.
         let mass_cancel = self.trading.switches.mass_cancels.get(&subject).cloned().unwrap_or_default();
         let switched = self.trading.switches.release(&subject);
         self.spare_stops(mass_cancel.open.into_values().flatten());
@@ -230,8 +233,9 @@ impl State {
         let answer = self.set_kill_switch(at, subject.clone(), true, *audit)?;
 
         // After a release that the node had not seen, the open orders can be newer than the request. So they
-        // are not canceled.
+        // are not canceled. `seen` is the last serial that the node had applied.
         if cancel && answer.is_switched() && !self.trading.releases.has_after(&subject, seen) {
+            // A delayed switch never closes positions.
             self.begin_mass_cancel(subject, keep_stops, false);
         }
         Ok(answer)
@@ -265,6 +269,7 @@ impl State {
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
         let present_mode = self.trading.switches.mode(&subject);
+        // A mode that is set can still be changed after its name has left the configuration.
         if present_mode == Mode::Normal && !self.trading.configuration.has_subject(&subject) {
             return Ok(TradingAnswer::Unknown);
         }

@@ -71,6 +71,7 @@ impl State {
 
         for action in actions {
             // Notes that a key can get a value of `bytes`, and returns the longest that it can have by now.
+            // With 0 it only reads.
             let mut may_hold = |key, bytes: usize| {
                 let known = longest.entry(key).or_insert_with(|| present(key));
                 *known = bytes.max(*known);
@@ -107,6 +108,7 @@ impl State {
                     (key, added, key, alteration.popped_max())
                 }
                 Action::Copy { from, to, .. } => {
+                    // A copy pops nothing, so its `source` is only a placeholder.
                     (to, *available.entry(from).or_insert_with(|| present(from)), to, 0)
                 }
                 Action::MoveElement { from, to, .. } => {

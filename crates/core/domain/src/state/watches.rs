@@ -7,6 +7,9 @@
 //! stop-loss orders would close, and *dust* a quantity below the symbol's minimum order. `is_alive` means
 //! that the venue has shown an order, even if it is closed by now. A *restored* order was placed after the
 //! backup from which the cluster was restored.
+//!
+//! Only accounts *under protection* have watches: those whose orders the cluster sends, from feature level 7
+//! on.
 
 use std::collections::BTreeSet;
 
@@ -25,6 +28,7 @@ use crate::trading::{Holder, Overlap, PositionKey, Total};
 impl State {
     /// Records what the change of an order means for the stops and exits of its position.
     pub(super) fn watch_order(&mut self, before: &Order, order: &Order) {
+        // An order that was closed before has been judged then.
         if before.end_at_venue().is_some() || !self.is_under_protection(order.account()) {
             return;
         }
@@ -56,8 +60,8 @@ impl State {
 
     /// Records that the cluster has refused an order.
     pub(super) fn watch_refusal(&mut self, intent: &Intent, overlap: Overlap, reasons: &[Reason]) {
-        // The exits of a fenced bot must fail. Its lease can still have expired between its cancel and its
-        // next stop.
+        // The exits of a fenced bot must fail, so they get no cause and do not count. The refusal is still
+        // noted: the lease can have expired between the cancel of a stop and the next stop.
         let has_lease = |reason: &&Reason| {
             !matches!(reason, Reason::LeaseFree | Reason::Fenced { .. } | Reason::WrongLease { .. })
         };
@@ -89,6 +93,7 @@ impl State {
         let unfilled = stop
             .quantity(&stop.venue)
             .map(|quantity| Total::from(quantity).minus(stop.filled_quantity().into()));
+        // A stop without a quantity of its own would have closed the whole position.
         let lost = unfilled.map_or(cover.uncovered, |unfilled| unfilled.minus(sold).min(cover.uncovered));
         if self.is_dust(&key, lost) {
             return;
@@ -190,6 +195,7 @@ impl State {
             && added <= desk.closable(key, intent.side);
         let is_exit =
             desk.classify(intent, added).is_exit() || self.can_be_made_reducing(intent) || is_behind_restored;
+        // A position that is covered needs no further stop.
         is_exit && !(intent.order_type.has_stop() && self.is_dust(key, self.cover(key).uncovered))
     }
 
@@ -215,6 +221,7 @@ impl State {
             PositionKey::rows_in(&self.trading.protection.watches, &position.account, &position.symbol);
         let mut keys: Vec<_> = watched.map(|(key, _)| key.clone()).collect();
 
+        // A position without a watch needs the update too, if it must have a stop or has an incident to end.
         let is_followed = self.requires_stop(position) || self.trading.incidents.contains_key(position);
         if is_followed && !keys.contains(position) && self.is_under_protection(&position.account) {
             keys.push(position.clone());

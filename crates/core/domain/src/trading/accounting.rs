@@ -122,6 +122,7 @@ impl Trading {
             balances.change(asset, |balance| balance.fees = balance.fees.plus(fee));
         }
 
+        // The venue rounds the quote amount of such a fill, so each one widens the tolerance for its balance.
         // The count saturates: a fill from before this level, or from before the opening, is taken back
         // without having counted.
         if level >= level::QUOTE_QUANTITIES && change.is_unrounded() {

@@ -5,6 +5,8 @@
 //!
 //! *Unassigned* trades belong to no strategy: they were made by hand, or by orders that the log has lost in a
 //! restore.
+//!
+//! `closed_by` gives a position the sign for a side: it is above zero if that side closes it.
 
 use crate::level;
 use crate::orders::intent::Side;

@@ -11,6 +11,9 @@
 //! An *exit* makes its strategy's position smaller, a *protective stop* is an exit that waits for a stop
 //! price, and any other order is an *entry*. An *intent* is an order as its bot requested it. The *feature
 //! level* is the version of the rules that all nodes apply.
+//!
+//! `check_stops` is about stops of trading, such as kill switches and circuit breakers, and not about stop
+//! orders.
 
 use planted::Bug;
 

@@ -167,6 +167,7 @@ impl Configuration {
         // not decide: a stored desk can have a kind for futures with accounts that count as spot.
         for venue in &mut venues {
             let venue_accounts = accounts.iter().filter(|account| account.venue == venue.id);
+            // `Linear` sorts after `Spot`.
             let market = venue_accounts.map(Account::market).max().unwrap_or_default();
             venue.symbols.values_mut().for_each(|instrument| instrument.market = market);
         }
@@ -250,6 +251,7 @@ impl Configuration {
         owner: &'a Owner,
         (symbol, position_side): (&'a Symbol, PositionSide),
     ) -> Vec<(&'a PositionKey, &'a V)> {
+        // The planted bug, which nets the two sides of hedge mode, is absent from the product.
         let is_on_side = |key: &PositionKey| {
             key.position_side == position_side || planted::is_active(Bug::HedgeSidesNetted)
         };

@@ -176,6 +176,8 @@ impl Account {
             ("window_ms", window_ms.to_string()),
             ("trust_bot_reports", (*bot_reports == Weight::Evidence).to_string()),
             ("reconciliation", reconciliation.to_string()),
+            // These three are `none` at their default, so the line of an added or removed account leaves them
+            // out.
             ("watch", or_none(self.watch.then_some(true))),
             (
                 "on_difference",

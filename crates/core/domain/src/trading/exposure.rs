@@ -135,7 +135,7 @@ impl Exposures {
         let mut notional = exposure.notional();
 
         // An order that has alternatives counts only with the amount by which it changes the greatest of
-        // them.
+        // them. Only an external order has the venue's id of its list.
         if let Some(list) = order.list() {
             let group = (exposure.key.clone(), exposure.side, Alternatives::External(list.clone()));
             quantity = self.alternatives.change(group, order.id, quantity, change);
@@ -233,6 +233,7 @@ impl Exposures {
     /// notional.
     fn change_sums(&mut self, order: &OrderExposure<'_>, quantity: Total, notional: Total, change: Change) {
         let position = &order.key;
+        // A closed order whose fills are missing adds its quantity, but no open order.
         let for_position = OpenTotals::on_side(order.side, quantity, order.is_open.into());
         update_or_remove(&mut self.own, position.clone(), |open| change.apply_to_orders(open, for_position));
 
@@ -409,6 +410,8 @@ mod tests {
             assert_eq!(exposures.open(key).orders, 3);
             assert_eq!(exposures.open(key).on(Side::Sell), decimal("0.000000000000000001").into());
             let notional = exposures.notional(key, &valuation.quote);
+            // Both quantities at the price 0.1. The small notional is 10^-19, and a sum has 18 decimal
+            // places.
             assert_eq!(notional.to_string(), "9999999999999999999.900000000000000001", "rounded up");
         }
 

@@ -194,7 +194,8 @@ impl VenueFailures {
         self.reset_for(transition_to(phase, breaker))
     }
 
-    /// Closes a breaker that refused keys have opened, because a new key works.
+    /// Closes a breaker that refused keys have opened, because a new key works. It takes the time only to
+    /// have the signature of the other methods.
     pub fn authorized(&mut self, _: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
         if breaker?.phase != Phase::Unauthorized {
             return None;
@@ -210,6 +211,7 @@ impl VenueFailures {
         call: Call,
         breaker: Option<&Breaker>,
     ) -> Option<BreakerTransition> {
+        // `false`: the call has not failed.
         self.windows[call as usize].count(now, false);
         self.answered_since.get_or_insert(now);
         if breaker?.phase != Phase::HalfOpen || call != Call::Order {
@@ -228,6 +230,7 @@ impl VenueFailures {
         call: Call,
         breaker: Option<&Breaker>,
     ) -> Option<BreakerTransition> {
+        // `true`: the call has failed.
         let is_failing = self.windows[call as usize].count(now, true);
         let is_outage = is_failing && call != Call::Order;
         self.answered_since = None;
@@ -395,6 +398,8 @@ mod tests {
         assert_eq!(bench.fail_orders(1), Phase::Open);
     }
 
+    /// No two failures are in a row. Only the tenth call reaches [`BREAKER_CALLS_MIN`], from which the rate
+    /// counts.
     #[test]
     fn half_failed_of_ten_opens_breaker() {
         let mut bench = Bench::default();
@@ -508,6 +513,7 @@ mod tests {
                 bench.record(Call::Order, VenueCallResult::Answered);
             }
 
+            // Columns: the further wait time, and the trial orders that may pass after it.
             for (waited_ms, trials) in [(0, 0), (TRIAL_ANSWER_MS_MAX - 1, 0), (1, TRIAL_ORDERS)] {
                 bench.now_ms += waited_ms;
                 assert_eq!(bench.decide(VenueFailures::repeat_trials), Phase::HalfOpen);
@@ -563,6 +569,7 @@ mod tests {
                 bench.wait_out_pause();
             }
 
+            // While the calls fail, neither an answered probe nor the time ends the outage.
             for _ in 0..seconds {
                 bench.now_ms += 1_000;
                 bench.record(call, VenueCallResult::Failed);
