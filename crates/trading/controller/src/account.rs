@@ -243,10 +243,12 @@ impl AccountHandle {
         }
 
         let first_in_queue = self.order_probe.lock().await;
+        // The order ahead in the queue may have got its answer, and so have ended the need for a probe.
         needs_probe().then_some(first_in_queue)
     }
 
-    /// Takes the result of an order. If the exchange had room for it, further orders need no probe.
+    /// Takes the result of an order. If the exchange did not refuse it for the order count, and is working,
+    /// further orders need no probe.
     pub(crate) fn end_order_probe(&self, signal: Signal) {
         if matches!(signal, Signal::Healthy | Signal::Overloaded) {
             self.faults.lock().order_count.needs_probe = false;
@@ -296,6 +298,8 @@ impl AccountHandle {
         }
 
         let pause = faults.pause.as_ref().or(logged_pause);
+        // `None` sorts first: a pause without an end time has ended, and one with it lasts while the
+        // exchange's clock is unknown.
         let mut running_pause = pause.filter(|pause| pause.until_ms > self.adapter.now_ms()).cloned();
 
         // A fill has lowered the count of orders, so that pause ends early. One order then probes whether

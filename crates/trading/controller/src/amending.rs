@@ -20,6 +20,7 @@ use crate::sending::{cluster_report, not_sent_without_key, order_ref, probe_if_s
 
 impl Controller {
     /// Sends an amendment, and records its outcome. `attempt` is the serial under which it was authorised.
+    /// The guard marks it as in flight until the outcome is recorded.
     pub(crate) async fn amend(&self, term: u64, id: OrderId, attempt: Serial, _guard: InFlightGuard) {
         let Some(order) = self.order(id) else { return };
         let Some(request) = self.amend_request(&order, attempt) else { return };
@@ -39,7 +40,7 @@ impl Controller {
     }
 
     /// Returns the request of an order's last amendment, with the timestamp and the window of its
-    /// authorisation.
+    /// authorisation; `None` unless that amendment is the one of `attempt`.
     fn amend_request(&self, order: &Order, attempt: Serial) -> Option<AmendRequest> {
         let amendment =
             order.amendment.as_ref().filter(|amendment| amendment.authorization.serial == attempt)?;
@@ -62,7 +63,9 @@ impl Controller {
         request: &AmendRequest,
         handle: &AccountHandle,
     ) -> Outcome {
+        // After a pause for the account's order count, one request goes first, and the others wait here.
         let _probe = handle.wait_for_order_probe().await;
+        // The adapter calls the gate right before the first byte leaves.
         let gate = || self.check_before_amending(term, order, handle);
 
         let began = Instant::now();
@@ -90,7 +93,8 @@ fn outcome_reports(order: &Order, attempt: Serial, outcome: Outcome) -> Vec<Repo
 }
 
 /// Returns the report that resolves an amendment in doubt, given the reports that a query has found; `None`
-/// while it can still be applied. `is_final`: the query began after the amendment's window and the read lag.
+/// while it can still be applied. `is_final` means that the query began after the amendment's window and the
+/// lag of the exchange's queries, so its answer is certain.
 pub(crate) fn resolving_report(
     order: &Order,
     amendment: &Amendment,

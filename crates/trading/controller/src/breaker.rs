@@ -10,6 +10,9 @@
 //!
 //! The exchange's wallet has rate limits of its own. Its pause holds back only reads of the wallet, and is
 //! not logged.
+//!
+//! A *probe* is the query for the exchange's time. `Throttled` follows a rate limit or a firewall's refusal,
+//! `Banned` a ban of the address, and `Open` a series of failures. `HalfOpen` lets a few *trial* orders pass.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,6 +69,7 @@ impl Controller {
         let exchange = handle.exchange();
         let feature_level = self.0.replica.local().level();
 
+        // A signal has no text. The adapter has passed the exchange's message to `observe` already.
         let cause = exchange.breaker.last_cause();
         handle.observe(signal, &cause);
         if call == Call::Order {
@@ -82,11 +86,12 @@ impl Controller {
             feature_level < level::BLOCKS && self.accounts_at(exchange).iter().all(is_refused);
 
         let result = match signal {
-            // The adapter has reported a pause already.
+            // `None` says nothing about the exchange. The others are pauses, which the adapter has passed to
+            // `observe` already.
             Signal::None | Signal::Throttled(_) | Signal::Blocked(_) | Signal::Banned(_) => return,
             Signal::Failing => {
                 // A short outage fails the queries of all accounts at once. The probes judge it, and end it
-                // without a pause.
+                // without a pause, so only the first failed query counts.
                 let was_in_doubt = exchange.reachability.doubt();
                 if was_in_doubt && call == Call::Query {
                     return;
@@ -130,6 +135,7 @@ impl venue::Breaker for CircuitBreaker {
             Signal::Throttled(duration) | Signal::Blocked(duration) if purpose == Purpose::Wallet => {
                 self.observations.lock().wallet_paused_until = Some(Instant::now() + duration);
             }
+            // Any other result of the wallet says nothing about trading.
             _ if purpose == Purpose::Wallet => {}
             // The firewall may be this node's own. Its probes then report the node, and the others go on.
             Signal::Blocked(_) if purpose == Purpose::Probe || !self.leads() => {}
@@ -144,6 +150,7 @@ impl venue::Breaker for CircuitBreaker {
             | Signal::None => {}
         }
 
+        // In a pause, the answer to one cancel decides whether the others may follow.
         if purpose == Purpose::Cancel && self.is_throttled() {
             self.cancels.observe(signal);
         }
@@ -269,6 +276,7 @@ impl CircuitBreaker {
     fn logged(&self) -> (LogTime, Option<Breaker>) {
         let timestamp = self.replica.stamp();
         let state = self.replica.local();
+        // Only a leader has a running log time. Any other node takes that of its state.
         let now = match timestamp {
             Some(timestamp) => timestamp.time,
             None => state.now(),
@@ -286,6 +294,7 @@ impl CircuitBreaker {
         let Some(pending) = self.observations.lock().pending.clone() else { return true };
         let result = self.replica.propose(vec![self.action_for(&pending)]).await.pop();
 
+        // A change is *stale* if another has reached the log since it was decided.
         let retry = match result {
             Some(Ok(outcome)) if !is_stale(&outcome) => None,
             // A pause of the exchange holds whatever else was decided, and also if the log cannot take it.
@@ -330,6 +339,7 @@ impl CircuitBreaker {
 impl Observations {
     /// Keeps a change until it is in the log. Only a stricter pause replaces a change that is not there yet.
     fn hold(&mut self, new: Pending) {
+        // A change that is no demanded pause gives `None`, which sorts before every pause.
         if self.pending.as_ref().is_none_or(|held| new.demanded_pause() > held.demanded_pause()) {
             self.pending = Some(new);
         }
@@ -346,7 +356,8 @@ impl Observations {
 }
 
 impl Pending {
-    /// Returns the pause that the exchange has demanded, if this is one. A stricter pause is greater.
+    /// Returns the pause that the exchange has demanded, if this is one. A stricter pause is greater: a ban
+    /// before a rate limit, and then the later end.
     fn demanded_pause(&self) -> Option<(Phase, Instant)> {
         let phase = self.transition.phase;
         matches!(phase, Phase::Throttled | Phase::Banned).then_some((phase, self.until))

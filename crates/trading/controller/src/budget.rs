@@ -6,6 +6,8 @@
 //! asks too much. Orders and cancels are never held back here. Each [`Priority`] may fill the window's limit
 //! up to its own share, counting everything that the address has used. So work that can wait leaves room for
 //! a take-over at any second of the window.
+//!
+//! A *relayed* read is one that the leader signs and sends for the bot of a strategy.
 
 use std::collections::BTreeMap;
 
@@ -170,7 +172,8 @@ mod tests {
 
     const MINUTE: Duration = Duration::from_secs(60);
 
-    /// Returns how many queries of weight 20 are admitted at once.
+    /// Returns how many queries of weight 20 are admitted at once. The limit is 6,000 a minute, of which the
+    /// address has `used` some.
     fn admitted(budget: &Budget, priority: Priority, now_ms: i64, used: u32) -> usize {
         let weight_budget = WeightBudget { weight_per_minute: 6_000, used, window: MINUTE };
         Vec::from_iter(std::iter::from_fn(|| budget.reserve(20, priority, now_ms, weight_budget))).len()
@@ -179,6 +182,7 @@ mod tests {
     #[test]
     fn routine_burst_leaves_room_for_later() {
         let budget = Budget::default();
+        // The share is 20 % of the limit at the start of a minute, and rises evenly to 90 %.
         assert_eq!(admitted(&budget, Priority::Routine, 60_000, 0), 60);
         assert_eq!(admitted(&budget, Priority::Routine, 62_000, 1_200), 7, "70 of weight in a second");
         assert_eq!(admitted(&budget, Priority::Routine, 120_000, 0), 60, "a new minute");
@@ -191,6 +195,7 @@ mod tests {
         let admitted = |now_ms| {
             std::iter::from_fn(|| budget.reserve(1, Priority::Routine, now_ms, weight_budget)).count()
         };
+        // A window begins with 20 % of 600. Half-way the share is 55 %, which is 210 more.
         assert_eq!([5_000, 7_500, 10_000].map(admitted), [120, 210, 120]);
     }
 
@@ -203,6 +208,7 @@ mod tests {
                 || budget.reserve_relayed(20, &strategy.parse().unwrap(), strategies, now_ms, weight_budget);
             std::iter::from_fn(reserve).count()
         };
+        // Each of two strategies gets 1,500 of the 3,000: a quarter at once, and the rest through the minute.
         assert_eq!(relayed("greedy", 2, 60_000, weight_budget), 18, "a quarter of 1,500");
         assert_eq!(relayed("greedy", 2, 119_999, weight_budget), 56, "the rest");
         assert_eq!(relayed("modest", 2, 119_999, weight_budget), 74);

@@ -52,7 +52,8 @@ impl CancelProbe {
         self.state.lock().next_probe.is_some_and(|at| Instant::now() < at)
     }
 
-    /// Takes the answer to a cancel in a pause. Cancels that left together with a refused one do not count.
+    /// Takes the answer to a cancel in a pause. An answer during the backoff is that of a cancel which left
+    /// together with a refused one, and does not count.
     pub(crate) fn observe(&self, signal: Signal) {
         if self.is_backing_off() {
             return;

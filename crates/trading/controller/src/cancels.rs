@@ -70,8 +70,8 @@ impl Controller {
         loop {
             let orders = self.uncanceled_orders(handle);
 
-            // The exchange has the resting orders, whatever happened to the answers, so their cancels need
-            // not wait.
+            // A cancel waits until its order has left `placing`. The exchange has the resting orders,
+            // whatever happened to the answers, so their cancels need not wait.
             let resting = orders.iter().filter(|(_, order)| order.attempts != Attempts::Premature);
             self.0.placing.release(&resting.map(|(id, _)| *id).collect());
 
@@ -101,7 +101,8 @@ impl Controller {
     }
 
     /// Returns the orders whose cancel must be repeated now. Those of a mass cancel go through `queue`, a few
-    /// at a time.
+    /// at a time. A cancel that is in flight or has just been repeated is *unconfirmed*, and takes room from
+    /// those.
     fn due_cancels(
         &self,
         handle: &AccountHandle,
@@ -169,13 +170,17 @@ impl Controller {
         let blocks = state.trading().reconciled.blocks.get(&handle.account);
         let mut uncanceled = BTreeMap::new();
         for order in state.orders().pending(&handle.account) {
+            // A *firm* cancel must be repeated until its order is closed. A *forgotten* order is one that the
+            // exchange no longer finds, and needs an operator.
             if !state.has_firm_cancel(order) || order.flags().forgotten {
                 continue;
             }
+            // A deferred cancel is that of a stop whose bot could not place the next one now.
             if state.cancel_repetition(order, present) == CancelRepetition::Deferred {
                 continue;
             }
 
+            // The cancel of an order that the exchange has not shown is repeated only for a kill switch.
             let attempts = if state.orders().is_resting(order) {
                 attempts_of_resting(order, blocks)
             } else if state.is_in_mass_cancel(order) {
@@ -202,9 +207,10 @@ impl Controller {
         };
 
         let by = match repetition {
-            // The release of the switch can reach the log first. `apply` then refuses the cluster's cancel,
-            // but not an operator's.
+            // The release of the kill switch can reach the log first, and must take this cancel back. The
+            // state then refuses the cluster's cancel, but would take an operator's.
             CancelRepetition::Unconditional if is_in_mass_cancel => Authority::Cluster,
+            // Any other cancel is repeated with an operator's authority, which needs an audit record.
             CancelRepetition::Unconditional => {
                 let audit = self.audit("cancel again", order.to_string(), "the order is still open");
                 Authority::Operator(Box::new(audit))

@@ -7,6 +7,9 @@
 //!
 //! A node that no longer leads must send no order. The next leader resolves the orders that have no answer by
 //! then.
+//!
+//! To *take over* an account is to reconcile it for the first time in a term, or with a new key. It sends no
+//! order before that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -111,6 +114,7 @@ impl Controller {
         observer: Observer,
     ) -> Self {
         let handles = watch::Sender::default();
+        // The replica sends each request that the log has authorised at this leader into this channel.
         let authorized = replica.act(exchange_time(handles.subscribe(), observer.clone()));
         let controller = Self(Arc::new(Inner {
             replica,
@@ -303,6 +307,7 @@ impl Controller {
     /// that block already.
     fn unserved_blocks(&self, term: u64) -> Vec<TradingAction> {
         let state = self.0.replica.local();
+        // The log can hold blocks only from this feature level on.
         if state.level() < level::BLOCKS {
             return Vec::new();
         }
@@ -311,6 +316,7 @@ impl Controller {
         let mut actions = Vec::new();
         for account in trading.configuration.accounts().filter(|account| account.mode == AccountMode::Gateway)
         {
+            // An account with the right venue and market has no conflict, and so gets no block here.
             let block = match self.account(&account.id).filter(|handle| *handle.venue() == account.venue) {
                 Some(handle) => handle
                     .market_conflict(account)
@@ -361,6 +367,7 @@ impl Controller {
     /// Returns whether the cluster sends cancels for an account: a gateway account, or one that has left the
     /// desk with open orders.
     pub(crate) fn cancels_for(&self, handle: &AccountHandle) -> bool {
+        // From this feature level on, a kill switch still cancels the orders of a removed account.
         let is_removed = {
             let state = self.0.replica.local();
             state.level() >= level::RISK_RULES

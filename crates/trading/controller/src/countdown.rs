@@ -4,6 +4,8 @@
 //! The leader renews it for each symbol that a strategy of the account owns. Each renewal follows a quorum
 //! round, so a leader that is cut off from the cluster cannot keep the orders alive. A new leader renews at
 //! once, so a failover cancels nothing.
+//!
+//! The *desk* is the trading configuration. The *take-over* is a leader's first reconciliation of an account.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -29,6 +31,8 @@ struct Countdowns {
 impl Controller {
     /// Keeps the countdowns at the exchange as the desk wants them. Never returns.
     pub(crate) async fn keep_countdown(&self, handle: &AccountHandle, term: u64) {
+        // `running` is the state that the exchange should have, and `due` has the symbols that still need a
+        // request for it.
         let mut running = Countdowns::default();
         let mut due = BTreeSet::new();
         let mut renewed_at = Instant::now();
@@ -43,7 +47,8 @@ impl Controller {
                 continue;
             }
 
-            // A countdown that is no longer wanted must be ended, or it would run out.
+            // The symbols of the old state become due too: a countdown that is no longer wanted must be
+            // ended, or it would run out and cancel their orders.
             if wanted != running || renewed_at.elapsed() >= wanted.span / COUNTDOWN_RENEWALS as u32 {
                 due.extend(running.symbols.union(&wanted.symbols).cloned());
                 running = wanted;
@@ -113,7 +118,7 @@ impl Controller {
         symbol: &Symbol,
         span: Duration,
     ) -> Result<(), String> {
-        // It gets the greatest share: every order of the symbol depends on it.
+        // It gets the greatest share of the rate limit: every order of the symbol depends on it.
         let Some(_reservation) = handle.exchange().reserve(&[ReadKind::Countdown], Priority::TakeOver) else {
             return Err("the exchange's rate limit has no room".into());
         };

@@ -2,6 +2,8 @@
 //!
 //! The log has authorised the order, but leadership, the lease or the desk can have changed since. An order
 //! that fails the check must never leave, and is recorded as not sent.
+//!
+//! The *desk* is the trading configuration. The cluster sends the orders of its *gateway* accounts.
 
 use domain::orders::order::{Authorization, Order, TermAndTime};
 use domain::orders::reason::Reason;
@@ -77,13 +79,15 @@ impl Controller {
         let logged_block = state.trading().account_block(&handle.account);
         drop(state);
 
-        // A fault stops orders at this node before the log has it.
+        // A fault stops orders at this node before the log has it. With `None`, `block_after` returns only
+        // the block that this node's own faults demand.
         if let Some(block) = logged_block.or_else(|| handle.block_after(None)) {
             return refuse(block.to_string());
         }
 
         // This holds whatever the desk's file says: the cluster sends nothing for an account whose orders it
-        // does not know.
+        // does not know. After a change of the key the log still has the account as reconciled, and only the
+        // handle knows better.
         if !is_reconciled || !handle.is_taken_over(term) {
             return refuse("the account is not reconciled");
         }

@@ -37,6 +37,7 @@ impl TradingCheck for Check {
             let Some(controller) = controller else { return };
             let handles = Vec::from_iter(accounts.iter().filter_map(|id| controller.usable_account(id)));
 
+            // An exchange that is lost already counts as untradable, so neither it nor its keys are tried.
             let mut exchanges = controller.exchanges();
             exchanges.retain(|exchange| {
                 !exchange.reachability.is_lost()
@@ -64,7 +65,8 @@ impl Controller {
             if let Some((successor, reason)) = self.await_successor().await {
                 self.0.replica.resign(successor, &reason).await;
 
-                // A hand-over that has failed has cost an election.
+                // This node still leads, so the hand-over has failed. Each attempt costs an election, so the
+                // next one waits.
                 if self.leads() {
                     sleep(HAND_OVER_DELAY).await;
                 }
@@ -165,8 +167,8 @@ impl Controller {
         handle.foreign_key_fault(&self.0.replica.local(), &holdings.number).is_none()
     }
 
-    /// Returns whether an account's key may trade, and notes a refusal. Any other error says nothing about
-    /// the key.
+    /// Returns whether a test order has shown that an account's key may trade; false if none could be sent.
+    /// Only the exchange's refusal of the key is noted: any other error says nothing about it.
     async fn try_key(&self, handle: &AccountHandle) -> bool {
         let Some(symbol) = self.any_symbol(handle.venue()) else { return false };
         if handle.exchange().admit(Purpose::Query).is_err() {

@@ -118,7 +118,8 @@ impl Keys {
 
             for handle in &self.controller.accounts() {
                 let check = checks.entry(handle.account.clone()).or_default();
-                // All nodes share an address, so a follower must leave the weight to a take-over.
+                // All nodes may share an address and its rate limit, so a routine check must leave request
+                // weight for a new leader.
                 let priority = if check.new_key.is_some() { Priority::Urgent } else { Priority::Background };
                 if self.is_due(handle, check).await
                     && let Some(_reservation) = handle.exchange().reserve(&[ReadKind::Holdings], priority)
@@ -132,14 +133,16 @@ impl Keys {
     /// Returns whether to check a key now. A leader checks only new keys here: its reconciler checks the one
     /// in use.
     async fn is_due(&self, handle: &AccountHandle, check: &Check) -> bool {
-        // The key can have failed while this node led, or when a leader had it verified.
+        // A key can also have failed outside these checks: while this node led, or when a leader had it
+        // verified. It is then checked at once, so that its fault gets a text.
         let has_failed_since =
             handle.is_key_refused.load(Relaxed) && !self.refused.lock().contains_key(&handle.account);
 
         (has_failed_since || check.next_at.is_none_or(|next_at| Instant::now() >= next_at))
             && (check.new_key.is_some() || !self.controller.leads())
             && self.controller.follows(handle)
-            // A node that lags may lack a ban, or the number of the account.
+            // The linearizable read brings this node up to date: one that lags may lack a ban, or the number
+            // of the account.
             && self.controller.0.replica.read().await.is_ok()
     }
 
@@ -148,7 +151,7 @@ impl Keys {
         let cause = match self.find_fault(handle, check).await {
             Ok(cause) => cause,
             Err(ReadError { message, signal: Signal::Unauthorized | Signal::Blocked(_) }) => Some(message),
-            // Any other error says nothing about the key.
+            // Any other error says nothing about the key. The check stays due, and the next round repeats it.
             Err(_) => return,
         };
 
@@ -192,8 +195,8 @@ impl Keys {
         }
     }
 
-    /// Returns the fault of a key that belongs to another account. Fails if the key of a gateway account may
-    /// not trade.
+    /// Returns the fault of a key that belongs to another account; `None` if the key passes. Fails if a
+    /// request fails, or if the cluster sends the account's orders and the key may not trade.
     async fn find_fault(
         &self,
         handle: &AccountHandle,
@@ -227,6 +230,7 @@ impl AccountHandle {
     /// account.
     pub(crate) fn foreign_key_fault(&self, state: &State, number: &AccountNumber) -> Option<String> {
         let trading = state.trading();
+        // If the log has no number for this account yet, the key is foreign only if another account has it.
         let contradiction = match trading.ledgers.number(&self.account) {
             Some(known) => (known != number).then(|| format!("and not to {known}")),
             None => (trading.ledgers.account_with(&trading.configuration, self.venue(), number))

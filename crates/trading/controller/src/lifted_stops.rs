@@ -3,6 +3,10 @@
 //! A flatten places such a stop again if its sale fails. This covers every other case: the kill switch was
 //! released, the flatten is stuck, the exchange has refused the new stop, or a stop has given way to an order
 //! that failed. It must never wait for a query.
+//!
+//! A *flatten* is a kill switch that also closes positions. To *reinstate* a stop is to place it again. A
+//! reinstated stop, or one *restored* after a backup, *gives way*: the cluster cancels it when its bot sells
+//! the coins.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,6 +27,7 @@ impl Controller {
     /// Places the lifted stops of an account again, each after its delay. Never returns.
     pub(crate) async fn keep_reinstating(&self, handle: &AccountHandle, term: u64) {
         let mut rounds = handle.rounds();
+        // The key has the serial of the stop's last cancel, so that each new lift starts the delay anew.
         let mut ready_since: BTreeMap<(OrderId, Option<Serial>), Instant> = BTreeMap::new();
         loop {
             rounds.next().await;
@@ -35,6 +40,7 @@ impl Controller {
                 ready_since.insert((stop, cancel), since);
 
                 if since.elapsed() >= delay {
+                    // Without `lift_for`, the step places the stop again.
                     let step = StopStep { stop, position, lift_for: None, wall_ms: None };
                     self.0.replica.propose(vec![Action::Order(Box::new(OrderAction::StopStep(step)))]).await;
                 }
@@ -87,6 +93,8 @@ impl Controller {
 /// Returns the time after which a lifted stop is placed again, or left in place; `None` for a reinstated stop
 /// that is open.
 fn delay(state: &State, stop: OrderId, lifted: &LiftedStop) -> Option<Duration> {
+    // A stop that is still open has a cancel that may yet arrive. After `LIFT_DOUBT` that cancel counts as
+    // failed.
     if state.orders().get(stop).is_some_and(|stop| stop.end_at_venue().is_none()) {
         return lifted.cancel.map(|_| LIFT_DOUBT);
     }

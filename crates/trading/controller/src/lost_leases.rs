@@ -2,6 +2,8 @@
 //!
 //! The log times each loss. A new leader waits the whole delay again, so that a failover cancels nothing:
 //! bots could not reach the cluster during it.
+//!
+//! A *protective* stop is one of the oldest stops against a position that together do not exceed it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,6 +80,7 @@ impl LostLeases {
 
             let mut lost =
                 before.remove(&strategy.id).unwrap_or(LostLease { since: now, is_announced: false });
+            // The delay begins at the loss, but not before this node began to lead.
             if let Some(timer) = timer {
                 lost.since = timer.since.max(leading_since);
             }
@@ -97,7 +100,8 @@ impl LostLeases {
 }
 
 /// Returns the orders to cancel in one position. An order that is younger than the delay is spared: its bot
-/// may be back in a moment.
+/// may be back in a moment. Protective stops stay on futures or with `keep_stops`. So do reducing stops, the
+/// cluster's own closing orders, and protective orders after a restore.
 fn orders_to_cancel<'a>(
     state: &'a State,
     strategy: &Strategy,

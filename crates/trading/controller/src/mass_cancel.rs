@@ -7,6 +7,9 @@
 //!
 //! A *firm* cancel is one that must be repeated until its order is closed. A *protective* stop is one that
 //! fits its position, and a *reducing* stop one that the exchange lets only reduce it.
+//!
+//! A kill switch has three *stages*: `Engaged`, `Drained` once no order of its scope is being sent, and
+//! `Canceled` once none is open.
 
 use std::collections::BTreeSet;
 use std::mem::take;
@@ -37,10 +40,13 @@ impl Controller {
             // The search visits every order of the scope, so it runs once a round and not after each answer.
             let round_ends = Instant::now() + ROUND_PAUSE;
             let mut actions = self.queue_first_cancels(handle, &mut lost, &mut queue);
+            // While this is set, no cancel of the mass cancel is repeated.
             handle.has_untried_cancels.store(queue.has_untried(), Ordering::Relaxed);
 
             while !queue.is_empty() {
                 actions.extend(self.next_cancels(handle, &mut queue));
+                // The audit records go with the first cancels. A cancel that the log refuses is queued again
+                // in the next round.
                 if !actions.is_empty() {
                     self.0.replica.propose(take(&mut actions)).await;
                 }
@@ -183,6 +189,8 @@ impl Controller {
         for (subject, mass_cancel) in &state.trading().switches.mass_cancels {
             let is_sending =
                 placing.iter().any(|order| mass_cancel.open.values().any(|open| open.contains(order)));
+            // After a restore the exchange can have orders that the log has lost. `Canceled` waits until the
+            // accounts are reconciled.
             if let Some((stage, reason)) = next_stage(mass_cancel, is_sending)
                 && (stage != Stage::Canceled || !state.may_lack_orders(subject))
             {

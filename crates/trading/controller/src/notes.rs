@@ -275,6 +275,8 @@ impl Controller {
                 .account(&account)
                 .and_then(|handle| handle.faults.lock().flattens.get(&subject).cloned());
             let block = self.0.replica.local().trading().account_block(&account);
+            // Without a block or a noted reason, the flatten has not begun: the account is still being taken
+            // over.
             let reason = block.map(|block| block.to_string()).or(noted);
             let reason = reason.as_deref().unwrap_or(BlockCause::TakeOver.meaning());
 
@@ -286,7 +288,7 @@ impl Controller {
         notes
     }
 
-    /// Warns of each position that a flatten has left.
+    /// Warns of each position that a flatten has left, unless it is too small for an order.
     fn incomplete_flattens(&self) -> Vec<Note> {
         let state = self.0.replica.local();
         let mut notes: Vec<Note> = Vec::new();
@@ -379,8 +381,8 @@ impl Controller {
             notes.push(NoteKind::RestoredOrders.note(what, "tenure reconcile report"));
         }
 
-        // On futures they count for the owner of their symbol. A stop that its bot cannot cancel would close
-        // the next position.
+        // On futures, restored orders count for the owner of their symbol, so the search above misses them. A
+        // stop that its bot cannot cancel would close the next position.
         for account in trading.futures.keys().filter(|account| !accounts.contains(account)) {
             if state.orders().restored(account).next().is_some() {
                 let what = format!(

@@ -36,6 +36,8 @@ impl PriceGap {
         self.due_since.get_or_insert_with(Instant::now);
     }
 
+    /// Notes the result of a reading. An answer ends the wait, and leaves only the `asked` symbols that it
+    /// lacks.
     pub(crate) fn note_answer(&mut self, mut asked: BTreeSet<Symbol>, answer: &Result<Prices, ReadError>) {
         match answer {
             Ok(prices) => {
@@ -49,6 +51,7 @@ impl PriceGap {
     /// Returns why the limits of an account at this exchange lack prices in a term; `None` if they lack none.
     pub(crate) fn cause(&self, trading: &Trading, account: &Account, term: u64) -> Option<String> {
         let is_overdue = self.due_since.is_some_and(|since| since.elapsed() >= PRICES_OVERDUE_MAX);
+        // A gap from an earlier term says nothing about this one.
         if self.term != term || (!is_overdue && self.omitted.is_empty()) {
             return None;
         }
@@ -56,6 +59,8 @@ impl PriceGap {
         let mut positions =
             trading.counters.positions.keys().filter(|key| is_under_priced_limit(trading, account, key));
         if is_overdue {
+            // No price arrives at all. That matters if a limit checks new orders by price, or values a
+            // position.
             let is_blind = checks_orders_by_price(trading, account) || positions.next().is_some();
             return is_blind
                 .then(|| self.error.clone().unwrap_or_else(|| "the request for them is overdue".into()));

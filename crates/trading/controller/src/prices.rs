@@ -60,7 +60,8 @@ impl Controller {
 
     /// Queries the prices that are needed, and records those that have moved.
     async fn refresh_prices(&self, exchange: &SharedExchange, term: u64) -> Refresh {
-        // A circuit breaker that holds queries back is a problem of its own.
+        // The price gap makes `status` warn of missing prices. It is cleared if none is needed, and while the
+        // circuit breaker holds queries back, which is a problem of its own.
         let tolerances = self.price_tolerances(exchange);
         if tolerances.is_empty() || exchange.admit(Purpose::Query).is_err() {
             *exchange.price_gap.lock() = PriceGap::default();
@@ -68,6 +69,7 @@ impl Controller {
         }
 
         exchange.price_gap.lock().await_reading(term);
+        // A new leader sends no query before the exchange has answered its query for the time.
         if !exchange.is_clock_measured(term) {
             return Refresh::Skipped;
         }
@@ -152,7 +154,7 @@ impl Controller {
         }
 
         // One leg of a hedge can move by less than its tolerance, and still make up for the loss of the
-        // other.
+        // other. So if one position's price is recorded, those of all positions are.
         let held = symbols_with_positions(&state, venue);
         if prices.keys().any(|symbol| held.contains(symbol)) {
             prices.extend(within_tolerance.into_iter().filter(|(symbol, _)| held.contains(symbol)));

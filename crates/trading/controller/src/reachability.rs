@@ -110,6 +110,8 @@ impl Controller {
             exchange.standby_probed.notified().await;
 
             let accounts = self.accounts_at(&exchange);
+            // `stand_by` opens what a subscription needs, or keeps it alive. The exchange limits connections,
+            // so only the first accounts get one.
             let mut connections = Vec::new();
             for handle in &accounts {
                 if connections.len() == STANDBY_ACCOUNTS_MAX {
@@ -159,15 +161,17 @@ impl Controller {
             return false;
         }
 
-        // After a pause one request goes first, as after an election.
+        // The breaker has paused all requests. After the pause a probe goes first, as after an election.
         if exchange.admit(Purpose::Probe).is_err() {
             exchange.hold_queries_until_probe();
             return false;
         }
 
         let term = self.leader_term();
-        // This age also counts while the machine is suspended.
+        // The age of the clock's measurement also counts while the machine is suspended, unlike a timer.
         let is_stale = exchange.adapter.clock_age().is_none_or(|age| age >= PROBE_INTERVAL);
+        // A leader's queries wait for its first answered probe, and so does the end of some phases of the
+        // breaker.
         let is_awaited =
             term.is_some_and(|term| !exchange.is_clock_measured(term) || exchange.breaker.awaits_probe());
         exchange.reachability.is_probe_due(term, is_stale || is_awaited)
@@ -205,6 +209,8 @@ impl Controller {
         exchange.reachability.record(&exchange.venue, term, answer);
         self.0.replica.set_exchange_reached(&exchange.venue, round_trip);
 
+        // An answer lets a leader's queries go, or makes a follower tend its standby connections. The term is
+        // checked again, because it can have ended during the probe.
         if is_answered
             && let Some(term) = term
             && self.leads_in(term)
@@ -262,11 +268,12 @@ impl Controller {
         let SharedExchange { venue, reachability, .. } = exchange;
 
         let Slowness { since, round_trip, .. } = reachability.lasting_slowness()?;
+        // The result is kept for `tenure status`, also if no hand-over follows.
         let successor = self.0.replica.voter_answered_faster(venue, since, round_trip / SLOW_FACTOR).await;
         reachability.0.lock().slowness.as_mut()?.has_faster_node = successor.is_some();
         let successor = successor?;
 
-        // The exchange may be fast again for all nodes.
+        // The exchange may be fast again for all nodes. A fast probe ends the slowness, and so the hand-over.
         self.probe(exchange).await;
         let round_trip_ms = reachability.lasting_slowness()?.round_trip.as_millis();
         Some((successor, format!("a round trip from the leader to {venue} takes {round_trip_ms} ms")))
@@ -314,7 +321,7 @@ impl Reachability {
             None if is_wanted || state.is_doubted => return true,
             None if state.slowness.is_some_and(Slowness::is_watched) => SLOW_INTERVAL,
             None => return false,
-            // The first failures may only have met dead connections.
+            // The first failures may only have met dead connections, so the next probe follows at once.
             Some(outage) if !outage.is_loss() => return true,
             Some(outage) if outage.is_blocked() => PROBE_INTERVAL_BLOCKED,
             Some(_) if term.is_some() => PROBE_INTERVAL_LOST,

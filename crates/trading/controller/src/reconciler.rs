@@ -19,6 +19,8 @@
 //! | [`key`] | checks that the API key may trade |
 //! | [`order_limits`] | queries the account's limits of orders once it has reached one |
 //! | [`opening`] | logs which symbols are blocked and why, and opens the account |
+//!
+//! The *desk* is the trading configuration. The cluster sends the orders of a *gateway* account itself.
 
 mod balances;
 mod closing;
@@ -198,6 +200,7 @@ impl Reconciler<'_> {
     async fn until_may_query(&self) {
         let mut rounds = self.handle.rounds();
         while self.may_query().is_err() {
+            // An answered probe wakes the account. The end of a pause does not, so it is polled.
             let _ = timeout(TAKE_OVER_PAUSE, rounds.next()).await;
         }
     }
@@ -283,6 +286,7 @@ impl Reconciler<'_> {
     /// time counts as long ago, but no time does while the exchange's clock is unknown.
     fn is_past_read_lag(&self, venue_ms: Option<i64>) -> bool {
         let lag_ms = self.handle.adapter.read_lag().as_millis() as u64;
+        // `None` sorts before every time, which gives both rules for unknown times.
         let visible_ms = venue_ms.map(|ms| ms.saturating_add_unsigned(lag_ms));
         visible_ms < self.handle.adapter.now_ms()
     }

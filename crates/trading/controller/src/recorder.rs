@@ -42,6 +42,7 @@ impl Controller {
 
             let failed = results.iter().filter(|result| result.is_err()).count();
             match unrecorded(batch, results) {
+                // The batch was too large for one proposal. Its first half goes on top.
                 UnrecordedReports::Halves(first, second) => batches.extend([second, first]),
                 UnrecordedReports::Again(retries) => {
                     // A report that has failed and is not retried was skipped.
@@ -132,6 +133,7 @@ fn report_action(report: &Report) -> Action {
 
 fn is_accepted(outcome: &Outcome) -> bool {
     let Answer::Trading(answer) = &outcome.answer else { return false };
+    // `Switched` is the state's answer to each of these commands that it has taken.
     matches!(**answer, TradingAnswer::Switched(_))
 }
 

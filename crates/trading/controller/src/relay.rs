@@ -44,6 +44,7 @@ impl Controller {
 
         let exchange = handle.exchange();
         exchange.admit(Purpose::Query).map_err(|reason| RelayError::Paused(reason.0))?;
+        // A new leader sends no query before the exchange has answered its query for the time.
         if !exchange.is_clock_measured(term) {
             return Err(RelayError::NotLeader);
         }

@@ -1,6 +1,9 @@
 //! Differences between the desk's rules of a symbol and the exchange's. Nothing here does I/O.
 //!
 //! Each is computed from the present desk, so it ends as soon as the desk file is corrected.
+//!
+//! The *desk* is the trading configuration. In the exchange's rules, a symbol is missing until they are read,
+//! and has `None` if the exchange does not list it.
 
 use domain::trading::venue::{Instrument, Venue};
 use domain::{Asset, Decimal, Symbol};
@@ -103,6 +106,7 @@ fn notes_of_kind<'a>(
 /// A coarser tick or step counts too: it refuses a bot that rounds by the exchange's, and can leave a rest
 /// that no order sells.
 fn setting_differences(desk: &Instrument, exchange: &Instrument) -> Vec<String> {
+    // Each row has a name, the desk's value, the exchange's, and the comparison that makes them worth a note.
     let differs: fn(&Decimal, &Decimal) -> bool = Decimal::ne;
     let settings = [
         ("tick", desk.tick, exchange.tick, differs),

@@ -38,6 +38,7 @@ impl Controller {
             }
 
             let Some(venue) = configuration.venue(&exchange.venue) else { continue };
+            // An adapter for another market would return the rules of other symbols with the same names.
             if !exchange.has_market_of(venue) {
                 continue;
             }

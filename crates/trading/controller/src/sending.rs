@@ -114,7 +114,8 @@ impl Controller {
         (authorization.sender == Sender::Cluster).then_some(order)
     }
 
-    /// Sends a new order or a new list, and records its outcome.
+    /// Sends a new order or a new list, and records its outcome. The guard keeps a cancel of it waiting until
+    /// then. An order that its bot sends itself is skipped.
     async fn place(&self, term: u64, id: OrderId, _guard: InFlightGuard) {
         let Some(order) = self.cluster_order(id) else { return };
         let Some(handle) = &self.account(order.account()) else {
@@ -131,10 +132,13 @@ impl Controller {
             None => None,
         };
 
+        // A Spot stop that the cluster has placed can lock the coins of this sale, and is canceled first.
         if let Err(reason) = self.make_way(term, &order).await {
             return self.record_placement(&order, Outcome::NotSent(reason)).await;
         }
 
+        // After a pause for the account's order count, one order goes first, and holds this guard until its
+        // answer.
         let probe = handle.wait_for_order_probe().await;
         let gate = || self.pass_gate(term, &order, handle);
         let began = Instant::now();
@@ -215,6 +219,7 @@ impl Controller {
         // A cancel that overtook its order would find nothing to cancel.
         self.0.placing.answered(id).await;
 
+        // An order that was never authorised, and not placed by others, cannot be at the exchange.
         let Some(order) = self.order(id).filter(|order| order.is_external() || order.authorization.is_some())
         else {
             return;
@@ -249,6 +254,7 @@ impl Controller {
                 return;
             }
             Outcome::Refused(reason) => CancelOutcome::Refused(reason),
+            // The log has no outcome for a cancel that was not sent. As an unknown one it is repeated.
             Outcome::NotSent(_) | Outcome::Unknown(_) => CancelOutcome::Unknown,
         };
 
@@ -267,6 +273,7 @@ impl Controller {
     /// Replaces an order at the exchange with a new one. The old order is canceled even if the new one is
     /// rejected, unless the replacement is conditional: valid only while the old order has no fills.
     async fn replace(&self, term: u64, old_id: OrderId, new_id: OrderId, guards: ReplaceGuards) {
+        // A replacement that overtook the old order would find nothing to cancel.
         self.0.placing.answered(old_id).await;
 
         let (Some(old), Some(new)) = (self.order(old_id), self.cluster_order(new_id)) else { return };
@@ -278,7 +285,8 @@ impl Controller {
         let attempt = new_id.0;
 
         let probe = handle.wait_for_order_probe().await;
-        // An exchange without cancel-replace takes two requests, and the gate runs before each.
+        // An exchange without cancel-replace takes two requests, and the gate runs before each. Only the
+        // first run counts the order as sent.
         let has_passed = AtomicBool::new(false);
         let gate = || {
             if has_passed.swap(true, Ordering::Relaxed) {
@@ -309,7 +317,8 @@ impl Controller {
         self.record_placement(&new, replaced.order).await;
         (self.0.observer)(Step::Recorded);
 
-        // Whatever has held back the new stop must hold back the cancel of the old one.
+        // A cancel that failed together with the new order is sent again by itself, unless a position depends
+        // on the old stop: whatever has held back the new stop must hold back that cancel too.
         let is_last_stop = self.0.replica.local().awaits_successor(&old);
         if needs_separate_cancel(&replaced.cancel, replaced.signal) && !is_last_stop {
             return self.cancel(term, old_id, attempt, guards.cancel).await;
@@ -352,13 +361,15 @@ impl AccountHandle {
     }
 }
 
-/// Creates a report by the cluster itself on an order that it sent, or did not send.
+/// Creates a report by the cluster itself on an order that it sent, or did not send. Its source is `Venue`,
+/// so that it counts like the exchange's own evidence.
 pub(crate) fn cluster_report(order: &Order, fact: Fact) -> Report {
     Report::of(order, ReportSource::Venue, fact)
 }
 
 /// Returns the names by which the exchange knows an order. An exchange that was reset gives its ids to new
-/// orders, so an id that may mean another order is left out.
+/// orders, so an id that may mean another order is left out. That includes the id of a *forgotten* order, one
+/// that the exchange no longer finds.
 pub(crate) fn order_ref(state: &State, order: &Order) -> OrderRef {
     names(state, order, !order.flags().forgotten)
 }

@@ -70,6 +70,7 @@ impl SharedExchange {
     pub(crate) fn has_market_of(&self, venue: &Venue) -> bool {
         match venue.kind.market() {
             Some(market) => market == self.adapter.market(),
+            // An unknown kind counts as Spot, unless its name suggests futures.
             None => !venue.kind.names_futures(),
         }
     }

@@ -44,13 +44,16 @@ impl Port {
         Ok(canceled)
     }
 
-    /// Cancels some orders of one group, and returns the group once the exchange has confirmed it.
+    /// Cancels some orders of one group, and returns the group once the exchange has confirmed it. Fails with
+    /// "unknown order" if they have closed otherwise, with *unknown* at the deadline, or with the cluster's
+    /// refusal.
     pub(crate) async fn cancel_group(
         self: &Arc<Self>,
         ids: &[u64],
         deadline: Deadline,
     ) -> Result<Group, Refusal> {
-        // One cancel covers both legs. But the log may have closed a leg that the view still has as open.
+        // One cancel covers both legs. But the log may have closed a leg that the view still has as open, so
+        // the next leg is tried if a cancel does nothing.
         for &id in ids {
             match self.send_cancel(id, deadline).await {
                 Ok(Canceling::Nothing) => {}

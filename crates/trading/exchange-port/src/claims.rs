@@ -89,6 +89,7 @@ impl Port {
         shown.dedup();
 
         // For an order of this grant whose answer was lost, the first query takes the place of that answer.
+        // The next save of the files then claims it.
         let is_news = |id: &u64| self.view.is_undelivered(*id) && !self.answered_by_query.lock().contains(id);
         let answered = Vec::from_iter(shown.iter().copied().filter(is_news));
         if !answered.is_empty() {

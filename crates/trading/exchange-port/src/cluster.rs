@@ -69,7 +69,7 @@ impl Port {
     /// the sequence number at which it begins.
     pub(crate) async fn load(self: &Arc<Self>) -> Result<(OrderWatch, u64), Error> {
         // The watch begins before the orders are listed, so that no change falls between the two. This list
-        // serves only for its header.
+        // serves only for the sequence number in its header.
         let newest = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
         let serial = self.list_page(&newest, Deadline::from_now()).await?.header.unwrap_or_default().serial;
         let request = v1::WatchOrdersRequest {
@@ -286,7 +286,8 @@ impl Port {
         limit: Instant,
         is_met: impl Fn(&Group) -> bool,
     ) -> Option<Group> {
-        // The node that serves the watch may hang, so the order is also read from time to time.
+        // The node that serves the watch may hang, so the order is also read from time to time. Each read
+        // updates the view, and this loop never ends by itself.
         let poll = async {
             loop {
                 sleep(ORDER_POLL_INTERVAL).await;

@@ -47,7 +47,8 @@ impl Port {
             sleep(BACKGROUND_PAUSE).await;
         }
 
-        // A bot that repeats its request must get this order, and not a second one.
+        // A bot that repeats its request must get this order, and not a second one. `reveal` keeps its client
+        // order id in use for that.
         if let Some(order) = self.view.by_key(&placement.order.name(), &key) {
             self.view.reveal(order.id, placement.terms());
         }

@@ -40,6 +40,7 @@ impl Port {
     ) -> Result<Option<Restored>, Refusal> {
         let Some(id) = selector.id else { return Ok(None) };
 
+        // The order may belong to no strategy, so this lists those of the whole account.
         let request = v1::ListOrdersRequest {
             strategy: String::new(),
             include_owned: false,
@@ -66,6 +67,7 @@ impl Port {
             return Err(Refusal::not_open());
         };
 
+        // A cancel with an unknown outcome may be in the log, so the order can still close in time.
         match self.send_cancel(new_id, deadline).await {
             Ok(_) | Err(tenure_client::Error::Unknown { .. }) => {}
             Err(error) => return Err(error.into()),
@@ -79,6 +81,7 @@ impl Port {
                     continue;
                 };
                 let Some(restored) = Restored::from_api(logged) else { continue };
+                // `cancel_result` takes a group, which here is the order alone, under its old id.
                 let Some(group) = Group::of_order(&restored.order, |_| None) else { continue };
 
                 if let Some(result) = cancel_result(&group, &[order.id]) {

@@ -104,13 +104,15 @@ pub(crate) struct Executed {
 
 impl Order {
     /// Converts an order of the cluster's API. Returns `None` for the abridged orders in the replies to
-    /// writes, and for an external stop before its trigger. A restored stop is the bot's own, and is shown if
-    /// the log has its trigger price.
+    /// writes, for an order without a status, and for an external stop before its trigger. A restored stop is
+    /// the bot's own, and is shown if the log has its trigger price.
     pub(crate) fn from_api(order: v1::Order) -> Option<Self> {
         if has_flag(&order, "fills_omitted") && order.fills.is_empty() {
             return None;
         }
 
+        // An external order has no key. On futures it has an `owner`, the strategy that owns its symbol, and
+        // only then counts as external here.
         let is_external = order.owner.is_some() && order.key.is_empty();
         let is_restored = has_flag(&order, "restored");
         let is_closing = has_flag(&order, "closing");
@@ -133,7 +135,7 @@ impl Order {
             self_trade_prevention: order.self_trade_prevention(),
             strategy_id: order.venue_strategy_id,
             strategy_type: order.venue_strategy_type,
-            // Only `Unspecified` sorts before `Both`.
+            // An unspecified side becomes `Both`: only `Unspecified` sorts before that.
             position_side: order.position_side().max(PositionSide::Both),
             reduce_only: order.reduce_only,
             working_type: order.working_type(),
@@ -321,8 +323,8 @@ fn fills(order: &v1::Order, stage: Stage) -> Vec<Fill> {
     let mut fills: Vec<Fill> = valid.map(|fill| Fill::from_api(fill, order.updated_at_ms)).collect();
     fills.sort_by_key(|fill| fill.trade_id);
 
-    // The last fill tells the bot that the order is filled. While an amendment is pending, the log cannot
-    // know that yet.
+    // The last fill tells the bot that the order is filled. A pending amendment may have raised its quantity,
+    // so that fill is held back until the outcome is known.
     let is_amending = order.amendment.as_ref().is_some_and(|last| !has_outcome(last));
     if is_amending && !stage.is_closed() && Executed::sum_of(&fills).quantity >= decimal(&order.quantity) {
         fills.pop();

@@ -15,6 +15,9 @@
 //! The cluster *holds* an order that it cannot authorise yet, and checks it again when it is submitted again.
 //! A *disowned* order is one that the port cancels if it ever appears. The bot must never get an error for an
 //! order that may be at the exchange.
+//!
+//! A *name* is an id that the bot has chosen for an order or a list. A *group* is a single order, or both
+//! legs of a list. The *view* is the port's copy of the strategy's orders.
 
 use std::collections::HashMap;
 use std::iter::once;
@@ -158,11 +161,14 @@ impl Port {
     /// Places an order as [`Self::place`] does, for a caller that does not know yet whether the bot gets the
     /// answer.
     pub(crate) async fn outcome_of(self: &Arc<Self>, placement: Placement) -> Outcome {
+        // The port has one thread, and nothing is awaited before `start_placement`. So two requests cannot
+        // both find a name free.
         let names = placement.names();
         let terms = placement.terms();
         let running = names.iter().find_map(|name| self.placements.running.lock().get(name).cloned());
 
-        // A replacement may take over the name of the order that it replaces.
+        // `earlier` is a group that still uses one of the names, with the terms of its request. A replacement
+        // may take over the name of the order that it replaces.
         let is_replaced =
             |group: &Group| group.orders().iter().any(|order| Some(order.id) == placement.replaced());
         let earlier =
@@ -196,6 +202,7 @@ impl Port {
 
         let port = self.clone();
         tokio::spawn(async move {
+            // This saves the bot's state files, if it has any, and then calls `run_placement`.
             let outcome = port.place_after_save(&placement, &answer).await;
             for name in placement.names() {
                 port.placements.running.lock().remove(&name);
@@ -206,7 +213,7 @@ impl Port {
     }
 
     /// Takes a placement to its outcome. An unknown outcome is also sent to `answer`, long before this
-    /// function may return.
+    /// function may return. `files` tells the cluster whether the bot's state files are saved.
     pub(crate) async fn run_placement(
         self: &Arc<Self>,
         placement: &Placement,
@@ -225,7 +232,7 @@ impl Port {
         let key = order.key(key_ms);
 
         // The events of a replacement must follow the cancel of the old order. Those of an order by amount
-        // need its final quantity.
+        // need its final quantity. So the view holds both back until the answer is decided.
         if placement.replaced().is_some() || order.terms.quote_quantity.is_some() {
             self.view.defer(&key);
         }
@@ -288,7 +295,8 @@ impl Port {
             Err(refusal) => refusal,
         };
 
-        // The key stays the same, so that the cluster takes at most one of the two.
+        // Any other refused order keeps its refusal here. The key stays the same, so that the cluster takes
+        // at most one of the two.
         let converted = self.converted_if_passing(order, placement, refusal).await?;
         self.submit_until_reconciled(&converted, placement, key_ms, attempts).await
     }
@@ -430,6 +438,8 @@ impl Port {
         key: String,
     ) -> Result<v1::NewOrder, Refusal> {
         let terms = &placement.order.terms;
+        // Lists and some options need a feature level that not every cluster has. `option` is the name for
+        // the refusal.
         let option = match placement.kind {
             Kind::List { .. } => Some("an order list (OCO)"),
             Kind::Order | Kind::Stop | Kind::Replacement(_) => terms.first_option(),
@@ -439,6 +449,8 @@ impl Port {
         }
 
         let settings = &self.settings;
+        // An order by quote quantity gets its amount, and a quantity, in `by_amount` below. A replacement
+        // cannot be held.
         let order = v1::NewOrder {
             key,
             account: settings.account.clone(),
@@ -484,8 +496,8 @@ impl Port {
         let limit = placement.deadline.limit;
         let group = self.wait_for(id, limit, |group| group.orders().iter().all(is_answered)).await;
 
-        // A bot that keeps its orders by client order id would take a later `CANCELED` for that of the new
-        // order.
+        // A replacement also waits until the old order is closed. A bot that keeps its orders by client order
+        // id would take a later `CANCELED` for that of the new order.
         if let Some(old) = placement.replaced()
             && group.is_some_and(|group| group.first().stage.is_placed())
         {
@@ -497,7 +509,8 @@ impl Port {
     /// Decides the answer to an authorised order or list, and makes it visible to the bot unless that answer
     /// is an error.
     fn decide_outcome(&self, id: u64, placement: &Placement) -> Outcome {
-        // An order that the bot has seen as `NEW` cannot fail any more: it expires.
+        // `reveal` returns the group if it is at the exchange, or may be, or if the bot has seen it as `NEW`.
+        // Such an order cannot fail any more: it expires.
         if let Some(group) = self.view.reveal(id, placement.terms()) {
             // Bots have no status *unknown*, and *open* is the safe side.
             if group.first().stage == Stage::Sent {

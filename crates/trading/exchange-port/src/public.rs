@@ -118,14 +118,16 @@ impl Exchange {
 
         // A node at the same address needs the rest of this minute's weight. Each market counts its own.
         if other_market.is_none() && answer.used_weight >= Some(self.weight_max) {
-            // The exchange's minute may end later than this machine's.
+            // The pause lasts until the minute ends. The exchange's clock may be behind this machine's, so a
+            // margin is added.
             let left_ms = MINUTE_MS - (now_ms() - AHEAD_MS_MAX).rem_euclid(MINUTE_MS);
             self.pause_if_throttled(THROTTLED, Some(Duration::from_millis(left_ms.cast_unsigned())));
         }
         Ok(answer)
     }
 
-    /// Sends the cheapest request, and returns whether the exchange has answered it well.
+    /// Sends the cheapest request, without compression, and returns whether the exchange has answered it with
+    /// 200.
     pub(crate) async fn probe(&self) -> bool {
         let answer = timeout(PROBE_TIMEOUT, self.read(self.ping_path, std::iter::empty(), false)).await;
         matches!(answer, Ok(Ok(RawAnswer { status: 200, .. })))
@@ -148,6 +150,7 @@ impl Exchange {
                 self.pause_if_throttled(status.as_u16(), None);
 
                 let msg = format!("tenure: REFUSED: the exchange answered {status} to the handshake");
+                // The bot gets the exchange's status, but always as an error.
                 Err(Refusal::new(-1000, msg).with_status(status.as_u16().max(400)))
             }
             Ok(Err(error)) => Err(unreachable(&format!("{}: {error}", self.streams))),

@@ -116,7 +116,7 @@ impl Range {
 
 impl Port {
     /// Returns the order that a query names. A client order id that was used several times finds its newest
-    /// order.
+    /// order. If the strategy has none, it looks among the restored orders.
     pub(crate) async fn queried_order(
         self: &Arc<Self>,
         selector: &Selector<'_>,
@@ -180,6 +180,7 @@ impl Port {
             }
             None if is_within_view => self.view.list(Some(symbol), |order| !order.fills.is_empty()),
             // An order can be filled long after its submission, so the range does not narrow the search.
+            // `|_| false` never ends it early.
             None => self.search(Some(symbol), None, deadline, |_| false).await?.into_values().collect(),
         };
 
@@ -254,7 +255,7 @@ impl Port {
     /// the log.
     ///
     /// The log is read from new to old, within the times of `submitted`, until the orders from it satisfy
-    /// `is_enough`.
+    /// `is_enough`, or their number reaches [`SEARCHED_ORDERS_MAX`].
     pub(crate) async fn search(
         &self,
         symbol: Option<&str>,

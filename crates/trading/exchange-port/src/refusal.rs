@@ -219,6 +219,7 @@ impl From<Error> for Refusal {
     fn from(error: Error) -> Self {
         let denials = error.denials();
         if !denials.is_empty() {
+            // No dialect is known here, so no broken rule gets the exchange's own error.
             return Self::of_denials(&denials, |_, _| None);
         }
 
@@ -226,6 +227,7 @@ impl From<Error> for Refusal {
             (Error::Refused { status }, Some(reason)) if error.is_permanent() => {
                 Self::new(PERMANENT, format!("tenure: {}: {}", reason.name(), status.message()))
             }
+            // Only a read gets here with an unknown outcome, and it can be repeated.
             (Error::Unknown { .. }, _) => Self::temporary("NO_QUORUM", "the cluster does not answer"),
             (_, reason) => Self::temporary(reason.unwrap_or(Reason::NoQuorum).name(), &error),
         }

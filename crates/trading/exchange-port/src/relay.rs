@@ -88,7 +88,8 @@ impl Port {
         while let Some(v1::WatchBalancesResponse { event }) = events.message().await? {
             match event {
                 Some(event) => self.publish_own_part(event).await?,
-                // An empty message comes first, and whenever events may be missing.
+                // An empty message comes first, and whenever events may be missing. All balances are then
+                // read instead.
                 None => self.publish_balances().await,
             }
         }

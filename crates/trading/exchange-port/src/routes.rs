@@ -124,6 +124,7 @@ impl Dialect {
 /// Refuses a parameter that is neither listed nor one of the transport.
 pub(crate) fn check_names(params: &Params, listed: &[Names]) -> Result<(), Refusal> {
     for (name, _) in own_parameters(params) {
+        // Some lists contain `NO_FIELD` as a placeholder, so an empty name would pass as listed.
         if name == NO_FIELD || !listed.iter().any(|names| names.contains(&name)) {
             return Err(Refusal::unsupported(format_args!(
                 "the exchange port does not take the parameter {}",

@@ -45,6 +45,7 @@ impl Port {
         let dialect = self.dialect;
         Ok(match spawn_blocking(move || tightened_body(&original, &desk, dialect)).await {
             Ok(Some(body)) => RawAnswer { body, is_gzip: false, ..answer },
+            // Nothing needs a change, or the task has panicked. The exchange's own rules are then passed on.
             Ok(None) | Err(_) => answer,
         })
     }
@@ -96,6 +97,7 @@ fn decompress(body: &[u8]) -> Option<Bytes> {
 pub(crate) fn tighten_filter(filter: &mut Value, desk: &Instrument) {
     match filter["filterType"].as_str() {
         Some("PRICE_FILTER") => {
+            // The desk has no minimum price, so its minimum is zero.
             tighten_increment(filter, ["tickSize", "minPrice"], decimal(&desk.tick), Decimal::ZERO);
         }
         Some("LOT_SIZE") => tighten_quantities(filter, desk),

@@ -70,6 +70,7 @@ async fn serve_connection(port: Arc<Port>, stream: TcpStream, permit: Permit) {
 async fn answer(port: &Arc<Port>, request: Request<Incoming>, permit: Permit) -> io::Result<Answer> {
     let name = format!("{} {}", request.method(), request.uri().path());
 
+    // Only the handshake of a WebSocket has this header.
     let answer = match request.headers().get(SEC_WEBSOCKET_KEY).cloned() {
         Some(key) => upgrade(port, request, &key, permit).await,
         None => match rest(port, request).await {
@@ -113,6 +114,7 @@ async fn rest(port: &Arc<Port>, request: Request<Incoming>) -> Result<Reply, Ref
     };
 
     let route = port.dialect.rest_route(head.method.as_str(), head.uri.path())?;
+    // A REST request names its format only in headers, so no query is passed.
     check_format(&head.headers, "")?;
 
     // Binance's signature covers the query string and then the form, with nothing between them.
@@ -200,7 +202,8 @@ async fn upgrade(
         }
     };
 
-    // A subscription begins before the answer, so that no later event is missed.
+    // A subscription begins before the answer, so that no later event is missed. The WebSocket API has none
+    // yet, and ends the wait by dropping the sender.
     let (subscribed, ready) = oneshot::channel();
     let port = port.clone();
     tokio::spawn(async move {

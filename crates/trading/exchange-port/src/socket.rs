@@ -227,6 +227,7 @@ impl Session<'_> {
 
     /// Checks the signature of a logon. Later requests on this connection need none.
     fn log_on(&mut self, request: &Request) -> Result<Value, Refusal> {
+        // A logon takes no parameters besides those of its signature.
         check_names(&request.params, &[])?;
         self.check_signature(request)?;
         self.logon_ms = Some(now_ms());
@@ -235,6 +236,7 @@ impl Session<'_> {
 
     /// Checks a method of the session that must have a signature of its own, even after a logon.
     fn check_signature(&self, request: &Request) -> Result<(), Refusal> {
+        // `false` ignores the logon, so the proof is always the signature.
         self.port.key.check(&request.proof(false), &request.params, now_ms())?;
         Ok(())
     }

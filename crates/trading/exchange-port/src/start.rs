@@ -128,8 +128,9 @@ impl Settings {
         }
     }
 
-    /// Returns the port's account in the desk. Fails unless it is a gateway account on which the strategy
-    /// trades under this lease.
+    /// Returns the port's account in the desk. Fails unless it is a *gateway* account, whose orders the
+    /// cluster sends, and the strategy trades on it under this lease. A futures account also refuses
+    /// `own_balances`.
     fn account_in(&self, desk: &v1::Configuration) -> Result<v1::Account, StartError> {
         let Self { lease, strategy, account, .. } = self;
         let desk_strategy = desk.strategies.iter().find(|listed| listed.id == *strategy);
@@ -270,6 +271,7 @@ impl Settings {
         tokio::spawn(port.clone().follow_balances());
         tokio::spawn(port.clone().follow_ban());
         tokio::spawn(port.clone().follow_route());
+        // Only on futures do events depend on the desk: they show just the symbols that the strategy owns.
         if dialect.shows_external_orders {
             tokio::spawn(port.clone().follow_desk());
         }
@@ -285,6 +287,7 @@ impl Settings {
 
 /// Returns the address that the nodes use for a venue. Prefers that of a node which reaches it.
 async fn exchange_of_nodes(client: &Client, venue: &str) -> Option<Endpoint> {
+    // The addresses need no quorum, so no node waits for one.
     let statuses = client.statuses(Duration::ZERO).await.into_iter().filter_map(|(_, status)| status.ok());
     let routes = statuses.flat_map(|status| status.ways).filter(|route| route.venue == venue);
     let route = routes.min_by_key(|route| route.fault.is_some())?;

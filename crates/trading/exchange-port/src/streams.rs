@@ -63,6 +63,7 @@ impl Target {
             _ if is_combined || path == "/ws" => "",
             _ => path.strip_prefix("/ws/")?,
         };
+        // `keys` has each mention of the listen key, and `names` the market streams.
         let (keys, names): (Vec<&str>, Vec<&str>) =
             named.split('/').filter(|name| !name.is_empty()).partition(|name| *name == listen_key);
         let names = names.join("/");
@@ -93,6 +94,8 @@ impl Streams {
     /// Connects to the exchange, unless only the listen key is named. A failure thus fails the bot's
     /// handshake.
     pub(crate) async fn open(port: &Port, target: Target) -> Result<Self, Refusal> {
+        // The key was taken out of the names of streams. Anywhere else in the URL it would reach the
+        // exchange.
         if target.market.contains(&port.key.listen_key) {
             return Err(misplaced_key());
         }
@@ -159,7 +162,8 @@ impl Streams {
     }
 
     /// Executes the part of a request that concerns the listen key, and forwards the rest. Returns the
-    /// answer, unless the exchange gives it. Fails if the exchange cannot be reached.
+    /// answer, unless the exchange gives it. Fails if the exchange cannot be reached, or market data is
+    /// paused.
     async fn handle<'a>(
         &mut self,
         port: &'a Port,

@@ -66,7 +66,7 @@ impl Terms {
 
     /// Returns Binance's words for side, type and time in force. It shows GTC for types that have none.
     pub(crate) fn words(&self) -> (&'static str, &'static str, &'static str) {
-        // Only `Unspecified` sorts before GTC.
+        // An unspecified time in force becomes GTC: only `Unspecified` sorts before that.
         let time_in_force = self.time_in_force.max(TimeInForce::Gtc).as_str_name();
         (
             self.side.as_str_name().trim_start_matches("SIDE_"),

@@ -154,6 +154,8 @@ impl View {
         let mut orders = self.orders.lock();
         let group = orders.group(id)?;
         let stage = group.first().stage;
+        // `Sent` means authorised and not yet shown by the exchange. Any other order that is not placed gets
+        // an error instead.
         if !orders.is_visible(&group) && stage != Stage::Sent && !stage.is_placed() {
             return None;
         }
@@ -400,6 +402,7 @@ mod tests {
             stop_price: (id == 7).then(|| "9".into()),
             list_id: Some(7),
             list_name: Some("list".into()),
+            // Each of 7 and 8 names the other.
             other_leg_id: Some(15 - id),
             ..version(id, serial, status, trades)
         }

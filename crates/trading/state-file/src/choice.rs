@@ -65,11 +65,14 @@ pub(crate) fn choose(
     };
 
     match (has_file, head) {
+        // The cluster's version has another lineage, or the file has no marker.
         (true, Some(_)) if own_token.is_none() => Err(Doubt::UnknownFile),
         // No later holder has saved a version, so the local file is at least as new.
         (true, Some(head)) if own_token >= Some(head.token) => Ok(Choice::Local),
         (true, None) => Ok(Choice::Local),
-        // With the version of a backup, the bot would repeat the trades since then.
+        // No holder has saved a version since the restore, so the cluster's is that of the backup. With it
+        // the bot would repeat the trades since then. An operator's choice gives the marker the head's token,
+        // and passes.
         (_, Some(head)) if head.token < token_min && own_token < Some(head.token) => Err(Doubt::Outdated),
         (_, Some(_)) => Ok(Choice::Cluster),
         (false, None) if has_position && !marker.is_some_and(|marker| marker.may_be_absent) => {

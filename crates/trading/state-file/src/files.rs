@@ -42,8 +42,9 @@ impl StateFiles {
         Ok(Self { lease: lease.to_owned(), files })
     }
 
-    /// Checks that this machine could put the right files in place. It changes no state file, and downloads
-    /// no contents. It records the cluster's versions in the markers.
+    /// Checks that this machine could put the right files in place: no operator must decide, the disk has
+    /// room, and the files together are within their limit. It changes no state file, and downloads no
+    /// contents. It records the cluster's versions in the markers.
     pub async fn check(&self, client: &Client) -> Result<(), Error> {
         let heads = self.read_heads(client).await?;
         let mut bytes = 0;
@@ -105,6 +106,7 @@ impl StateFiles {
                     let aside = file.keep_aside(contents)?;
                     tracing::info!(kept_as = %aside.display(), "kept the cluster's version aside");
                 }
+                // The cluster has no version, or a damaged one, so there is nothing to keep.
                 (Choice::Local, Err(_)) => {}
                 (Choice::Cluster | Choice::Empty, _) => file.set_aside()?,
             }
@@ -163,6 +165,7 @@ impl StateFiles {
         };
 
         let marker = file.marker(&self.lease).unwrap_or_else(first);
+        // This machine has seen that version already, or has held the lease since.
         if head.token <= marker.newest_seen.max(marker.token) {
             return Ok(());
         }
@@ -172,6 +175,7 @@ impl StateFiles {
     /// Returns the marker for a file that is put in place under the grant with this token.
     fn next_marker(&self, file: &LocalFile, head: Option<&Head>, choice: Choice, token: u64) -> Marker {
         let old = file.marker(&self.lease);
+        // An operator's permission to start without the file lasts only until there is one.
         let may_be_absent = choice == Choice::Empty && old.as_ref().is_some_and(|old| old.may_be_absent);
 
         // If a restore has taken the file from the cluster, it keeps its own lineage, because the other

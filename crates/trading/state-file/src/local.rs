@@ -146,6 +146,7 @@ impl LocalFile {
     /// Writes a durable file under a temporary name, and returns that. Nothing is left of it after a failure.
     fn write_new(&self, bytes: &[u8], mode: u32) -> Result<PathBuf, Error> {
         let new = self.beside(".tenure-new");
+        // A crash can have left this name, and `create_new` would then fail.
         let _ = fs::remove_file(&new);
 
         let created = OpenOptions::new().write(true).create_new(true).mode(mode & 0o777).open(&new);

@@ -162,7 +162,7 @@ impl Rounds {
         let mut watched = self.shared.watched.lock();
 
         // A poll since the beginning of the round can have found the change of another file, which this round
-        // does not save.
+        // does not save. An order may be only in that file, so the claims wait for the next round.
         let claimed = if watched.is_dirty() { Vec::new() } else { watched.claimable() };
 
         let mut changes = Vec::new();
@@ -192,6 +192,7 @@ impl Rounds {
         let mut watched = self.shared.watched.lock();
         for change in &round.changes {
             let file = &mut watched.files[change.file];
+            // A dirty file has a later write, which the bot may not outlive.
             if !file.is_dirty {
                 file.source.note_survival()?;
             }
@@ -228,6 +229,7 @@ impl Rounds {
         }
 
         let bytes = self.tracked.iter().map(|tracked| tracked.length).sum();
+        // The error names one file, although the limit is that of all.
         match changes.last() {
             Some(change) if bytes > FILES_BYTES_MAX => {
                 Err(Error::TooLarge { path: self.tracked[change.file].name.clone().into(), bytes })

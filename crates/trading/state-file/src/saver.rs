@@ -142,10 +142,12 @@ impl Saver {
         // cannot be polled may hide such a change, so one more generation must pass then.
         let is_certain = watched.poll_files();
         let generation = watched.generation + u64::from(!is_certain);
+        // The thread polls more often while any order is unsaved.
         let is_polled_often = !watched.answered.is_empty();
         watched.answered.extend(orders.into_iter().map(|order| (order, generation)));
 
-        // One write must be able to claim them all. The cluster has forgotten the oldest, too.
+        // One write must be able to claim them all, so the oldest are dropped. The cluster has forgotten
+        // those, too.
         let surplus = watched.answered.len().saturating_sub(CLAIMS_PER_WRITE);
         watched.answered.drain(..surplus);
 
@@ -232,6 +234,7 @@ impl Watched {
 
             if matches!(has_changed, Ok(true)) {
                 self.generation += 1;
+                // An earlier request proves nothing about this write.
                 self.is_awaited = false;
             }
         }

@@ -58,6 +58,7 @@ impl Source {
         let events = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).map_err(&failure)?;
         let kinds = WatchFlags::MODIFY | WatchFlags::CLOSE_WRITE | WatchFlags::MOVE | WatchFlags::DELETE;
         inotify::add_watch(&events, file.directory(), kinds).map_err(&failure)?;
+        // The closure borrows `file`, which moves below.
         drop(failure);
 
         let is_completed = file.length()?.is_some();
@@ -101,6 +102,7 @@ impl Source {
     }
 
     /// Returns the contents after the last completed change; `None` if the file is gone, and was no database.
+    /// Fails if a database is gone or damaged, if the file is too large, or if the bot keeps writing it.
     pub(crate) fn read(&mut self) -> Result<Option<Contents>, Error> {
         let began = Instant::now();
         loop {
@@ -114,6 +116,7 @@ impl Source {
             if let Some(database) = &mut self.database {
                 let bytes = database.read()?;
                 self.must_be_database = true;
+                // The flag is whether the bytes are a database.
                 return self.contents(bytes, true).map(Some);
             }
             if let Some(bytes) = self.read_unless_written(length)? {

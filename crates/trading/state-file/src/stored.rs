@@ -67,6 +67,7 @@ impl Stored {
         };
 
         let key = head_key(name);
+        // A read takes a prefix, so it can also return the heads of files with longer names.
         let value = read(key.clone()).await?.values.into_iter().find(|value| value.key == key);
         let revision = value.as_ref().map_or(0, |value| value.revision);
         let head = match value {
@@ -111,6 +112,7 @@ impl Stored {
         let old = self.head.as_ref().map(|head| (head, old_bytes));
         let Upload { head, blocks, obsolete } =
             Upload::plan(&self.name, old, &contents, (lineage, grant.token));
+        // The cluster has this version already. Claims would still need a write.
         if self.head.as_ref() == Some(&head) && claimed_order_ids.is_empty() {
             return Ok(());
         }
@@ -158,6 +160,7 @@ impl Stored {
         claimed_order_ids: Vec<u64>,
     ) -> Result<(), Error> {
         let key = head_key(&self.name);
+        // During a file's first upload there is no head yet, and this writes `null`.
         let head = serde_json::to_vec(&self.head).expect("a head has only numbers and texts");
         entries.push(v1::StateEntry { key: key.clone(), value: Some(head.into()) });
 

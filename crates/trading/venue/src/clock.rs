@@ -104,6 +104,7 @@ impl ExchangeClock {
         let steady_ms = self.steady_ms();
         let half_trip_ms = round_trip.as_millis() as u64 / 2;
         let measured_ms = steady_ms.saturating_sub(half_trip_ms);
+        // The extra millisecond covers the rounding of the round trip.
         let new = Reading { exchange_ms, measured_ms, error_ms: half_trip_ms + 1 };
 
         let mut state = self.state.lock();

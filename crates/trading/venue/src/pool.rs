@@ -181,6 +181,7 @@ impl ConnectionPool {
 
         let answer = within(limits.total, round_trip(sender, request, limits));
         let (reply, is_open) = drive(connection, answer).await;
+        // The outer error is the total timeout, and the inner one a failure of the round trip.
         let reply = reply.flatten();
 
         // Only a connection that has delivered a whole answer is kept. Any other is closed when this function
@@ -189,8 +190,8 @@ impl ConnectionPool {
             Ok(_) if is_open => {
                 self.idle.lock().push(PooledConnection { idle_since: Instant::now(), ..pooled })
             }
-            // The connections that were idle all this time may be as dead, and each would cost another
-            // request.
+            // The connections that were idle during this timeout may be as dead, and each would cost another
+            // request. So they are closed too.
             Err(Failure::Unknown(UnknownCause::Timeout)) => {
                 self.idle.lock().retain(|idle| idle.idle_since.elapsed() < limits.silence);
             }
@@ -206,6 +207,7 @@ impl ConnectionPool {
             let mut pooled = self.idle.lock().pop()?;
 
             // Nothing polls an idle connection, so only this poll notices that the exchange has closed it.
+            // Its future is complete once it is closed.
             let is_open = !poll_once(pooled.connection.as_mut()).await && pooled.sender.is_ready();
             if is_open && pooled.route == self.routes.in_use() && pooled.idle_since.elapsed() < IDLE_MAX {
                 return Some(pooled);

@@ -14,6 +14,9 @@
 //! A fill that has not reached the log yet must never become a finding. So a mismatch is judged by the
 //! statement that raised it, once the log has every trade up to then. That also works for an account that
 //! trades all the time.
+//!
+//! The *opening* balances are those of an account's first statement, from which the log counts on. *Flows*
+//! are the recent fills and transfers that a statement may not show yet.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -106,6 +109,8 @@ impl Reconciler<'_> {
         let (mut verdicts, judged) = self.judge_assets(venue, &comparison, mismatches);
         entries.extend(judged);
         self.compare_positions(venue, &statement, mismatches, &mut verdicts).await?;
+        // The log drops single rows of income once they are old. It must keep those that an open mismatch is
+        // judged by.
         self.progress.lock().income_needed_from_ms =
             mismatches.assets.values().map(|mismatch| mismatch.statement.from_ms).min();
 
@@ -127,8 +132,8 @@ impl Reconciler<'_> {
         Ok(verdicts)
     }
 
-    /// Returns whether the wallet should be read now: a mismatch is about to become a finding, or a finding
-    /// has lasted.
+    /// Returns whether the wallet should be read now: a mismatch is about to become a finding, or the account
+    /// has a finding and the last read is old.
     fn needs_wallet(
         &self,
         venue: &Venue,
@@ -169,6 +174,7 @@ impl Reconciler<'_> {
         let mut verdicts = Verdicts::default();
         let mut entries = Vec::new();
         let mut raised = Vec::new();
+        // The log holds a limited number of assets for an account. Any further one is not judged.
         for asset in statement.balances.keys().filter(|asset| logged.has_room_for(asset)) {
             let (mut judgement, unread) = self.judge_asset(comparison, asset, mismatches);
             verdicts.to_read.extend(unread);
@@ -190,6 +196,7 @@ impl Reconciler<'_> {
                 Judgement::Agrees => {}
                 Judgement::Book(transfers) => {
                     for transfer in transfers {
+                        // The transfer's event can still arrive, and must not book it again.
                         self.progress.lock().booked.note(&transfer, statement.asked_ms);
                         entries.push(BalanceEntry::Transfer(transfer));
                     }
@@ -223,6 +230,7 @@ impl Reconciler<'_> {
         mismatches: &Mismatches,
     ) -> (Judgement, Vec<Symbol>) {
         let possible = comparison.possible_differences(asset);
+        // The amount is zero without a finding, so this is also the usual case of a balance that agrees.
         if possible.contains(&comparison.finding_amount(asset)) {
             return (comparison.judge_finding(asset, &mismatches.wallet), Vec::new());
         }
@@ -250,6 +258,8 @@ impl Reconciler<'_> {
             || mismatches.positions.values().any(|mismatch| self.has_trades_for(mismatch))
     }
 
+    /// Returns whether a balance's mismatch has its trades, and does not wait for a wallet that may not be
+    /// read yet.
     fn can_judge_balance(&self, mismatches: &Mismatches) -> bool {
         let Mismatches { assets, wallet, .. } = mismatches;
         assets.values().any(|mismatch| {
@@ -262,6 +272,7 @@ impl Reconciler<'_> {
         matches!(self.evidence(mismatch), Evidence::Complete | Evidence::TimedOut(_))
     }
 
+    /// Returns whether the log has every trade that the statement of a mismatch can contain.
     pub(super) fn evidence(&self, mismatch: &Mismatch) -> Evidence {
         // The exchange's queries lag. Until the lag has passed, a read could miss a trade that this balance
         // already shows.
@@ -385,6 +396,8 @@ impl Reconciler<'_> {
             }
 
             let ledger = state.trading().ledgers.0.get(account);
+            // A cursor marks the last trade that was read in a symbol, so it shows that the account was
+            // followed before.
             let has_cursors = ledger.is_some_and(|ledger| !ledger.read_to.is_empty());
             let has_fills = |order: &Report| matches!(order.fact, Fact::Status { cumulative, .. } if cumulative.is_positive());
             has_cursors
@@ -449,7 +462,7 @@ impl Verdicts {
     }
 
     /// Returns the verdict on what every trade in a symbol changes: the balance of its base asset, or its
-    /// position.
+    /// position. `Missing` means that the comparison proves nothing about the symbol.
     pub(super) fn of_symbol(&self, symbol: &Symbol, instrument: &Instrument) -> Verdict {
         match instrument.market {
             _ if self.is_provisional => Verdict::Missing,

@@ -85,6 +85,7 @@ impl Pass<'_> {
         let mut awaited = self.awaited.iter().filter(|(symbol, _)| self.halt(symbol).is_none());
         plan.waits_for = awaited.next().map(|(symbol, order)| awaiting(symbol, *order)).or(plan.waits_for);
 
+        // The log takes retries, and rests of other kinds, only from this feature level on.
         if self.state.level() < level::PROTECTION {
             plan.retries.clear();
             plan.rests.iter_mut().for_each(|rest| rest.kind = RestKind::Final);
@@ -106,6 +107,8 @@ impl Pass<'_> {
         for name in names {
             let (symbol, side) = &name;
             let shown = self.holdings.positions.get(&name).map_or(Total::ZERO, |shown| shown.quantity.into());
+            // Without a key, no strategy in the scope has the position. It is then a rest if the scope covers
+            // its symbol.
             match self.state.position_to_flatten(self.subject, self.account, symbol, *side) {
                 Some(key) => {
                     let orders = self.reduce(&key, shown, plan);
@@ -128,6 +131,7 @@ impl Pass<'_> {
         // refused.
         let mut quantity = shown;
         if shown != logged && !self.has_lasted(key, logged, plan) {
+            // This is the quantity nearer to zero, or zero if the two have different signs.
             quantity = shown.clamp(logged.min(Total::ZERO), logged.max(Total::ZERO));
             if quantity.is_zero() {
                 return wait(format!("the exchange shows {shown} in {}, and the log {logged}", key.symbol));
@@ -188,7 +192,8 @@ impl Pass<'_> {
         self.settled.get(key) == Some(&logged)
     }
 
-    /// Splits a quantity into market orders that the exchange accepts. There is at least one.
+    /// Splits a quantity into market orders that the exchange accepts. There is at least one: a quantity
+    /// below the minimum order is a rest of dust instead.
     pub(super) fn parts(
         &self,
         symbol: &Symbol,
@@ -293,6 +298,7 @@ impl Plan {
             Ok(orders) if self.has_room() => self.orders.extend(orders),
             Ok(_) => {}
             Err(SkipReason::Wait(reason)) => _ = self.waits_for.get_or_insert(reason),
+            // A position of zero leaves nothing to report.
             Err(SkipReason::Rest(..)) if quantity.is_zero() => {}
             Err(SkipReason::Rest(cause, kind)) => {
                 self.rests.push(Rest {
@@ -334,12 +340,15 @@ pub(super) fn awaited_orders(
     // An order that the exchange has forgotten needs an operator, and must not keep a position open.
     let mut awaited: Vec<_> = uncanceled.chain(unfinished).filter(|order| !order.flags().forgotten).collect();
 
-    // The last order of a symbol is the one that stays in the map.
+    // The last order of a symbol is the one that stays in the map, so one that delays the next round sorts
+    // last.
     awaited.sort_by_key(|order| delays_round(state, order));
     awaited.into_iter().map(|order| (order.symbol().clone(), order.id)).collect()
 }
 
 /// Returns whether an awaited order delays the next round in its symbol, and not only the end of the flatten.
+/// A closed order is awaited because it lacks fills. On futures, a bot's order that the exchange has not
+/// shown delays no round.
 pub(super) fn delays_round(state: &State, order: &Order) -> bool {
     order.is_closing || order.end_at_venue().is_some() || state.delays_closing(order)
 }
@@ -355,7 +364,8 @@ pub(super) fn is_in_scope(subject: &Subject, symbol: &Symbol, holder: Option<&St
 }
 
 /// Splits a quantity into as few multiples of `step` as possible, none above `largest`, the smallest first.
-/// They are nearly equal, so that no remainder falls below the minimum order.
+/// They are nearly equal, so that no remainder falls below the minimum order. Beyond [`CLOSING_PARTS_MAX`]
+/// parts, the remainder is left to the next round.
 fn split(quantity: Decimal, step: Decimal, largest: Decimal) -> Vec<Decimal> {
     let largest = largest.rounded_down_to(step);
     let mut left = quantity.rounded_down_to(step);

@@ -7,6 +7,10 @@
 //!
 //! A comparison never moves a cursor of trades. With the key of another account it must record nothing, and
 //! the account stays closed.
+//!
+//! The *take-over* is a leader's first reconciliation of the account. A *mismatch* is a difference of a
+//! balance or position that a late trade may still explain. An *unlisted* order rests in the log, but is
+//! missing from the exchange's list of open orders.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
@@ -83,6 +87,7 @@ impl Reconciler<'_> {
                 }
             };
 
+            // The new desk may want another leverage or mode, so the settings are compared again too.
             if self.configuration().revision() != revision {
                 self.prompts.settings.raise();
             }
@@ -97,6 +102,7 @@ impl Reconciler<'_> {
                 rounds.next().await;
             }
         };
+        // The wait for the stream counts only from the moment when requests may be sent.
         let timed_out = async {
             self.until_may_query().await;
             sleep(SUBSCRIBE_WAIT).await;
@@ -114,7 +120,8 @@ impl Reconciler<'_> {
     /// Returns the time from one comparison to the next routine one.
     fn interval(&self, mismatches: &Mismatches) -> Duration {
         // Many orders with an unknown outcome get the shortest interval: one comparison weighs less than a
-        // query for each. Without events, only a comparison finds a fill.
+        // query for each. Without events, only a comparison finds a fill. A mismatch needs another comparison
+        // soon, and so does an old order that one list has lacked.
         let has_events = self.progress.lock().stream == Stream::Up;
         let mut interval = if self.has_many_unknown_orders() {
             COMPARE_INTERVAL_IN_DOUBT
@@ -272,6 +279,7 @@ impl Reconciler<'_> {
         }
         self.record(new_reports).await?;
 
+        // A *planted* bug is one that only the simulation switches on, to show that its checks find it.
         if is_first && planted::is_active(Bug::OpenedUnseen) {
             unlisted.clear();
         }
@@ -279,6 +287,8 @@ impl Reconciler<'_> {
         self.progress.lock().unlisted = unlisted;
 
         // An order that has left the book, or whose outcome is unknown, may have trades that the log lacks.
+        // After the take-over, it marks its symbol only if the exchange has shown it and no operator is
+        // needed: the queries of single orders handle the others.
         for order in [self.unlisted_orders(), self.unresolved_orders()].concat() {
             if is_first || (order.venue.is_alive() && !needs_operator(&order)) {
                 differing.insert(order.symbol().clone());
@@ -320,7 +330,9 @@ impl Reconciler<'_> {
                 .entry(symbol.clone())
                 .or_insert_with(|| SymbolState::new(is_as_logged, logged.symbols.get(symbol)));
 
-            // Only a read moves the cursor past the fills that came as events.
+            // Only a read moves the cursor past the fills that came as events, so new fills ask for one.
+            // `last_used` and `last_traded` are the serials of the last change of any order, and of one with
+            // fills.
             let (last_used, last_traded) = in_use.get(symbol).copied().unwrap_or_default();
             let has_new_fills = trigger != Trigger::Gap && last_traded > state.last_traded;
             state.last_used = last_used;

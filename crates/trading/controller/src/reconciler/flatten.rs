@@ -6,6 +6,10 @@
 //! On futures the passes go on afterwards, for as long as a rest can still be closed.
 //!
 //! The log has the orders and the rounds, so the next leader continues. Only timers begin anew.
+//!
+//! A *round* is one attempt to close a position. A *retry* is a further order for a futures position that has
+//! used up its rounds. A Spot stop locks its coins, so it is *lifted*, which means canceled, before their
+//! sale.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -59,7 +63,8 @@ impl Reconciler<'_> {
         loop {
             rounds.next().await;
 
-            // A repeated command begins with new timers.
+            // A flatten that had ended and is pending again comes from a repeated command, and begins with
+            // new timers.
             let subjects = self.active_flattens();
             flattens.retain(|subject, timers| {
                 subjects.get(subject).is_some_and(|has_ended| *has_ended || !timers.has_ended)
@@ -97,11 +102,15 @@ impl Reconciler<'_> {
     fn check_may_close(&self, leading_since: Instant) -> Result<(), String> {
         let exchange = self.handle.exchange();
         self.controller.check_sender(self.term, self.handle).map_err(|reason| reason.0)?;
+        // An exit may pass a breaker that failures have opened. Only closing orders on futures count as
+        // exits.
         let passes_breaker = self.is_futures && self.has_level(level::PROTECTION);
         exchange
             .admit(if passes_breaker { Purpose::Exit } else { Purpose::Order })
             .map_err(|reason| reason.0)?;
 
+        // The rules have the largest market order. The flatten waits for them only briefly, and then goes by
+        // the desk.
         if exchange.rules.borrow().is_empty() && leading_since.elapsed() < FLATTEN_RULES_WAIT {
             return Err("the rules of the symbols are not read yet".into());
         }
@@ -109,7 +118,7 @@ impl Reconciler<'_> {
     }
 
     /// Returns whether to make a pass now: soon after a symbol has become ready, and otherwise with a growing
-    /// pause.
+    /// pause. If so, it records the pass in `timers`.
     fn is_pass_due(&self, subject: &Subject, timers: &mut Timers) -> bool {
         let state = self.state();
         let orders = state.orders();
@@ -148,7 +157,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Reads the account, and sends closing orders or ends the flatten. Returns what it waits for afterwards.
+    /// Reads the account, and sends closing orders or ends the flatten. Returns the text for `tenure status`
+    /// that says why it waits.
     async fn make_pass(&self, subject: &Subject, timers: &mut Timers) -> String {
         let settled = self.settled_doubts(timers);
         let holdings = match self.read_holdings().await {
@@ -221,6 +231,8 @@ impl Reconciler<'_> {
     fn settled_doubts(&self, timers: &Timers) -> BTreeMap<PositionKey, Total> {
         let mut settled = BTreeMap::new();
         for (key, doubt) in timers.doubts.iter().filter(|(_, doubt)| doubt.visible_at <= Instant::now()) {
+            // The lag has passed. A read of the symbol's trades since then has brought every fill that the
+            // log lacked.
             let is_read = self.symbols_not_read_since([&key.symbol].into_iter(), doubt.visible_at).is_empty();
             if !is_read && let Some(symbol) = self.progress.lock().symbols.get_mut(&key.symbol) {
                 symbol.request_read(Priority::Urgent);
@@ -253,8 +265,9 @@ impl Reconciler<'_> {
             return;
         }
 
-        // The sale must follow the cancel at once. Only a cancel that has failed is repeated with the
-        // backoff.
+        // The sale must follow the cancel at once. The stops are noted as resting, so that their end is a
+        // change, which resets the pause before the next pass. A cancel that has failed changes nothing, and
+        // is repeated with the backoff.
         if steps.values().any(|step| step.lift_for.is_some()) {
             timers.resting_stops.extend(steps.keys());
         }

@@ -17,7 +17,8 @@ impl Reconciler<'_> {
     pub(super) async fn follow_income(&self) {
         self.until_compared().await;
 
-        // No order waits for the income of the time without a leader, so one read after the lag is enough.
+        // No order waits for the income of the time without a leader, so one read is enough, once the
+        // exchange's queries must show it.
         self.prompts.income.raise_after_lag();
         loop {
             self.until_prompted(&self.prompts.income, INCOME_INTERVAL).await;
@@ -63,8 +64,9 @@ impl Reconciler<'_> {
         rows.into_iter().map(FuturesEntry::Income).collect()
     }
 
-    /// Logs that all income before a time is recorded. It stays behind that time, because the log then drops
-    /// the single rows.
+    /// Logs that all income before a time is recorded. The log then drops the single rows. So the logged time
+    /// stays an overlap behind `complete_to_ms`, and before any row that the comparison of balances still
+    /// needs.
     async fn record_income_read_to(&self, complete_to_ms: i64) -> Result<(), ReadError> {
         let needed_from_ms = self.progress.lock().income_needed_from_ms.unwrap_or(i64::MAX);
         let read_to_ms = needed_from_ms.min(complete_to_ms - INCOME_OVERLAP.as_millis() as i64);

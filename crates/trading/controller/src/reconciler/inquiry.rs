@@ -56,6 +56,8 @@ impl Reconciler<'_> {
             for (priority, order) in due.into_iter().take(QUESTIONS_MAX - queries.len()) {
                 let inquiry = inquiries.entry(order.id).or_default();
                 let query = self.order_query(&order, inquiry);
+                // No later order is more urgent, so without room in the rate limit all wait for the next
+                // round.
                 let Ok(reservation) = self.reserve(&[ReadKind::Order(&query)], priority) else { break };
 
                 inquiry.is_in_flight = true;
@@ -112,6 +114,8 @@ impl Reconciler<'_> {
                 continue;
             }
 
+            // Only the first query of an order with an unknown outcome is urgent. `Sweep` is the lowest
+            // priority.
             let priority = if needs_operator(&order) {
                 Priority::Sweep
             } else if !order.venue.is_alive() && next_at.is_none() {
@@ -166,6 +170,8 @@ impl Reconciler<'_> {
         };
 
         let is_found = matches!(answer, Ok(Resolution::Found(_)));
+        // Each answer gives the reports to record, the pause before the next query, and the "not found" that
+        // this query carries forward.
         let (reports, pause, not_found_ms) = match answer {
             Ok(Resolution::Found(reports)) => (reports, backoff(last_pause, RETRY_PAUSE_MAX), None),
             Ok(Resolution::Absent(proof)) => {
@@ -175,6 +181,7 @@ impl Reconciler<'_> {
             Ok(Resolution::NotYet { ask_after, not_found_ms }) => {
                 (Vec::from_iter(self.not_found_report(order)), ask_after, not_found_ms)
             }
+            // The exchange no longer keeps such orders, so no query can decide.
             Ok(Resolution::BeyondMemory) => {
                 (Vec::from_iter(self.not_found_report(order)), backoff(last_pause, ASK_INTERVAL_MAX), None)
             }
@@ -185,7 +192,8 @@ impl Reconciler<'_> {
         };
         self.controller.record(amended.into_iter().chain(reports).collect()).await;
 
-        // Only now: either change can open the symbol, and it must not open before the log has the answer.
+        // An unlisted or unqueried order blocks its symbol in a take-over. These marks change only now:
+        // either can open the symbol, and it must not open before the log has the answer.
         if is_found {
             self.progress.lock().unlisted.remove(&order.id);
         }

@@ -86,6 +86,7 @@ impl Mismatch {
             .iter()
             .find(|amount| possible_now.contains(amount) || possible_before.contains(amount));
 
+        // No selection of the recent fills gives the logged finding, or no difference at all.
         let is_certain = then.excludes(known) && then.excludes(Total::ZERO);
         let certain = if is_certain { then.possible.first() } else { None };
         repeated.or(certain).copied()
@@ -128,8 +129,8 @@ impl Comparison<'_> {
         differences
     }
 
-    /// Decides about an asset that differs by exactly its finding, if it has one. An entry can reach the
-    /// wallet's histories late.
+    /// Decides about an asset that agrees with the log, or differs by exactly its finding. An entry can reach
+    /// the wallet's histories late, and is then booked if it explains that finding.
     pub(super) fn judge_finding(&self, asset: &Asset, wallet: &Wallet) -> Judgement {
         let Some(Finding { difference, .. }) = self.logged.findings.get(asset) else {
             return Judgement::Agrees;
@@ -163,10 +164,13 @@ impl Comparison<'_> {
         if let Some(transfers) = wallet.explain(asset, &amounts, since_ms, self.logged) {
             return Judgement::Book(transfers);
         }
+        // A finding needs a read of the wallet that is new enough to show a transfer from before the
+        // statement.
         if wallet.is_awaited_since(mismatch.statement.trades_visible_at) {
             return Judgement::AwaitsWallet;
         }
 
+        // Without a lasting difference the mismatch begins again, and remembers these for the next judgement.
         let Some(amount) = mismatch.lasting_amount(&then, possible_now, known) else {
             return Judgement::Raise(Some(History { since_ms, differences: then.possible }));
         };

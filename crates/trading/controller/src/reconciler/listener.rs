@@ -72,6 +72,7 @@ impl Reconciler<'_> {
                             transfers.push(BalanceEntry::Transfer(transfer));
                         }
                     }
+                    // A list is an OCO order. Its event does not show how each leg has closed.
                     Ok(Event::ListClosed { symbol, legs }) => {
                         closed_legs.extend(
                             legs.into_iter().map(|id| (self.handle.account.clone(), symbol.clone(), id)),
@@ -91,6 +92,7 @@ impl Reconciler<'_> {
                 return;
             }
 
+            // A fill changes the margin figures, so they are read again.
             if self.is_futures && reports.iter().any(|report| !report.trades().is_empty()) {
                 self.prompts.margins.raise();
             }
@@ -124,6 +126,8 @@ impl Reconciler<'_> {
         // A stream reports nothing from before its beginning or after its end, so both are a gap.
         let mut progress = self.progress.lock();
         progress.has_gap |= is_up || progress.stream == Stream::Up;
+        // Changes of settings and income while the stream was down had no event, and no comparison of orders
+        // reads them.
         if is_up && progress.stream == Stream::Down {
             self.prompts.settings.raise();
             self.prompts.income.raise_after_lag();

@@ -23,6 +23,7 @@ impl Reconciler<'_> {
 
             // A read that fails, or for which there is no spare weight, is left to the next comparison.
             let _ = self.read_margins().await;
+            // Events come in bursts. The pause makes one read serve all that arrive during it.
             sleep(PROMPTED_READ_PAUSE).await;
         }
     }

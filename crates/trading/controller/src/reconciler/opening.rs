@@ -5,6 +5,9 @@
 //!
 //! The account must never open before the log has the blocks of its symbols. Below feature level 5 there are
 //! no blocks, and it opens with its last symbol.
+//!
+//! The *take-over* is a leader's first reconciliation of an account, and the *desk* is the trading
+//! configuration.
 
 use std::collections::BTreeMap;
 
@@ -28,6 +31,7 @@ impl Reconciler<'_> {
         rules.mark_changed();
 
         let mut has_opened = false;
+        // If the log no longer has an opened account as reconciled, the take-over must begin anew.
         while self.controller.sends_for(self.handle) && (!has_opened || self.is_reconciled()) {
             self.apply_changed_rules(&mut rules);
 
@@ -71,6 +75,7 @@ impl Reconciler<'_> {
     /// account must stay closed.
     fn symbol_blocks(&self) -> Option<BTreeMap<Symbol, TradingBlock>> {
         let compared_at = self.progress.lock().compared_at?;
+        // A futures account must not trade before its leverage and modes were compared with the desk.
         if self.is_futures && !self.progress.lock().has_settings {
             return None;
         }
@@ -83,6 +88,7 @@ impl Reconciler<'_> {
         let mut are_all_open = true;
         for (symbol, state) in &mut self.progress.lock().symbols {
             let Some(block) = state.try_open(blocking_orders.get(symbol).copied()) else { continue };
+            // A symbol that has left the desk takes no orders anyway, and needs no block.
             let is_in_desk = configuration.instrument(self.handle.venue(), symbol).is_some();
             if is_in_desk {
                 blocks.insert(symbol.clone(), block);
@@ -109,9 +115,13 @@ impl Reconciler<'_> {
     fn blocking_orders(&self) -> BTreeMap<Symbol, OrderId> {
         let present = self.controller.term_and_time(self.term);
 
-        // Unlisted orders first: one that leaves them without an outcome is pending from then on.
+        // An *unlisted* order rests in the log, but was missing from the exchange's list of open orders.
+        // Those are read first: one that leaves them without an outcome is pending from then on, so none is
+        // missed.
         let unlisted = self.unlisted_orders();
         let mut pending = self.pending_orders();
+        // `is_alive` means that the exchange has shown the order. A quarantined one has reports that
+        // contradict each other, which no query resolves.
         pending.retain(|order| {
             let is_unknown = !order.venue.is_alive() || is_unresolved(order, &order.venue, present);
             is_unknown && !flags(order, &order.venue).quarantined

@@ -22,7 +22,8 @@ impl Reconciler<'_> {
                 continue;
             }
 
-            // After a failure, the next refusal starts another attempt.
+            // The pause keeps further refusals from repeating the heavy query. After a failure it is short,
+            // and the next refusal starts another attempt.
             let pause = if self.learn_order_limits().await { ORDER_LIMITS_PAUSE } else { RETRY_PAUSE_MAX };
             sleep(pause).await;
         }

@@ -60,6 +60,7 @@ impl Reconciler<'_> {
         let mut earlier = std::mem::take(&mut mismatches.positions);
 
         let mut entries = Vec::new();
+        // A position's name is its symbol and its side.
         for (name, logged) in positions {
             let symbol = name.0.clone();
             if logged.quantity.plus(logged.finding_amount()) != statement.position(&name) {
@@ -110,6 +111,7 @@ impl Reconciler<'_> {
     ) -> Judgement {
         let finding_amount = logged.finding_amount();
         let possible_now = statement.position_differences(name, logged.quantity, flows).possible;
+        // The amount is zero without a finding, so this is also the usual case of a position that agrees.
         if possible_now.contains(&finding_amount) {
             return Judgement::Agrees;
         }
@@ -134,6 +136,8 @@ impl Reconciler<'_> {
         }
 
         let since_ms = mismatch.history.since_ms;
+        // A finding needs a difference that two statements share, or one that no order of the fills explains.
+        // Otherwise the mismatch begins again, and remembers these.
         let Some(amount) = mismatch.lasting_amount(&then, &possible_now, finding_amount) else {
             return Judgement::Raise(Some(History { since_ms, differences: then.possible }));
         };
@@ -184,6 +188,7 @@ impl Reconciler<'_> {
         let earlier = mismatches.positions.values().map(|mismatch| mismatch.statement.fills_logged_from);
         let orders = orders_with_fills(&state, account, earlier.fold(statement.fills_logged_from, Ord::min));
         drop(state);
+        // Transfers and income change no position, so none are passed.
         (positions, Flows::new(&orders, venue, &Balances::default(), &[]))
     }
 }

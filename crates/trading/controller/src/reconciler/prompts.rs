@@ -77,7 +77,8 @@ impl Reconciler<'_> {
             self.until_may_query().await;
             let Err(error) = read().await else { break };
 
-            // A read that waits for request weight is no fault.
+            // `Signal::None` marks an error that is not the exchange's, such as a lack of request weight.
+            // That is no fault.
             if error.signal != Signal::None {
                 note(Some(error.message));
             }
@@ -86,6 +87,8 @@ impl Reconciler<'_> {
         }
 
         note(None);
+        // Events come in bursts, such as one for each position's funding. The pause makes one read serve them
+        // all.
         sleep(PROMPTED_READ_PAUSE).await;
     }
 }

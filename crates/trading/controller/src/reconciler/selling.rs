@@ -33,17 +33,19 @@ impl Pass<'_> {
         let trading = self.state.trading();
         let mut coins = Coins { free: self.holdings.free.clone(), planned: BTreeMap::new() };
 
-        // Positions whose stops are lifted come first, because a pass has limited room.
+        // Positions whose stops are lifted are unprotected. They come first, because a pass has limited room.
         let mut keys: Vec<_> = self.logged_positions().collect();
         keys.sort_by_key(|key| !self.is_bare(key));
         for key in keys {
             let mut orders = self.sell(&key, &mut coins, plan);
+            // A position is given up only once its lifted stop is placed again.
             if matches!(orders, Err(SkipReason::Rest(..))) && self.reinstate_stops(&key, plan) {
                 orders = wait(format!("the stop in {} is being placed again", key.symbol));
             }
             plan.add(&key.symbol, key.position_side, trading.held(&key), orders);
         }
 
+        // A position of no strategy, as from trades by hand, is never sold. It is only reported as a rest.
         for key in trading.counters.positions.keys() {
             let is_unowned = key.account == *self.account && key.holder.strategy().is_none();
             let quantity = trading.quantity(key);
@@ -70,11 +72,13 @@ impl Pass<'_> {
         };
         self.check_symbol(&key.symbol, RestKind::Final)?;
 
+        // `sale.unlocked` can be sold while all stops stay, and `sale.held` once `sale.stops` are canceled.
         let sale = self.state.flatten_sale(self.subject, key);
         self.check_stops(key, &sale)?;
         let wanted = self.wanted(key, instrument, &sale, coins)?;
 
-        // Coins that have lost their stop do not wait for the cancel of another stop.
+        // Stops are lifted if they lock a part of the wanted coins. But coins that have lost their stop are
+        // sold first, if they make an order: they must not wait for the cancel of another stop.
         let unlocked = wanted.min(sale.unlocked.max(Total::ZERO).decimal());
         let needs_lift =
             unlocked < wanted && !(self.is_bare(key) && self.sale_parts(key, instrument, unlocked).is_ok());
@@ -92,7 +96,8 @@ impl Pass<'_> {
             return rest(format!("only {} {} are free", Total::from(available), instrument.base));
         };
 
-        // The coins of this sale are no longer free for the other positions of the pass.
+        // The coins of this sale are no longer free for the other positions of the pass. Locked coins that it
+        // leaves do not become free for them either.
         let orders = self.next_round(key, Side::Sell, parts, RestKind::Final)?;
         let sold: Total = orders.iter().map(|order| Total::from(order.quantity)).sum();
         *free = available.saturating_minus(sold.decimal()).min(*free);
@@ -123,13 +128,15 @@ impl Pass<'_> {
             return wait(awaiting(&key.symbol, unconfirmed.id));
         }
 
-        // If the exchange refuses the stop too, the remaining rounds go on.
+        // A sale that was refused or has expired unfilled since the last lift makes the position a rest,
+        // which brings its stop back. If the exchange refuses that stop too, the remaining rounds go on.
         let lifted = self.state.lifted_stops_of(key);
         let Some(last_lift) = lifted.iter().filter_map(|(_, lifted)| lifted.cancel).max() else {
             return Ok(());
         };
         let has_failed = self.last_closing_order(key).is_some_and(|order| {
             let is_refused = order.venue.refused.is_some() || order.end_at_venue() == Some(Status::Expired);
+            // An order's id is a serial, like that of the cancel.
             order.id.0 > last_lift && is_refused && order.filled_quantity().is_zero()
         });
         if has_failed { rest(format!("the sale has failed{}", self.last_failure(key))) } else { Ok(()) }
@@ -158,12 +165,15 @@ impl Pass<'_> {
             return rest("open or unassigned sales, or trades in another symbol, cover the position");
         }
 
+        // The account's net position limits the sale, because other strategies can be short.
         let limit = self.state.sale_limit(self.subject, key, &coins.planned);
         let wanted = limit.map_or(sale.held, |limit| limit.min(sale.held));
         if !is_enough(wanted) {
             return rest("short positions on the account offset it, so its sale would take the holdings");
         }
 
+        // A stop with `is_closing` is one that the cluster has placed again. Without a round left it must not
+        // be lifted.
         let is_reinstated =
             self.state.lifted_stops_of(key).iter().any(|(stop, _)| stop.is_closing && stop.is_open());
         if is_reinstated && self.state.flatten_rounds(self.subject, key) >= FLATTEN_ROUNDS_MAX {
@@ -172,7 +182,9 @@ impl Pass<'_> {
         Ok(wanted.decimal().rounded_down_to(self.listed(&key.symbol, instrument).step))
     }
 
-    /// Waits while the exchange's balance does not confirm a position, for at most the read lag.
+    /// Waits while the exchange's balance does not confirm a position: until the lag of its queries has
+    /// passed, and the symbol's trades were read. `lacks_coins` means that too few coins are free for the
+    /// sale.
     fn check_balance(
         &self,
         key: &PositionKey,
@@ -211,7 +223,8 @@ impl Pass<'_> {
         let mut lifted = self.state.lifted_stops_of(key);
         lifted.retain(|(stop, lifted)| lifted.cancel.is_some() && stop.end_at_venue().is_some());
 
-        // A take-profit gets only what the stop-loss orders leave.
+        // One stop is placed in each pass, a stop-loss before a take-profit, which gets only what those
+        // leave.
         let Some((stop, _)) = lifted.into_iter().min_by_key(|(stop, _)| !stop.is_stop_loss()) else {
             return false;
         };
@@ -235,6 +248,7 @@ impl Pass<'_> {
         let minimum = self.listed(&key.symbol, instrument).notional_min;
         let wall_ms = self.state.wall_ms().unwrap_or_default();
         let price = self.state.trading().market_price(self.account, &key.symbol, wall_ms);
+        // The first part is the smallest. Without a market price the minimum is left to the exchange.
         if price.is_some_and(|price| instrument.valuation(price).notional(parts[0]) < minimum.into()) {
             return dust(minimum, &instrument.quote);
         }

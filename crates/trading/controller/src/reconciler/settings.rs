@@ -4,6 +4,9 @@
 //! A difference is logged with both values, and limits its symbol or the whole account to reducing orders.
 //! Nothing here changes a setting at the exchange: only an operator does. Settings that a take-over cannot
 //! read count as a difference: they must not keep the account closed, or nothing could close its positions.
+//!
+//! The *desk* is the trading configuration, and the *take-over* a leader's first reconciliation of an
+//! account.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +26,8 @@ impl Reconciler<'_> {
     /// Compares the settings at the take-over, after each event that announces a change, and at an interval.
     /// Never returns.
     pub(super) async fn follow_settings(&self) {
-        // The first read goes beside the subscription, and can miss a change just before it.
+        // The first read goes beside the subscription, and can miss a change just before it. So a second
+        // follows once the exchange's queries must show that.
         self.prompts.settings.raise_after_lag();
         loop {
             self.read_until_done(
@@ -32,7 +36,8 @@ impl Reconciler<'_> {
             )
             .await;
 
-            // The correction of a setting need not bring an event.
+            // The correction of a setting need not bring an event, so the reads are frequent while one
+            // differs.
             let interval = if self.logged_differences().is_empty() {
                 SETTINGS_INTERVAL
             } else {
@@ -55,6 +60,7 @@ impl Reconciler<'_> {
         self.until_compared().await;
         let differences = match &answer {
             Ok(Some(settings)) => self.differences(settings),
+            // The market has no settings.
             Ok(None) => Differences::new(),
             Err(error) if is_first => {
                 let mut differences = self.logged_differences();

@@ -72,6 +72,7 @@ impl Statement {
         // This node's reading of the exchange's clock can be wrong, so the range is wider by that error at
         // both ends.
         let age_ms_max = read_lag.as_millis() as i64 + CLOCK_ERROR_MS;
+        // The log time is this node's and not the exchange's, so that bound allows for the error once more.
         let log_age_ns_max = (age_ms_max + CLOCK_ERROR_MS) as u64 * 1_000_000;
 
         Self {
@@ -235,7 +236,9 @@ mod tests {
         };
         let statement = Statement::new((20_000, LogTime::ZERO), 20_080, Duration::from_secs(10), holdings);
 
-        // The first flow is older than the read lag, and the last one is newer than the answer.
+        // The first flow is older than the read lag, and the last one is newer than the answer. Without that
+        // last one the log expects 7, a difference of −1. Before the flow of −4 it expected 11, and before
+        // that of 2 it expected 9. The exchange claims 12,000 ms, so −5 comes first.
         let recent = [(9_000, "100"), (12_000, "2"), (19_000, "-4"), (25_000, "8")];
         let recent = recent.map(|(venue_ms, amount)| (venue_ms, total(amount)));
         let flows = Flows { assets: [(asset.clone(), recent.into())].into(), ..Flows::default() };

@@ -9,6 +9,9 @@
 //!
 //! A symbol never goes back a stage. An open one is read again whenever it differs, but only the exchange
 //! blocks it: by a halt, or by removing it. Nothing here does I/O.
+//!
+//! The *take-over* is a leader's first reconciliation of an account. The *sweep* reads idle symbols in turn,
+//! although nothing suggests a change in them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -86,6 +89,7 @@ pub(super) fn due(symbols: &mut Symbols) -> Vec<(Priority, &Symbol, &mut SymbolS
 pub(super) fn sweep(symbols: &mut Symbols, turn: usize) {
     let count = symbols.len();
     let idle = symbols.values_mut().enumerate().filter(|(_, state)| state.is_idle());
+    // `None` and `false` sort first: a symbol that was never read, and an index from `turn` on.
     let oldest = idle.min_by_key(|(index, state)| (state.read_at, *index < turn % count));
     if let Some((_, state)) = oldest {
         state.request_read(Priority::Sweep);
@@ -174,7 +178,7 @@ impl SymbolState {
     /// symbol.
     pub(super) fn apply_rules(&mut self, rules: Option<&SymbolRules>) {
         match rules {
-            // The symbol may be back.
+            // A symbol that the exchange did not know is listed again. Only a read ends its block.
             Some(_) if self.is_unknown() => self.request_read(Priority::Routine),
             Some(rules) => {
                 self.exchange_block =

@@ -103,7 +103,9 @@ impl Reconciler<'_> {
         self.handle.wake();
     }
 
-    /// Reads and records the trades of a symbol, page by page. `reservation` covers the first page.
+    /// Reads and records the trades of a symbol, page by page. `reservation` covers the first page. Returns
+    /// whether the exchange knows the symbol; without a cursor at this feature level nothing is read, and it
+    /// counts as known.
     async fn read_symbol<'a>(
         &'a self,
         symbol: &Symbol,
@@ -183,6 +185,8 @@ impl Reconciler<'_> {
         let found = self.look_up(symbol, wanted).await?;
         let status_of = |id| found.get(id).and_then(|reports| reports.first());
 
+        // Trades are reported under the exchange's id if that is unambiguous, and else under the name that
+        // the lookup has found.
         let mut reports: Vec<Report> = found.values().flatten().cloned().collect();
         let mut result = Ok(());
         for (id, trades) in &by_order {
@@ -266,7 +270,8 @@ impl Reconciler<'_> {
         trades: &[Trade],
     ) -> Result<Vec<Report>, ReadError> {
         // Any order of this symbol that the exchange has not shown yet could be the one, also the order of a
-        // stop. A stop that has vanished waits for this read, and so must not hold it back.
+        // stop. An old stop that two lists of open orders have lacked can end only after this read, and so
+        // must not hold it back.
         let stops = self.unlisted_by_id(symbol, untriggered_stop_id);
         let has_unlisted_stop = stops.values().any(|stop| self.second_list_at(stop).is_none());
         let may_be_ours = has_unlisted_stop
@@ -277,13 +282,14 @@ impl Reconciler<'_> {
                 .any(|order| order.symbol() == symbol && !order.venue.is_alive());
         let is_overdue = self.is_past_read_lag(trades[0].fill.venue_ms);
         let is_external = is_overdue && !may_be_ours;
+        // An external order needs a side, which not every exchange shows in a trade.
         let (true, Some(side)) = (is_external, trades[0].side) else {
             return Err(local_error(format!(
                 "the exchange lists trades of its order {id}, but does not find the order"
             )));
         };
 
-        // The trades show only the sides of the order.
+        // The trades show only the side and the position side of the order. Its other terms stay unknown.
         let position_side = trades[0].position_side;
         let terms = Terms {
             side,

@@ -2,8 +2,9 @@
 //!
 //! Normally that is a fault, and the order is *forgotten* until an operator resolves it. But some exchanges
 //! drop an old order at the moment in which it closes. Such an order has *ended* once two lists of open
-//! orders have lacked it, a read lag apart, and the trades of its symbol were read after both. It must never
-//! end before that: it could have fills that the log lacks.
+//! orders have lacked it, a read lag apart, and the trades of its symbol were read after both. The *read lag*
+//! is the longest time by which queries lag behind the matching engine. It must never end before that: it
+//! could have fills that the log lacks.
 
 use std::collections::BTreeSet;
 
@@ -50,8 +51,9 @@ impl Reconciler<'_> {
         self.progress.lock().missing.values().any(|missing| missing.second_list_at.is_none())
     }
 
-    /// Returns the report for an order that the exchange does not find; `None` unless it rests, and while the
-    /// query may have lagged.
+    /// Returns the report for an order that the exchange does not find; `None` unless it rests, while the
+    /// query may have lagged, while an old order has not ended, and at a feature level without forgotten
+    /// orders.
     pub(super) fn not_found_report(&self, order: &Order) -> Option<Report> {
         let is_resting = self.state().orders().is_resting(order);
         if !is_resting || !self.is_past_read_lag(order.venue.venue_ms) {
@@ -67,6 +69,7 @@ impl Reconciler<'_> {
     /// Returns whether an order is so old that the exchange drops it when it closes.
     fn may_vanish(&self, order: &Order) -> bool {
         let adapter = &self.handle.adapter;
+        // The exchange keeps an order longer if it has fills. `None` means that no order vanishes there.
         let Some(memory) = adapter.order_memory(order.venue.filled().is_positive()) else { return false };
         let Some((created_ms, now_ms)) = order.submitted_ms().zip(adapter.now_ms()) else { return false };
         now_ms.saturating_sub(created_ms) >= memory.as_millis() as i64

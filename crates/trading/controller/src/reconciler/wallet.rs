@@ -75,7 +75,8 @@ impl Wallet {
         self.attempted_at.is_none_or(|attempted_at| attempted_at.elapsed() >= WALLET_INTERVAL)
     }
 
-    /// Returns whether a difference must wait for a read that begins after `visible_at`.
+    /// Returns whether a difference must wait for a read that begins after `visible_at`. It waits no longer
+    /// once an attempt has begun [`WALLET_TIMEOUT`] after that.
     pub(super) fn is_awaited_since(&self, visible_at: Instant) -> bool {
         let is_read = self.read_at >= Some(visible_at);
         let has_failed_for_long = self.attempted_at >= Some(visible_at + WALLET_TIMEOUT);
@@ -134,13 +135,15 @@ impl Wallet {
 fn earliest_bookable_ms(asset: &Asset, differs_since_ms: i64, logged: &Balances) -> i64 {
     let mut from_ms = logged.opened_ms;
 
-    // Older transfers have left a full list.
+    // The log lists only the newest transfers. If its list is full, an older entry may be booked and no
+    // longer listed.
     if logged.transfers.len() >= TRANSFERS_KEPT
         && let Some(oldest) = logged.transfers.first()
     {
         from_ms = from_ms.max(oldest.venue_ms.saturating_add(1));
     }
 
+    // Adjustments are findings that an operator has accepted. Their amount may contain older entries.
     if !logged.of(asset).adjustments.is_zero() {
         from_ms = from_ms.max(differs_since_ms - WALLET_HISTORY_AGE_MAX_ADJUSTED.as_millis() as i64);
     }
@@ -249,6 +252,8 @@ mod tests {
     fn entries_within_the_sums_are_skipped() {
         let adjusted = Balance { adjustments: "5".parse().unwrap(), ..Balance::default() };
         let full = (0..TRANSFERS_KEPT as i64).map(|index| transfer(500 + index, "1")).collect();
+        // The first entry that counts is at the opening, just after the oldest transfer of a full list, or 10
+        // minutes before the difference of an asset with an accepted finding.
         for (logged, from_ms) in [
             (Balances { opened_ms: 70, ..Balances::default() }, 70),
             (Balances { transfers: full, ..Balances::default() }, 501),

@@ -127,6 +127,7 @@ async fn reused_id_resolves_no_forgotten_order() {
 #[tokio::test(start_paused = true)]
 async fn routed_fill_is_read_from_allocations() {
     let harness = Harness::with_symbols(5).await;
+    // `true` makes the purchase of 1 a routed one.
     harness.trade_by_hand(&symbol(3), true).await;
     within(3, "the fill is found", async || harness.position(&symbol(3)).await == parse("1")).await;
     assert_eq!(harness.account().await.unresolved, 0);

@@ -132,6 +132,7 @@ async fn cancels_pass_under_tight_rate_limit() {
 
     let ledger = harness.call_simulator("GET", "/ledger", Value::Null).await;
     let requests = ledger["requests"].as_array().expect("a list").iter();
+    // Each of the 200 orders has a request and a cancel.
     assert!(requests.clone().count() >= 400);
     assert_eq!(requests.filter(|request| request["status"] != 200).count(), 0, "refused for its weight");
     assert_eq!(harness.requests_while_banned().await, 0);

@@ -327,6 +327,7 @@ async fn spot_flatten_keeps_holdings_across_failovers() {
         closing_orders(&done),
         began.elapsed()
     );
+    // Ten resting orders in each of 50 symbols.
     assert_eq!((done.canceled, done.is_finished()), (500, true));
     for symbol in (3..53).map(symbol) {
         assert_eq!(harness.spot_balance(&symbol, "7").await, parse("7"), "{symbol}");
@@ -378,6 +379,8 @@ async fn spot_rests_are_reported_with_causes() {
     within(35, "the halt", async || harness.symbol_block(&symbol(4)).await.is_some()).await;
 
     harness.flatten(Subject::All).await;
+    // Each purchase of 1 leaves 0.999 after its fee. A0003 has 1.099899, of which the exchange's step of
+    // 0.001 lets 1.099 be sold.
     let rests = [
         "A0003USDT 0.000899: dust, below the minimum order of 0.001 A0003",
         "A0004USDT 0.999: the exchange has halted the symbol (HALT)",

@@ -202,6 +202,7 @@ async fn offset_part_keeps_a_stop() {
     harness.until_status(short, &[Status::Filled]).await;
 
     harness.flatten(Subject::All).await;
+    // Two rests: the short position, and the 1 that it offsets.
     assert_eq!(harness.until_flattened().await.len(), 2);
     assert_eq!(harness.spot_balance(SYMBOL, "7").await, parse("7"));
     assert_eq!(stops(&harness).await, ["1 at 90"]);

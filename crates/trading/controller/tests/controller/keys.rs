@@ -137,7 +137,8 @@ async fn idle_checks_use_little_weight() {
 #[tokio::test(start_paused = true)]
 async fn key_check_waits_for_request_weight() {
     let mut harness = Harness::open().await;
-    // Each weighs 80. Beyond two thirds of the limit the leader does not compare either.
+    // Each weighs 80, which makes 4,000 of the 6,000 in a minute. At that the leader does not compare either,
+    // so any query of the account would be the follower's.
     for _ in 0..50 {
         harness.request_from_same_address("/api/v3/ticker/24hr").await;
     }

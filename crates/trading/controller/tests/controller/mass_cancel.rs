@@ -105,6 +105,7 @@ async fn kill_switch_empties_book_across_failovers() {
     for (number, is_reached) in moments.into_iter().enumerate() {
         within(120, "the next stage", async || is_reached(&harness.mass_cancel().await)).await;
         let killed = harness.kill_leader().await;
+        // The newest order is in the last of the 20 symbols, and is filled before its cancel.
         if number == 1 {
             harness.end_at_exchange("/fill", &symbol(22), resting[RESTING - 1]).await;
         }

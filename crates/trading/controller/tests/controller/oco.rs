@@ -152,6 +152,7 @@ async fn trigger_during_failover_is_found() {
     sleep(Duration::from_millis(100)).await;
 
     harness.kill_leader().await;
+    // 97 triggers the stop, which then sells at a limit of 96.
     harness.call_simulator("POST", "/price", json!({"symbol": symbol(3), "price": "97"})).await;
     harness.call_simulator("POST", "/price", json!({"symbol": symbol(3), "price": "98"})).await;
     harness.until_status(target, &[Status::Expired]).await;

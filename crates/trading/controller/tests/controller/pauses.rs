@@ -85,6 +85,7 @@ async fn refused_cancel_makes_all_back_off() {
         assert_eq!(requests(&harness).await["DELETE /api/v3/order"], 3, "{signal}: after 0, 2 and 6 s");
 
         harness.call_simulator("DELETE", "/faults", Value::Null).await;
+        // The first three were the refused probes.
         for order in &resting[3..] {
             harness.until_status(*order, &[Status::Canceled]).await;
         }

@@ -197,11 +197,13 @@ async fn hold(harness: &Harness, symbol: &str, quantity: &str) {
         .await;
 }
 
-/// The position in BTC loses 60 USDT while the one in ETH gains 60. Both prices must be recorded together, or
-/// the account would count a loss of the day that it never had.
+/// The position of 0.1 BTC falls from 60,000 to 59,400, and so loses 60 USDT. The one in ETH rises from
+/// 3,000, and gains 60. Both prices must be recorded together, or the account would count a loss of the day
+/// that it never had.
 #[tokio::test(start_paused = true)]
 async fn hedge_has_no_loss_between_symbols() {
-    // In the second case ETH moves by less than its tolerance.
+    // A price is normally recorded only if it has moved by more than a tolerance. In the second case ETH
+    // moves by only 0.02 %, which is less.
     for (quantity, price) in [("1", "3060"), ("100", "3000.6")] {
         let harness = Harness::with_symbols(2).await;
         trade_in(&harness, "ETHUSDT", "3000").await;
@@ -241,6 +243,7 @@ async fn limit_without_prices_is_a_problem() {
         until_recorded(&harness, "60000").await;
 
         answer_prices(&harness, fault).await;
+        // The next reading is due after 5 s, and counts as missing 4.5 s later.
         sleep(Duration::from_secs(9)).await;
         assert_eq!(harness.note_text(NoteKind::NoPrices).await, None);
         sleep(Duration::from_secs(1)).await;

@@ -82,6 +82,7 @@ async fn take_over_needs_four_round_trips() {
 async fn closed_connections_lose_no_order() {
     let mut harness = harness_with_distant_exchange().await;
     let followers = followers(&harness).await;
+    // A change of the line closes its connections.
     harness.set_lines(followers, Line::Refuses).await;
     harness.set_lines(followers, Line::Works).await;
     harness.kill_leader().await;

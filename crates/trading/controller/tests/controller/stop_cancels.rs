@@ -37,6 +37,7 @@ async fn refusing_cancels() -> (Harness, OrderId) {
     let stop = harness
         .place_resting_with(|intent| {
             stop_loss(intent);
+            // The purchase of 2 has paid a fee of 0.1 % in the coins.
             intent.quantity = parse("1.998");
         })
         .await;
@@ -89,6 +90,8 @@ async fn cancel_is_repeated_without_obstacle() {
 
 #[tokio::test(start_paused = true)]
 async fn cancel_waits_for_release_of_switch() {
+    // Both refuse the bot's next stop. `mass_cancel(true)` has `keep_stops`, so it does not cancel this one
+    // itself.
     for obstacle in [switch(true), mass_cancel(true)] {
         let (harness, stop) = with_failing_cancel().await;
         command(&harness, obstacle).await;

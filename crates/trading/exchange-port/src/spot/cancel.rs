@@ -54,7 +54,7 @@ pub(super) async fn cancel_list(
 }
 
 /// Cancels the strategy's orders in a symbol, also those that the exchange has not shown yet. Fails if one of
-/// them may still be open.
+/// them may still be open, and with "unknown order" if none was canceled.
 pub(super) async fn cancel_all(
     port: &Arc<Port>,
     params: &Params,
@@ -63,6 +63,7 @@ pub(super) async fn cancel_all(
     let symbol = params.required("symbol")?;
     let cancel_id = random_order_id();
     let open = port.view.open_ids(symbol, |_| true);
+    // Each element has the open ids of one order or list. The cancel id is noted at the whole list.
     for ids in &open {
         port.view.note_cancel(ids[0], &cancel_id);
     }
@@ -92,12 +93,15 @@ pub(super) async fn replace(port: &Arc<Port>, params: &Params, deadline: Deadlin
     // One command of the cluster authorises both the cancel and the new order.
     placement.kind = Kind::Replacement(old.id);
     port.view.note_cancel(old.id, &cancel_id);
+    // `placed` is the result of the new order, and `rejection` its event if the exchange's engine has refused
+    // it.
     let (placed, rejection) = match port.place(placement).await {
         Outcome::Accepted(group) => (Ok(json::placed(&group, detail)), None),
         Outcome::Failed(order, refusal) => {
             let rejection = json::rejection(&order, &refusal);
             (Err(refusal), rejection)
         }
+        // The old order has closed, so the cancel fails, and the new order is not attempted.
         Outcome::Refused(gone) if gone.code == CANCEL_REJECTED => {
             return replacement_answer(Err(gone), None);
         }
@@ -105,7 +109,8 @@ pub(super) async fn replace(port: &Arc<Port>, params: &Params, deadline: Deadlin
         Outcome::Unknown => return Ok(Reply::Nothing),
     };
 
-    // A conditional replacement that fails leaves the old order open. There is then no cancel to wait for.
+    // A *conditional* replacement is valid only while the old order has no fills. One that fails leaves the
+    // old order open. There is then no cancel to wait for.
     if let Err(refusal) = &placed
         && port.is_open_without_cancel(old.id, deadline).await
     {

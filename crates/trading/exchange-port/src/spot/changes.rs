@@ -21,7 +21,8 @@ pub(super) fn events(group: &Group, shown: &[Option<Arc<Order>>], cancel_id: Opt
     let mut events = Vec::new();
     let versions = || group.orders().iter().zip(shown);
 
-    // First comes all that is new to the bot: the start of a list, then `NEW` for each order.
+    // First comes all that is new to the bot: the start of a list, then `NEW` for each order. The flag of
+    // `list_status` is whether the list is done, and a single order has no such event.
     if shown.iter().all(Option::is_none) {
         events.extend(list_status(group, false));
     }
@@ -30,7 +31,7 @@ pub(super) fn events(group: &Group, shown: &[Option<Arc<Order>>], cancel_id: Opt
     }
 
     // At Binance the target leg trades before the stop expires, and expires before the stop trades. A cancel
-    // begins with the stop.
+    // begins with the stop. A group has the stop first, so all other cases go in reverse.
     let mut changed = Vec::from_iter(versions());
     if group.first().stage != Stage::Canceled {
         changed.reverse();

@@ -63,7 +63,8 @@ pub(super) fn parse(params: &Params, deadline: Deadline) -> Result<Placement, Re
         return Err(Refusal::new(-1168, "At least one OCO order must be contingent."));
     }
 
-    // A buyer loses as the price rises, so the stop is above. A seller's is below.
+    // A buyer loses as the price rises, so the stop is above. A seller's is below. The last argument is
+    // whether the leg must be the stop.
     check_role(side, above_type, side == Side::Buy)?;
     check_role(side, below_type, side == Side::Sell)?;
 

@@ -84,6 +84,7 @@ impl Port {
         reply: Reply,
         deadline: Deadline,
     ) -> Result<Reply, Refusal> {
+        // `pointer` is the JSON pointer to the list of balances. It is empty if the answer is that list.
         let (pointer, fields) = match path {
             _ if !self.settings.own_balances => return Ok(reply),
             ACCOUNT => ("/balances", OF_ACCOUNT),
@@ -151,6 +152,7 @@ impl Port {
         let read = |node| async move { Client::accounts(node).positions(request.clone()).await };
 
         let mut positions = self.client.call_until(retry_deadline, limit, read).await?.positions;
+        // The reply can also have the rows of the whole account, which have no strategy.
         positions.retain(|position| position.strategy() == request.strategy);
         Ok(OwnCoins::from_positions(&self.last_desk(), &positions))
     }

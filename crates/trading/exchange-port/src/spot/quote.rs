@@ -30,8 +30,8 @@ impl Port {
             return self.converted(order, amount, deadline).await;
         }
 
-        // The log has prices only of some symbols, so it gets an estimate. That is never zero, which would
-        // mean none.
+        // The cluster's limits need a quantity, and the log has prices only of some symbols. So the port
+        // estimates it from the book. The estimate is never zero, which would mean none.
         let price = self.best_price(&order, deadline).await?;
         let Some(estimate) = amount.checked_div(price) else { return Err(Refusal::filter("LOT_SIZE")) };
         let estimate = estimate.trunc_with_scale(PLACES).max(Decimal::new(1, PLACES));
@@ -98,7 +98,8 @@ impl Port {
             return Ok(price);
         }
 
-        // An unknown symbol has no price either, and a retry would not help.
+        // An unknown symbol has no price either, and a retry would not help. This call fails for such a
+        // symbol.
         self.quantity_step(&order.symbol, deadline).await?;
         Err(Refusal::temporary("NO_PRICE", "quoteOrderQty needs the book's price, and there is none"))
     }
@@ -119,6 +120,7 @@ impl Port {
 /// Returns the best price at which an order on this side would trade; `None` if the book has none, or cannot
 /// be read.
 async fn book_price(exchange: &Exchange, symbol: &str, side: Side) -> Option<Decimal> {
+    // `false` asks for an answer without compression.
     let answer =
         exchange.read("/api/v3/ticker/bookTicker", [("symbol", symbol)].into_iter(), false).await.ok()?;
     let book: serde_json::Value = serde_json::from_slice(&answer.body).ok()?;

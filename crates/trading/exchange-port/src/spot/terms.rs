@@ -68,6 +68,7 @@ fn parse(params: &Params, kind: OrderType, fields: &Fields) -> Result<Terms, Ref
     let side = side(params)?;
 
     let is_by_quote = is_by_quote(params, kind)?;
+    // `amount` requires a parameter if its last argument is true, and refuses it otherwise.
     let quote_quantity = amount(params, "quoteOrderQty", is_by_quote)?;
     let quantity = amount(params, "quantity", !is_by_quote)?.unwrap_or_default();
 
@@ -136,6 +137,8 @@ fn trigger(
     fields: &Fields,
 ) -> Result<(Option<Decimal>, Option<u32>), Refusal> {
     let needs_trigger = !matches!(kind, OrderType::Limit | OrderType::LimitMaker | OrderType::Market);
+    // `amount` either requires a parameter or refuses it. The stop price is optional here, so it is required
+    // only if it was sent.
     let stop_price = amount(params, fields.stop_price, needs_trigger && params.has(fields.stop_price))?;
 
     match params.number(fields.trailing_delta)? {

@@ -16,7 +16,8 @@ pub(super) async fn relay_own_part(port: &Port, request: &Request<'_>) -> Result
     let answer = answer?;
     let Some(mut content) = parsed(&answer) else { return Ok(Reply::Raw(answer)) };
 
-    // The answer is a list of rows, or an account with a list of positions.
+    // The answer is a list of rows, or an account with a list of positions. The empty JSON pointer means the
+    // whole answer.
     keep_own_rows(&mut content, "", "symbol", &desk);
     keep_own_rows(&mut content, "/positions", "symbol", &desk);
     Ok(content.into())

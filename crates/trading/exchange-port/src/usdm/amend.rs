@@ -45,6 +45,7 @@ pub(super) async fn amend(port: &Arc<Port>, params: &Params, deadline: Deadline)
     let side = side(params)?;
     check_price_match(params)?;
     let modify_id = params.number("modifyId")?;
+    // `true` makes each parameter required, so the defaults never apply.
     let size = Size {
         quantity: amount(params, "quantity", true)?.unwrap_or_default(),
         price: amount(params, "price", true)?.unwrap_or_default(),
@@ -92,6 +93,7 @@ async fn authorize(port: &Port, order: &Order, size: Size, deadline: Deadline) -
             Ok(Ok(reply)) => return Ok(reply.amendment.unwrap_or_default().serial),
             // The log may have the amendment. If so, it is later than the order's last known change.
             Ok(Err(Error::Unknown { .. })) | Err(_) => return Ok(order.serial + 1),
+            // There is no leader, or the account is being reconciled. Both are retried after the pause.
             Ok(Err(Error::NotExecuted { .. })) if Instant::now() < deadline.retry_deadline => {}
             Ok(Err(error)) if is_worth_waiting(&error.denials(), deadline) => {}
             Ok(Err(error)) => return Err(port.refusal_of_order(error)),
@@ -119,6 +121,8 @@ async fn await_outcome(
         let closed = order.stage.is_closed().then(|| order.clone());
         match amendment.state() {
             AmendmentState::Applied => Some(Ok(order.clone())),
+            // An error of the exchange goes to the bot. Any other reason gives a temporary refusal, and a
+            // closed order then takes its place.
             AmendmentState::NotApplied => {
                 let refusal = Refusal::of_exchange(amendment.reason());
                 Some(closed.filter(|_| refusal.is_temporary()).ok_or(refusal))

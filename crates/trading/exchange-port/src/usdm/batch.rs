@@ -29,7 +29,8 @@ pub(super) async fn place(port: &Arc<Port>, params: &Params, deadline: Deadline)
     let items = items(params)?;
     let outcomes = join_all(items.iter().map(|item| place_item(port, item, deadline))).await;
 
-    // A row cannot say *unknown*, and an error there would promise that the order is not placed.
+    // A row cannot say *unknown*, and an error there would promise that the order is not placed. So one
+    // unknown outcome leaves the whole batch without an answer.
     let answers = outcomes.iter().map(|outcome| super::place::answer(Family::Orders, outcome.clone()));
     let Some(answers) = answers.collect() else { return Ok(Reply::Nothing) };
 
@@ -72,6 +73,7 @@ fn items(params: &Params) -> Result<Vec<Params>, Refusal> {
 /// Returns the parameters of each cancel of a batch, as a single cancel has them.
 fn cancel_items(params: &Params) -> Result<Vec<Params>, Refusal> {
     let symbol = params.required("symbol")?;
+    // Exactly one of the four parameters must be sent.
     let mut sent = ID_LISTS.into_iter().chain(CLIENT_ID_LISTS).filter(|name| params.has(name));
     let Some(list_name) = sent.next() else {
         return Err(Refusal::missing_either(ID_LISTS[0], CLIENT_ID_LISTS[0]));

@@ -31,7 +31,8 @@ pub(super) async fn cancel(
     let order = canceled.first();
     Ok(match family {
         Family::Orders => json::order(order),
-        // A success would tell the bot that nothing has traded.
+        // The stop has triggered before the cancel arrived. A success would tell the bot that nothing has
+        // traded.
         Family::Stops if order.has_triggered => return Err(Refusal::not_open()),
         Family::Stops => {
             json!({"algoId": order.id, "clientAlgoId": order.client_id(), "code": "200", "msg": "success"})

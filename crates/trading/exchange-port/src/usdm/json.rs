@@ -180,8 +180,8 @@ pub(super) fn stop_update(order: &Order, status: &str) -> Value {
         "pP": false, "pm": "NONE", "gtd": 0, "ai": "", "tt": 0,
     });
 
-    // NautilusTrader makes up a fill from this price if it has not processed the real one yet. It notices
-    // that only on a full order.
+    // The bot NautilusTrader makes up a fill from this price if it has not processed the real one yet. It
+    // notices the duplicate only on a full order, so any other shows the price 0.
     let executed = if status == "FINISHED" { order.executed() } else { Executed::default() };
     let price = average_price(if order.stage == Stage::Filled { executed } else { Executed::default() });
 
@@ -214,7 +214,7 @@ impl Words {
         let terms = &order.terms;
         let (side, _, time_in_force) = terms.words();
 
-        // Only `Unspecified` sorts before Binance's default.
+        // An unspecified working type becomes Binance's default: only `Unspecified` sorts before that.
         let working_type = terms.working_type.max(WorkingType::ContractPrice);
         Self {
             side,

@@ -61,7 +61,8 @@ pub(super) fn target(uri: &Uri, listen_key: &str) -> Result<Option<Target>, Refu
 /// Returns the root for a URL that has none. NautilusTrader omits it for any host but Binance's, and still
 /// keeps the streams of each root on connections of their own.
 fn root_of_first_stream(url: &str) -> &'static str {
-    // The name of a market stream has the form `SYMBOL@KIND` or `!KIND`.
+    // The name of a market stream has the form `SYMBOL@KIND` or `!KIND`. A URL without one gets the root of
+    // the book.
     let Some(first) = url.split(['/', '=', '&']).find(|part| part.contains(['@', '!'])) else {
         return PUBLIC;
     };

@@ -63,7 +63,8 @@ fn order(params: &Params) -> Result<Terms, Refusal> {
         return Err(Refusal::new(-4120, msg));
     }
 
-    // Libraries send the defaults of a stop's options with every order.
+    // Libraries send the defaults of a stop's options with every order, so only other values are refused.
+    // `amount` refuses its parameter if the last argument is false, and else requires it.
     amount(params, "stopPrice", false)?;
     if working_type(params)? != WorkingType::ContractPrice {
         return Err(not_required("workingType"));

@@ -42,12 +42,14 @@ pub(super) enum Absence {
 
 /// Judges a "not found" answer. `asked_ms` is the exchange's time when the query was sent.
 pub(super) fn judge(query: &OrderQuery, asked_ms: i64) -> Absence {
-    // The exchange has shown this order before, so "not found" only shows a lagging replica or a reset.
+    // Only an order that the exchange has shown before has no deadline, so "not found" only shows a lagging
+    // replica or a reset.
     let Some(deadline_ms) = query.deadline_ms else {
         return Absence::Unproven { ask_after_ms: QUERY_INTERVAL_MS, not_found_ms: None };
     };
 
     let settled_ms = deadline_ms.saturating_add(ENGINE_DELAY_MS + READ_LAG_MS);
+    // A *planted* bug is one that only the simulation switches on, to show that its checks find it.
     if planted::is_active(Bug::NotFoundIsAbsent) {
         return Absence::Proven(AbsenceProof { settled_ms, not_found_ms: [asked_ms; 2] });
     }

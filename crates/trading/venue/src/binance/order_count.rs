@@ -134,6 +134,7 @@ mod tests {
 
     #[test]
     fn pause_ends_with_the_interval() {
+        // The interval that contains 13,000 ms ends at 20,000 ms.
         assert_eq!(pause_ms(49, 13_000), None);
         assert_eq!(pause_ms(50, 13_000), Some(7_000));
         assert_eq!(pause_ms(50, 20_040), None, "the count is of the interval before");

@@ -99,6 +99,7 @@ mod tests {
         ];
         let rules = SymbolMessage { oco_allowed: false, filters };
         let limits = rules.limits(Some(Decimal::from(200)));
+        // The strictest multipliers of 200 are 0.6, 1.1 and 0.9.
         let found = [limits.buy_price_min, limits.buy_price_max, limits.sell_price_min];
         assert_eq!(found, [120, 220, 180].map(|price| Some(Decimal::from(price))));
         assert_eq!(rules.limits(None), Quotes::default());

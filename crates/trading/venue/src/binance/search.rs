@@ -60,7 +60,8 @@ impl<'a> Search<'a> {
     }
 
     /// Searches the open orders, the recent orders and the orders of recent trades. Returns the row of the
-    /// wanted order.
+    /// wanted order; `None` if no list has it. [`Self::conclude`] then decides whether that proves its
+    /// absence.
     pub(super) async fn in_orders(&mut self, paths: &OrderPaths) -> Result<Option<Row>, ReadError> {
         let open = self.open(paths.open_orders).await?;
         if let Some(row) = self.find(open, "clientOrderId") {
@@ -78,6 +79,7 @@ impl<'a> Search<'a> {
         // orders that were placed earlier, and any that the list does not show yet.
         for trade in self.recent(paths.trades, BY_TRADE).await? {
             let order = match trade.field("orderId") {
+                // This order was in the list, or an earlier trade has led to it.
                 Some(id) if !checked_order_ids.insert(id) => continue,
                 Some(id) => self.session.order(paths, &self.query.order.symbol, id).await?,
                 None => None,
@@ -117,7 +119,8 @@ impl<'a> Search<'a> {
                     return Some(order);
                 }
                 Some(_) => {}
-                // The row was created before the wanted order can have been.
+                // The row has no id, but was created before the wanted order can have been. A time of 0 shows
+                // nothing.
                 None if order.field("time").is_some_and(|time_ms| (1..self.since_ms).contains(&time_ms)) => {}
                 None => self.doubtful = Some(order),
             }

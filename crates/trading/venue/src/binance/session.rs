@@ -70,6 +70,7 @@ impl Session {
             Ok(order_query(placement))
         };
 
+        // Only a planted bug below needs the route.
         let route = self.transport.routes.in_use();
         let sent = self.send(placement.purpose, Method::POST, path, query, gate).await;
 
@@ -94,7 +95,7 @@ impl Session {
     ) -> Answer {
         // While the circuit breaker pauses requests, nothing else measures the clock. If this measurement
         // fails, a doubtful reading is better than none: the request is given up only if there is no reading
-        // at all.
+        // at all. `age` is `None` without a reading, or after a rejected timestamp.
         let clock = &self.transport.clock;
         if clock.age().is_none()
             && let Err(ReadError { message, signal }) = self.transport.measure_clock(purpose).await

@@ -85,6 +85,8 @@ async fn lost_amendment_is_resolved_by_query() {
             harness.fail_over().await;
         }
 
+        // Without the new terms, the outcome is certain only after the window of 2 s and the read lag of 10
+        // s.
         let is_applied = outcome(&harness, order).await == AmendOutcome::Applied;
         assert_eq!(is_applied, fault == "drop_response");
         assert!(

@@ -221,6 +221,7 @@ async fn adapter_of_other_market_blocks_account() {
 #[tokio::test(start_paused = true)]
 async fn node_with_other_market_is_named_and_hands_over() {
     let mut harness = Harness::one_way_futures().await;
+    // The nodes are 1, 2 and 3, so this is a follower.
     let wrong = 1 + harness.cluster.leader().await % 3;
     harness.adapter = Adapter::BinanceSpot;
     harness.cluster.kill(wrong).await;

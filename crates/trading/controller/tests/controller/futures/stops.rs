@@ -103,6 +103,7 @@ async fn failed_trigger_expires_the_stop() {
         if loses_events {
             harness.lose_events().await;
         }
+        // `true` makes the exchange refuse the order of the stop.
         trigger(&harness, stop, true).await;
         harness.until_status(stop, &[Status::Expired]).await;
         harness.assert_log_equals_ledger().await;

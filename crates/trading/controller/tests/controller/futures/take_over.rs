@@ -47,6 +47,7 @@ async fn busy_desk_opens_within_bounds() {
 
     let mut times = Vec::new();
     for _ in 0..11 {
+        // 82 orders at 60 ms take about 5 s.
         for number in 0..82 {
             sleep(Duration::from_millis(60)).await;
             let answer = harness.submit(&symbol(3 + number % 5), Side::Buy, "0.1").await;
@@ -85,6 +86,7 @@ async fn idle_desk_uses_quarter_of_weight() {
     sleep(Duration::from_secs(120)).await;
     let per_minute = (weight().await - before) / 2;
     println!("idle weight: {per_minute} a minute");
+    // 600 is a quarter of the limit. The lower bound shows that the leader keeps comparing.
     assert!((300..=600).contains(&per_minute), "{per_minute}");
 }
 

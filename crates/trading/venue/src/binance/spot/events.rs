@@ -205,6 +205,7 @@ async fn next_event(mut subscription: Subscription) -> Result<Option<(Event, Sub
             let _ = relayed.send(BalanceEvent::Json(event.to_string()));
         }
 
+        // The outer result is that of the JSON's shape, and the inner one that of its values.
         let parsed = match event["e"].as_str() {
             Some("executionReport") => {
                 ExecutionReport::deserialize(event).map(|report| report.reports(account).map(Event::Order))
@@ -212,6 +213,7 @@ async fn next_event(mut subscription: Subscription) -> Result<Option<(Event, Sub
             Some("balanceUpdate") => {
                 BalanceUpdate::deserialize(event).map(|update| update.transfer().map(Event::Transfer))
             }
+            // `L` is the status of an OCO list. Only its end is an event for the caller.
             Some("listStatus") if event["L"] == "ALL_DONE" => {
                 ListStatus::deserialize(event).map(|list| list.closed())
             }

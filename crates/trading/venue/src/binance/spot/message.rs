@@ -3,6 +3,8 @@
 //! A *report* is one fact about an order, such as its status or some of its trades. The *terms* of an order
 //! are its side, type, time in force, quantity and price. An *allocation* is a fill from Binance's smart
 //! order routing.
+//!
+//! A *planted* bug is one that only the simulation switches on, to show that its checks find it.
 
 use std::collections::BTreeMap;
 
@@ -270,7 +272,8 @@ impl OrderMessage {
         parse(&self.executed_qty)
     }
 
-    /// Reports the status of the order, then the trades that the answer lists.
+    /// Reports the status of the order, then the id of its list if it is a leg, then the trades that the
+    /// answer lists.
     pub(super) fn reports(&self, account: &AccountId) -> Result<Vec<Report>, InvalidMessage> {
         let status = Fact::Status { status: self.status()?, cumulative: self.executed()? };
         let mut reports = vec![Report { terms: Some(self.terms()?), ..self.report(account, status)? }];
@@ -294,7 +297,6 @@ impl OrderMessage {
             reports.push(self.report(account, Fact::Trades(vec![(key, fill)]))?);
         }
 
-        // A leg also reports the id of its order list.
         if let Some(list) = self.order_list_id.filter(|_| self.is_leg()) {
             reports.push(self.report(account, Fact::Listed(parse(&list.to_string())?))?);
         }

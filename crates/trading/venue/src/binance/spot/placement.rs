@@ -68,6 +68,7 @@ pub(super) fn oco_query([first, second]: &[Placement; 2]) -> String {
     let is_first_above = limits_loss == (first.intent.side == Side::Buy);
     let (above, below) = if is_first_above { (first, second) } else { (second, first) };
 
+    // The list needs an id of its own, which is that of its first leg with an `L`.
     let list_id = vec![("listClientOrderId", format!("{}L", first.client_order_id))];
     let parts =
         [list_id, own_parameters(above, &ABOVE), own_parameters(below, &BELOW), shared_parameters(first)];

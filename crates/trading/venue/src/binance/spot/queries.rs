@@ -120,7 +120,8 @@ impl Account {
         // the newest page is read first: it gives a cursor even if all its trades are too old.
         let (mut start, since_ms) = match from {
             TradesFrom::After(cursor) => {
-                // 0 is also the cursor of an account without trades.
+                // `fromId` includes its id, so the page begins one later. 0 is also the cursor of an account
+                // without trades.
                 let last_id: u64 = parse(cursor.as_str()).map_err(invalid)?;
                 (Some(("fromId", last_id.saturating_add(1).to_string())), i64::MIN)
             }
@@ -182,7 +183,8 @@ impl Account {
     }
 
     /// Queries a few orders one by one, and more by the page that begins at the oldest of them, which has
-    /// less request weight. Also returns the highest order number that the result covers.
+    /// less request weight. Also returns the highest order number that the result covers; `u64::MAX` if it
+    /// covers all.
     async fn fetch_orders(
         &self,
         symbol: &Symbol,

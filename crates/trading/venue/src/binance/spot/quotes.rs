@@ -21,6 +21,7 @@ pub(super) async fn read_quotes(transport: &Transport, symbol: &Symbol) -> Resul
     let info: ExchangeInfo = transport.read(EXCHANGE_INFO, &of_symbol).await?;
 
     // The filters refer to the reference price, and to the average price if the symbol has none.
+    // `read_public` also returns an error's body, which then has no price. `false` asks for no compression.
     let reference = transport.read_public(REFERENCE_PRICE, &query(&of_symbol), false).await?;
     let reference: Value = serde_json::from_slice(&reference.body).unwrap_or_default();
     let average: Value = transport.read(AVERAGE_PRICE, &of_symbol).await?;

@@ -96,7 +96,7 @@ impl Account {
             };
 
         // Without results for the halves, the request was refused as a whole, or its outcome is unknown. It
-        // is never accepted.
+        // is never accepted: the closure makes even a 200 unknown.
         let Some(halves) = CancelReplaceResult::from_reply(&reply) else {
             let answer = self.session.classify(Ok(reply), |_| Err(InvalidMessage));
             return for_both_halves(answer.outcome, answer.signal);

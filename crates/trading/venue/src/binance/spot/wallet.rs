@@ -151,6 +151,7 @@ impl Account {
 
 /// Returns whether a refusal will last: the host has no such history, or the key may not read it.
 fn is_not_allowed(refusal: &Refusal) -> bool {
+    // `Healthy` is the signal of an ordinary refusal with one of Binance's codes.
     refusal.status == StatusCode::NOT_FOUND
         || matches!(errors::signal(refusal), Signal::Healthy | Signal::Unauthorized | Signal::Blocked(_))
 }

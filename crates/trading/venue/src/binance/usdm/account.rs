@@ -69,6 +69,7 @@ impl Account {
     /// Cancels an order, a stop, or the order that a stop has triggered. `attempt` is the serial of its
     /// authorisation.
     async fn send_cancel(&self, order: &OrderRef, attempt: Serial, gate: &Gate<'_>) -> Answer {
+        // A stop has the id of an order only once its trigger is known.
         if order.is_stop && order.venue_order_id.is_none() {
             let answer = self.cancel_stop(order, attempt, gate).await;
 

@@ -59,8 +59,9 @@ impl Account {
         let rate: Decimal =
             rates.maker_commission_rate.parse().map_err(|_| invalid_answer("invalid commission rate"))?;
 
-        // The rate has changed since the trade, and shows nothing. Recent answers are the better guess, and
-        // the wallet checks it.
+        // A rate of zero gives no fee, so it has changed since the trade, and shows nothing. The sign of
+        // recent answers is assumed but not remembered. If it is wrong, the comparison of the wallet finds a
+        // difference.
         if rate.is_zero() {
             return Ok(Convention::PaidIsPositive);
         }
@@ -86,6 +87,7 @@ impl Convention {
 
     /// Converts a fee as it is written to the sign of the log.
     pub(super) fn paid(self, written: Commission, is_maker: bool) -> Commission {
+        // Only a maker can get a rebate, which has the other sign than a paid fee.
         let is_rebate = is_maker && !written.amount.is_zero() && Self::of_paid(written.amount) != self;
         let amount = written.amount.absolute();
         Commission { amount: if is_rebate { amount.negated() } else { amount }, ..written }

@@ -53,8 +53,8 @@ impl Account {
             page.ok_or_else(|| invalid_answer("it has no list of income"))?;
 
         // The fills of one large order can fill a page with one time, and the list pages only by time. The
-        // next page would be the same, so the other types of that millisecond are read by name, and the list
-        // goes on after it.
+        // next page would then begin where this one does, so the other types of that millisecond are read by
+        // name, and the list goes on after it.
         if next_ms.is_some_and(|next_ms| next_ms <= start_ms) {
             rows.extend(self.usual_income_at(start_ms).await?);
             next_ms = Some(start_ms + 1);

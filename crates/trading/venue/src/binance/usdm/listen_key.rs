@@ -106,6 +106,7 @@ impl ListenKeys {
 
             match self.post().await {
                 Ok(current) if current == key => failures = 0,
+                // The exchange returns a new key only if the old one is gone.
                 Ok(_) => return stream_error(&"its listen key has expired"),
                 Err(_) if failures + 1 < LISTEN_KEY_ATTEMPTS => failures += 1,
                 Err(error) => return stream_error(&format!("cannot renew its listen key: {error}")),

@@ -65,6 +65,7 @@ fn unsupported(symbol: &SymbolMessage) -> Option<String> {
         return Some(format!("it is a dated contract ({contract_type}); only perpetuals are supported"));
     }
 
+    // A perpetual whose margin is in its quote asset is supported, and returns `None` here.
     let margin_asset =
         symbol.margin_asset.as_ref().filter(|asset| Some(*asset) != symbol.quote_asset.as_ref())?;
     Some(format!("its margin asset {margin_asset} is not its quote asset, which is not supported"))

@@ -53,6 +53,7 @@ impl Account {
                 Lookup::NotFound { asked_ms } if order.client_order_id.is_none() => {
                     return self.judge_absence(query, asked_ms).await;
                 }
+                // The stop may have triggered, so the orders are queried next.
                 Lookup::NotFound { .. } => {}
             }
         }
@@ -115,12 +116,13 @@ impl Account {
         }
     }
 
-    /// Reports an order with its fills.
+    /// Reports an order with its fills. Returns [`Resolution::BeyondMemory`] if the exchange was reset, and
+    /// has given the id to another order.
     async fn report_order(&self, row: &Row, query: &OrderQuery) -> Result<Resolution, ReadError> {
         let order: OrderMessage = row.parse().map_err(|InvalidMessage| row.unreadable())?;
 
-        // A triggered order is created after the last report on its stop. Its client order id is enough to
-        // identify it.
+        // A triggered order is created after the last report on its stop, so its time of creation would make
+        // it seem another order. Its client order id is enough to identify it.
         let is_triggered = query.order.is_stop && query.order.client_order_id.is_some();
         if is_another_order(order.created_ms.filter(|_| !is_triggered), order.client_order_id(), query) {
             return Ok(Resolution::BeyondMemory);
@@ -130,7 +132,8 @@ impl Account {
         self.with_fills(&order, reports, query.known_fills).await.map(Resolution::Found)
     }
 
-    /// Reports a stop, and its triggered order with its fills.
+    /// Reports a stop, and its triggered order with its fills. Returns [`Resolution::BeyondMemory`] if the
+    /// row is that of another stop, or if the triggered order is gone or has another client order id.
     async fn report_stop(&self, row: &Row, query: &OrderQuery) -> Result<Resolution, ReadError> {
         let invalid = |InvalidMessage| row.unreadable();
         let symbol = &query.order.symbol;

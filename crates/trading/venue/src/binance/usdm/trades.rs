@@ -86,7 +86,7 @@ impl Account {
         let mut cursor = kept.after(&page, now_ms);
 
         // More than a page of old trades in one millisecond: a query by time would return the same page for
-        // ever.
+        // ever. So the cursor skips that millisecond, and its further trades count as lost.
         if page.next_ms.is_some() && cursor == kept {
             cursor.time_ms += 1;
             lost = Some(LostTrades { from_ms: start.time_ms, to_ms: cursor.time_ms });

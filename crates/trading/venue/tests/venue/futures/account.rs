@@ -43,11 +43,12 @@ async fn holdings_have_positions_and_margins() {
         (parsed("-0.01"), parsed("61000"), parsed("60000"))
     );
 
-    // The wallet has paid a fee of 0.122.
+    // The wallet has paid a maker's fee of 0.122, which is 0.02 % of the notional of 610.
     assert_eq!(holdings.balances[&usdt], parsed("999999.878"));
     assert!(holdings.free[&usdt] < holdings.balances[&usdt]);
 
-    // The margin balance also has the unrealised profit of 10.
+    // The margin balance also has the unrealised profit of 10. The maintenance margin is 0.4 % of the
+    // position's value of 600.
     let margins = holdings.margins.unwrap();
     assert_eq!(
         (margins.assets[&usdt].margin_balance, margins.assets[&usdt].maintenance_margin),

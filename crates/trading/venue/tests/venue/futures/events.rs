@@ -60,6 +60,7 @@ async fn event_and_list_agree_on_fills() {
             fixture.account.trades(&parsed("BTCUSDT"), &TradesFrom::Time(START_MS)).await.unwrap().unwrap();
         assert_eq!(of_events, Vec::from_iter(page.trades.into_iter().map(|trade| trade.fill)));
         assert_eq!(of_events.len(), 1 + usize::from(has_taker));
+        // A maker pays 0.02 % of the notional of 590.
         assert_eq!(of_events[0].commission.as_ref().unwrap().amount, parsed("0.118"));
         assert_eq!(fixture.requests("GET", "/fapi/v1/commissionRate").await, u64::from(!has_taker));
     }
@@ -75,6 +76,7 @@ async fn trigger_events_link_by_client_id() {
         let mut events = fixture.account.events().await.unwrap();
         let stop = fixture.stop(1);
         fixture.place(&stop).await;
+        // `false`: the trigger does not fail, so the stop creates its order.
         fixture.trigger(&stop, false).await;
         fixture.fill(&stop, "0.01").await;
 

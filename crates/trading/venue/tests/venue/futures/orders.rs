@@ -163,7 +163,7 @@ async fn absence_is_unprovable_after_71_hours() {
     fixture.jump_clocks(60_000).await;
     assert_eq!(fixture.resolve(order_query(&never_sent)).await, Resolution::BeyondMemory);
 
-    // The adapter's memory ends before the exchange's.
+    // The adapter's memory ends before the exchange's. `false` asks for that of an order without fills.
     let memory_ms = fixture.account.order_memory(false).unwrap().as_millis() as i64;
     assert_eq!(
         (memory_ms, summary(&fixture.find(order_query(&canceled)).await)),
