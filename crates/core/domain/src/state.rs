@@ -199,7 +199,7 @@ impl State {
         let answer = self.run(at, action);
 
         // A frozen node can deliver a copy hours late. That would undo the release of a switch, or fence the
-        // holder that has sent it. So their entries are lasting: they do not expire.
+        // holder that has sent it. So their entries are lasting: the newest of each kind do not expire.
         let is_lasting = match &answer {
             Answer::Trading(answer) => sets_switch && answer.is_switched() && self.level >= level::PROTECTION,
             Answer::Lease { .. } => is_take_over && self.level >= level::TAKE_OVERS_RUN_ONCE,

@@ -29,8 +29,8 @@ pub struct Tenure {
     pub reconciled_ms: u64,
     /// Until this record was proposed.
     pub active_ms: u64,
-    /// Wall time of the record in milliseconds since 1970. It dates the end of the outage, and sets the wall
-    /// clock of the term.
+    /// Wall time of the record in milliseconds since 1970. It dates the end of the outage, and sets the clock
+    /// of the uptime records.
     pub wall_ms: i64,
 }
 

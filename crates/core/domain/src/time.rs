@@ -51,7 +51,7 @@ impl LogTime {
 }
 
 /// Wall time at log time zero, computed from one reading of both clocks by a leader. It converts a log time
-/// to a wall time, as for the age of a price. No expiry depends on it.
+/// to a wall time, as for the age of a price. Keys expire by log time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WallClockOffset(i64);
 

@@ -210,7 +210,6 @@ fn open_sled(path: &Path) -> Result<sled::Db, Error> {
             opened => return opened.map_err(|source| Error::Sled { what: "opening", source }),
         }
     }
-    // The last attempt returns its error, also if the file is still locked.
     config.open().map_err(|source| Error::Sled { what: "opening", source })
 }
 

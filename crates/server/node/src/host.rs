@@ -228,7 +228,6 @@ pub fn accept(listener: TcpListener) -> impl Stream<Item = io::Result<TcpStream>
         loop {
             match listener.accept().await {
                 Ok((socket, _)) => {
-                    // A socket that does not take these options is dropped.
                     if socket.set_nodelay(true).is_ok() && keep_alive(&socket).is_ok() {
                         return Some((Ok(socket), listener));
                     }

@@ -65,8 +65,8 @@ pub(crate) fn check_restart(file: &Path, running: &Config, is_member: bool) -> R
         ));
     }
 
-    // `None` means that the directory has no identity. A member that has lost its data cannot rejoin under
-    // the same id.
+    // `None` means that the directory has no identity that this user can read. A member that has lost its
+    // data cannot rejoin under the same id.
     match check_files(&config)? {
         None if is_member => Err(format!("node.data = {:?} has lost its files", config.node.data)),
         _ => Ok(()),

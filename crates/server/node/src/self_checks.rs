@@ -181,7 +181,7 @@ async fn in_background(check: impl FnOnce() -> Vec<String> + Send + 'static) -> 
 async fn probe_peers(replica: Replica, dialer: Arc<tls::Dialer>, only: Option<Vec<u64>>) -> Vec<Fault> {
     let probe = async |Member { id, peer, .. }| {
         let error = dialer.probe(id.0, &peer).await.err()?;
-        // A failed TLS handshake has this kind of error.
+        // A handshake that TLS itself has refused has this kind of error.
         let is_of_tls = error.kind() == ErrorKind::InvalidData;
         Some(Fault { what: format!("{peer}: {error}"), peer: Some(id.0), is_of_tls })
     };

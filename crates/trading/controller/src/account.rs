@@ -247,8 +247,8 @@ impl AccountHandle {
         needs_probe().then_some(first_in_queue)
     }
 
-    /// Takes the result of an order. If the exchange did not refuse it for the order count, and is working,
-    /// further orders need no probe.
+    /// Takes the result of an order. If the exchange is working, and reports no full order count, further
+    /// orders need no probe.
     pub(crate) fn end_order_probe(&self, signal: Signal) {
         if matches!(signal, Signal::Healthy | Signal::Overloaded) {
             self.faults.lock().order_count.needs_probe = false;

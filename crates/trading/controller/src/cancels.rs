@@ -101,8 +101,8 @@ impl Controller {
     }
 
     /// Returns the orders whose cancel must be repeated now. Those of a mass cancel go through `queue`, a few
-    /// at a time. A cancel that is in flight or has just been repeated is *unconfirmed*, and takes room from
-    /// those.
+    /// at a time. One of them that is in flight or has just been repeated is *unconfirmed*, and takes room
+    /// from the others.
     fn due_cancels(
         &self,
         handle: &AccountHandle,

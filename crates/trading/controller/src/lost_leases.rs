@@ -3,7 +3,8 @@
 //! The log times each loss. A new leader waits the whole delay again, so that a failover cancels nothing:
 //! bots could not reach the cluster during it.
 //!
-//! A *protective* stop is one of the oldest stops against a position that together do not exceed it.
+//! A *protective* stop is one of the oldest stops against a position that together do not exceed it. On
+//! futures every reducing stop is one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -100,8 +101,8 @@ impl LostLeases {
 }
 
 /// Returns the orders to cancel in one position. An order that is younger than the delay is spared: its bot
-/// may be back in a moment. Protective stops stay on futures or with `keep_stops`. So do reducing stops, the
-/// cluster's own closing orders, and protective orders after a restore.
+/// may be back in a moment. Protective stops stay on futures or with `keep_stops`. Reducing stops, the
+/// cluster's own closing orders, and protective orders after a restore always stay.
 fn orders_to_cancel<'a>(
     state: &'a State,
     strategy: &Strategy,

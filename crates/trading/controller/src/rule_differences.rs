@@ -106,7 +106,6 @@ fn notes_of_kind<'a>(
 /// A coarser tick or step counts too: it refuses a bot that rounds by the exchange's, and can leave a rest
 /// that no order sells.
 fn setting_differences(desk: &Instrument, exchange: &Instrument) -> Vec<String> {
-    // Each row has a name, the desk's value, the exchange's, and the comparison that makes them worth a note.
     let differs: fn(&Decimal, &Decimal) -> bool = Decimal::ne;
     let settings = [
         ("tick", desk.tick, exchange.tick, differs),

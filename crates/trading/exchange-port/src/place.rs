@@ -295,8 +295,8 @@ impl Port {
             Err(refusal) => refusal,
         };
 
-        // Any other refused order keeps its refusal here. The key stays the same, so that the cluster takes
-        // at most one of the two.
+        // Only a buy by amount can get a second try, converted to a quantity. The key stays the same, so that
+        // the cluster takes at most one of the two.
         let converted = self.converted_if_passing(order, placement, refusal).await?;
         self.submit_until_reconciled(&converted, placement, key_ms, attempts).await
     }

@@ -127,7 +127,7 @@ impl Exchange {
     }
 
     /// Sends the cheapest request, without compression, and returns whether the exchange has answered it with
-    /// 200.
+    /// status 200.
     pub(crate) async fn probe(&self) -> bool {
         let answer = timeout(PROBE_TIMEOUT, self.read(self.ping_path, std::iter::empty(), false)).await;
         matches!(answer, Ok(Ok(RawAnswer { status: 200, .. })))

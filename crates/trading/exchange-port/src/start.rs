@@ -271,7 +271,7 @@ impl Settings {
         tokio::spawn(port.clone().follow_balances());
         tokio::spawn(port.clone().follow_ban());
         tokio::spawn(port.clone().follow_route());
-        // Only on futures do events depend on the desk: they show just the symbols that the strategy owns.
+        // On futures the events show only the symbols that the strategy owns, so the desk must stay current.
         if dialect.shows_external_orders {
             tokio::spawn(port.clone().follow_desk());
         }

@@ -8,7 +8,7 @@
 //! restored, so its strategy is unknown. A *list* is an OCO pair of a stop leg and a target leg.
 //!
 //! A position is *protected* if the setting `protect_positions` holds for it. A cancel is *firm* unless it
-//! belongs to a conditional replacement, or frees coins for a sale.
+//! belongs to a conditional replacement that the venue has not shown, or frees coins for a sale.
 
 use super::State;
 use crate::orders::command::Authority;

@@ -282,7 +282,7 @@ impl Reconciler<'_> {
                 .any(|order| order.symbol() == symbol && !order.venue.is_alive());
         let is_overdue = self.is_past_read_lag(trades[0].fill.venue_ms);
         let is_external = is_overdue && !may_be_ours;
-        // An external order needs a side, which not every exchange shows in a trade.
+        // An external order needs a side, which a trade can lack.
         let (true, Some(side)) = (is_external, trades[0].side) else {
             return Err(local_error(format!(
                 "the exchange lists trades of its order {id}, but does not find the order"

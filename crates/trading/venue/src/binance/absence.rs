@@ -42,7 +42,7 @@ pub(super) enum Absence {
 
 /// Judges a "not found" answer. `asked_ms` is the exchange's time when the query was sent.
 pub(super) fn judge(query: &OrderQuery, asked_ms: i64) -> Absence {
-    // Only an order that the exchange has shown before has no deadline, so "not found" only shows a lagging
+    // An order without a deadline has certainly reached the exchange, so "not found" only shows a lagging
     // replica or a reset.
     let Some(deadline_ms) = query.deadline_ms else {
         return Absence::Unproven { ask_after_ms: QUERY_INTERVAL_MS, not_found_ms: None };
