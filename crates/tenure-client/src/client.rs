@@ -24,8 +24,8 @@ use crate::v1::order_service_client::OrderServiceClient;
 use crate::v1::venue_service_client::VenueServiceClient;
 use crate::{Channel, ConnectOptions, Error, Reason, is_unreachable, v1};
 
-/// A client of one cluster. Any node answers any request except a read that it relays to an exchange, so it
-/// need not find the leader. Clones share their connections.
+/// A client of one cluster. Any node answers any request except a read that the leader relays to an exchange,
+/// so the client need not find the leader. Clones share their connections.
 #[derive(Clone)]
 pub struct Client {
     pub(crate) nodes: Arc<Nodes>,

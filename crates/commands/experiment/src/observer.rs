@@ -148,7 +148,7 @@ impl Observer {
                     return error;
                 }
                 // The exchange sends the whole ledger, and serves no order during that time. So the pause is
-                // ten times as long as the read.
+                // at least ten times as long as the read.
                 sleep(POLL.max(10 * started.elapsed())).await;
             }
         };

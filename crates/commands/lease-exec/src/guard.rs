@@ -118,7 +118,8 @@ async fn watch(command: &[OsString], format: Format) -> Result<()> {
     }
 
     let program = spawn(command, stdin, format)?;
-    // Set once a deadline has forced a signal. The keeper then reports the lease as lost.
+    // Set once a deadline has forced a signal. The keeper then reports the lease as lost, unless the bot has
+    // hung.
     let mut overdue = false;
     let mut has_keeper = true;
     loop {

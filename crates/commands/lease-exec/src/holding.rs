@@ -118,8 +118,7 @@ impl<'a> Holder<'a> {
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
         let lease = self.lease;
-        // The pending report. A node holds its answer back for 2 s unless a hand-over is requested, which
-        // paces the reports.
+        // The pending report. A node usually holds its answer back for 2 s, which paces the reports.
         let mut report = Box::pin(Fuse::terminated());
         let mut is_report_due = true;
         let mut reported_phase = self.progress.phase();

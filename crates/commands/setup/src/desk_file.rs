@@ -324,8 +324,8 @@ mod tests {
 
     #[test]
     fn every_account_limits_every_symbol() {
-        // Each limit begins at 20 times the smallest notional (here 5), or at 100 times the smallest
-        // quantity.
+        // The limit of one order begins at 20 times the smallest notional (here 5). Without one, it is 100
+        // times the smallest quantity.
         let edited = with_account().text.replace("\"100\"", "\"250\"") + "# mine";
         let mut file = DeskFile::open(NAME.into(), Some(edited)).unwrap();
         file.add_symbols("x", "binance-spot", &[symbol("ETHBTC", "0.0001"), symbol("币安USDT", "0")])

@@ -20,7 +20,7 @@ impl Nodes {
         F: Fn(Channel) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        // `turns` has the index of every node, beginning at the one that answered last.
+        // `turns` has the index of every node, beginning at the preferred one.
         let mut unasked: Vec<usize> = self.turns().collect();
         let mut failed: Option<Error> = None;
         let mut next = self.first_to_answer(&unasked).await;

@@ -48,8 +48,8 @@ impl Sampler {
         sleep(Duration::from_millis(due_ms.abs_diff(now_ms))).await;
     }
 
-    /// Takes a sample, and returns whether it was recorded. It is not without accounts, without a quorum, or
-    /// if the previous step was missed.
+    /// Takes a sample, and returns whether it was recorded. Nothing is recorded without accounts, without a
+    /// quorum, or if the previous step was missed.
     pub async fn sample(&mut self) -> bool {
         let configuration = self.replica.local().trading().configuration.clone();
         if configuration.accounts().next().is_none() {

@@ -2,7 +2,8 @@
 //! for a reconciliation.
 //!
 //! The cluster sends the orders of a *gateway* account, and a bot those of a *direct* one. A *block*
-//! (`Closure` in gRPC) is the logged cause for which an account or a symbol takes no new orders.
+//! (`Closure` in gRPC) is the logged cause for which an account or a symbol takes no new orders, or only
+//! reducing ones.
 
 use std::collections::BTreeMap;
 

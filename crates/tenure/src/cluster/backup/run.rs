@@ -304,7 +304,8 @@ async fn back_up(
     sources: &Sources,
 ) -> Result<(Option<Point>, Point), Fault> {
     let described = opened(node.describe_backup(DescribeBackupRequest {})).await?;
-    // A node that joined later does not know the replaced clusters, so the list is that of all sources.
+    // A node that joined later does not know the replaced clusters, so the list joins those of all nodes that
+    // answered.
     let offer = offer(
         DescribeBackupResponse { replaced: sources.replaced.clone(), ..described },
         sources.are_proven,

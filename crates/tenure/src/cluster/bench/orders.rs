@@ -91,7 +91,6 @@ async fn rounds(
     let count = load.duration.div_duration_f64(ROUND).ceil().max(1.0) as u32;
     for round in 0..count {
         // The two kinds alternate in who goes first, so that neither always runs after the other.
-        // Turn 0 is that of the orders.
         for turn in [round % 2, 1 - round % 2] {
             let (work, total) =
                 if turn == 0 { (&mut orders, &mut order_total) } else { (&mut leases, &mut lease_total) };

@@ -45,7 +45,7 @@ struct Peer {
 /// Rejects endpoints that cannot be those of this node's cluster.
 pub(super) fn check_endpoints(config: &Config, endpoints: &[String]) -> Result<(), Failure> {
     let is_local = |address: &String| host_ip(address).is_some_and(|ip| ip.is_loopback());
-    // Without --endpoints they are those of `tenure dev`, on loopback, which a production node cannot mean.
+    // The default endpoints are those of `tenure dev`, on loopback, which a production node cannot mean.
     if !config.is_on_loopback() && endpoints.iter().all(is_local) {
         let message = format!(
             "--peers needs the gRPC addresses of all nodes, and the endpoints are {}",

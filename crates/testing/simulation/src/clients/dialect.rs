@@ -38,8 +38,7 @@ const SCRIPTS_OF_A_KIND: u8 = 50;
 pub(super) struct Loaded(Mutex<BTreeMap<String, String>>);
 
 impl Dialect {
-    /// Chooses the way by the random id of the call. A quarter are transactions, an eighth scripts, and an
-    /// eighth use `WATCH`.
+    /// Chooses the way by the random id of the call.
     pub(super) fn of(id: [u8; 16]) -> Self {
         match id[0] % 8 {
             0 | 1 => Self::Transaction,

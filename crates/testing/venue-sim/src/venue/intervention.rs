@@ -139,7 +139,8 @@ impl Venue {
         let now_ms = self.now_ms;
         self.segment_mut(product).move_price(now_ms, &symbol, price);
         self.publish_events(product);
-        // The mark price follows the last price, so the move can have used up the margin of a position.
+        // A mark price that is not pinned follows the last price, so the move can have used up the margin of
+        // a position.
         self.liquidate_uncovered();
         Ok(json!({"last_price": self.engine(product).last_price(&name).map(show)}))
     }

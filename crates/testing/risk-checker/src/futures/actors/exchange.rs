@@ -6,7 +6,7 @@
 //!
 //! To *announce* a fact is to queue its report for the log. A stop and the order that it triggers have
 //! different ids at the exchange. An *external* order is one that the cluster has not sent. The percentages
-//! are weights of random choices. The `bool` of `announce` is true if the report has the stop's id.
+//! are weights of random choices.
 
 use std::collections::{BTreeMap, VecDeque};
 

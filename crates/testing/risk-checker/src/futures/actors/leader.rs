@@ -27,7 +27,7 @@ impl Actors {
     }
 
     /// Closes one of the exchange's positions, or ends the flatten. Before that it drains the mass cancel.
-    /// Returns `None` if no flatten runs, or while it waits for orders to close.
+    /// Now and then it closes a position out of turn.
     pub(super) fn flatten(&mut self, model: &Model) -> Option<Event> {
         let scope = model.mass_cancel.as_ref().map_or(Scope::All, |running| running.scope);
         let position = self.choose_position();

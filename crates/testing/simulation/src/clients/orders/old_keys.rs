@@ -31,7 +31,7 @@ pub(in crate::clients) async fn repeat(desk: &Arc<SharedDesk>, mut random: StdRn
     }
 
     if let Some((_, wanted)) = authorized.first() {
-        // The nodes' clocks have leapt by a day, and the timestamp of a new key must follow them.
+        // The nodes' clocks have leapt by more than a day, and the timestamp of a new key must follow them.
         let key = format!("{}-new", true_ms() + LEAP.as_millis() as i64);
         probe(desk, &mut caller, OrderTerms { key, ..wanted.clone() }, None).await;
     }

@@ -4,8 +4,8 @@
 //! order can.
 //!
 //! `algo.stop` has the terms of an algo order, and `algo.triggered` is the order that it has placed. Queries
-//! read one of two views that lag behind the engine: *memory* for single and open orders, *database* for
-//! listings.
+//! read one of two views that lag behind the engine: *memory* for open orders, *database* for listings. A
+//! single order is searched in both.
 
 use serde_json::{Value, json};
 

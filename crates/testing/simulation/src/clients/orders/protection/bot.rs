@@ -85,7 +85,7 @@ impl<'a> Bot<'a> {
         self.session.hold_lease().await?;
 
         // The bot acts only while all its orders rest. One that does not repair its stop ignores orders with
-        // the flag `closing`: those of a flatten, and a stop that it has put back.
+        // the flag `closing`: those of a flatten, and a stop that the cluster has put back.
         let mut orders = self.session.open_orders().await?;
         orders.retain(|order| self.habits.repairs_stop || !order.flags.iter().any(|flag| flag == "closing"));
         if orders.iter().any(|order| order.status() != v1::OrderStatus::Open) {

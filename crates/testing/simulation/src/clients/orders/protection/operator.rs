@@ -204,7 +204,7 @@ impl<'a> Operator<'a> {
     async fn switch(&mut self, act: Act, scope: &str) -> Result<Option<v1::MassCancel>, Answer> {
         let request = v1::SetKillSwitchRequest {
             subject: subject(scope),
-            // Only a release puts no control in force.
+            // Each act of a kill switch except a release puts a control in force.
             engaged: act.control().is_some(),
             cancel: act == Act::MassCancel { keeps_stops: false },
             cancel_except_stops: act == Act::MassCancel { keeps_stops: true },
