@@ -14,8 +14,9 @@ use crate::sim;
 
 pub(crate) const PROGRAM: &str = "risk-checker";
 
-/// Number of seeds in a test run: about one minute of CPU time.
-const SEEDS: u64 = 900;
+/// Number of seeds in a test run: the fewest with which the checker demands that every probe has applied.
+/// They take about a minute of CPU time.
+const SEEDS: u64 = 1_000;
 
 /// Maximum number of seeds for a planted bug. One that takes more could pass a test run unnoticed.
 const PLANTED_SEEDS_MAX: u64 = 500;
