@@ -28,15 +28,16 @@ pub struct Verified {
 }
 
 impl Repository {
-    /// Verifies all clusters. Fails if there is no restore point.
+    /// Verifies all clusters. Fails in `clusters()` if there is no restore point.
     pub fn verify(&self) -> Result<Verified, Error> {
         let mut verified = Verified::default();
         self.verify_origins()?;
         for cluster in self.clusters()? {
             self.verify_points(&cluster)?;
             let state = self.verify_log(&cluster, &mut verified)?;
+            // A *history file* holds closed orders and audit records, and is *sealed*: it never changes.
             verified.history_files += state.sealed_count();
-            // The iterator verifies each file against the hash chain as it reads it.
+            // The iterator verifies that each file continues the hash chain of the file before it.
             for file in self.history(cluster.id, &state) {
                 file?;
             }

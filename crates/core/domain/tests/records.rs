@@ -244,8 +244,8 @@ fn equal_numbers_give_the_same_configuration() {
     assert_eq!((one.diff(&other), one.revision()), (vec![], other.revision()));
 }
 
-/// The log names by its revision the configuration that a command replaces. If this test fails, nodes of two
-/// releases would disagree, and the change needs a new log format.
+/// A command in the log can carry the revision of the configuration that it expects to replace. If this test
+/// fails, nodes of two releases would disagree, and the change needs a new log format.
 #[test]
 fn revision_is_part_of_the_format() {
     let revision = |draft| Configuration::try_from(draft).unwrap().revision().to_string();

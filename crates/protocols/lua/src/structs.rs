@@ -42,7 +42,7 @@ pub(crate) fn library(lua: &Lua, watch: &Arc<LimitGuard>) -> mlua::Result<Table>
 /// Implements `struct.pack(format, …)`, which returns the values as one string of bytes.
 fn pack(lua: &Lua, mut values: MultiValue, mut budget: Budget) -> Result<Vec<LuaValue>, CallError> {
     if !values.is_empty() {
-        // Redis reports a missing value as nil.
+        // Redis's error says "got nil" for a missing value, but "got no value" for a missing format.
         values.push_back(LuaValue::Nil);
     }
 

@@ -280,6 +280,8 @@ mod tests {
     fn script_that_runs_again_counts_once() {
         let mut bench = Bench::new(Options::default());
         bench.say("SET k 1");
+        // Another client writes `k` before each of the first two proposals. A script runs again if a key that
+        // it read has changed, so this one runs three times.
         bench.model.interfere(2, set(b"k", b"2"));
 
         bench.eval("redis.pcall('xadd','x') return redis.call('incr','k')", &[], &[]);

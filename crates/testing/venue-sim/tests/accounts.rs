@@ -99,8 +99,9 @@ fn ledger_names_the_account() {
         assert_eq!(accounts, ["sim", "main"], "{table}");
     }
 
-    // Each account began with 100 BTC. The buyer pays its commission of 0.1 % in BTC.
+    // The top-level `balances` repeats only those of the default account, `sim`.
     assert_eq!(ledger["balances"], json!({"sim": ledger["accounts"]["sim"]["balances"]}));
+    // Each account began with 100 BTC. The buyer pays its commission of 0.1 % in BTC.
     assert_eq!(ledger["accounts"]["sim"]["balances"]["BTC"]["free"], "99.99000000");
     assert_eq!(ledger["accounts"]["main"]["balances"]["BTC"]["free"], "100.00999000");
 }

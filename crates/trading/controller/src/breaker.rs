@@ -405,6 +405,8 @@ mod tests {
                 observations.hold(change.clone());
             }
 
+            // `end_proposal` returns whether nothing is pending: the stricter change stays until its own
+            // proposal ends.
             assert!(!observations.end_proposal(milder, None));
             assert!(observations.end_proposal(stricter, None));
         }

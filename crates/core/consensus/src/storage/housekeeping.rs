@@ -88,7 +88,8 @@ async fn snapshot_if_due(shared: &Shared, raft: &Raft, wal: &Wal, snapshots: &Sn
     }
 }
 
-/// Purges the log down to the bytes that it retains, from which a follower that was away can catch up.
+/// Purges the log up to `wal.purgeable()`, which leaves the newest `log.retain` bytes (a setting). A follower
+/// that was away can catch up from them.
 ///
 /// While the disk is low, all entries that the snapshot covers are purged. Such a follower then needs a
 /// snapshot.

@@ -43,7 +43,8 @@ impl AlterationResult {
 }
 
 impl Keyspace {
-    /// Applies an alteration to a copy of the value, so that a refused one changes nothing.
+    /// Applies an alteration to a copy of the value, so that a refused one changes nothing. The parameter
+    /// `change` holds the log time, the epoch and the serial of the command that is being applied.
     pub(crate) fn alter(
         &mut self,
         change: Change,

@@ -42,7 +42,8 @@ async fn misplaced_lease_is_a_problem() {
     const CODE: &str = "lease_in_other_database";
     let fixture = Fixture::new().await;
 
-    // Neither another name nor another type is the lease.
+    // The desk's lease is the string key `desk` in database 0. A key of another name or type is not a
+    // misplaced one.
     set(&fixture, [Key::new(1, *b"other")]).await;
     let alteration = Alteration::Set(SetChange::Add { members: vec![(*b"bot").into()] });
     fixture.run(Action::Alter { key: desk_lease(2), alteration }).await;
