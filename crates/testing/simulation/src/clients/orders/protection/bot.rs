@@ -80,7 +80,7 @@ impl<'a> Bot<'a> {
         }
     }
 
-    /// Takes one step. Returns `None` as soon as a call fails.
+    /// Takes one step. Returns `None` if it ends early, as when a call fails or the bots are stopped.
     async fn turn(&mut self) -> Option<()> {
         self.session.hold_lease().await?;
 
