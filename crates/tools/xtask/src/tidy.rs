@@ -68,9 +68,7 @@ fn look_at_source(name: &str, text: &str) -> Vec<String> {
     let is_test = name.split('/').any(|part| part == "tests" || part == "testing.rs");
     let own_lines = text.lines().take_while(|line| *line != "#[cfg(test)]").count();
 
-    // All limits of a crate stand in one list, however long that is.
-    let is_list = name.ends_with("/src/limits.rs");
-    if !is_test && !is_list && own_lines > LINES_MAX {
+    if !is_test && own_lines > LINES_MAX {
         findings.push(format!("{name}: {own_lines} lines before its tests exceed the limit of {LINES_MAX}"));
     }
     if !is_test && !text.starts_with("//!") && !text.starts_with("#!") {

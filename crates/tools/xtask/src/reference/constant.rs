@@ -5,16 +5,22 @@ use anyhow::{Context, Result, bail};
 use syn::{BinOp, Expr, ExprLit, Lit};
 
 use super::source::{Source, path};
-use crate::run::crate_directory;
+use crate::run::{crate_directory, root};
 
 const SIZE_UNITS: [(&str, u64); 4] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
 const TIME_UNITS: [(&str, u64); 5] =
     [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1000), ("ms", 1)];
 
-/// Reads the limits of a crate.
+/// Reads the limits of a crate: its `limits.rs`, and the modules of that file if it has any.
 pub(super) fn limits_of(crate_name: &str) -> Result<Source> {
-    Source::read(&format!("{}/src/limits.rs", crate_directory(crate_name)?))
+    let module = format!("{}/src/limits", crate_directory(crate_name)?);
+    let mut limits = Source::read(&format!("{module}.rs"))?;
+
+    if root().join(&module).is_dir() {
+        limits.items.extend(Source::read_folder(&module)?.into_iter().flat_map(|part| part.items));
+    }
+    Ok(limits)
 }
 
 /// Computes an expression of `source`. A `Duration` is returned in milliseconds.

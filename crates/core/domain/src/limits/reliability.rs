@@ -1,0 +1,78 @@
+//! Limits of the records of failovers, outages, stops of trading and jobs.
+
+/// Number of leader changes that are kept for `tenure history`.
+pub const TENURES_MAX: usize = 1000;
+
+/// Number of outages that are kept. The time before the oldest one is unknown. They fit into one row of the
+/// state store.
+pub const OUTAGES_MAX: usize = 1000;
+
+/// Number of past stops of trading that are kept for one account, and for all accounts together. The records
+/// of an account begin after its last dropped stop.
+pub const STOPS_PER_ACCOUNT_MAX: usize = 1000;
+pub const STOPS_MAX: usize = 16_384;
+
+/// Times without a working bot that the cluster keeps for each strategy, and for all. A strategy's records
+/// then begin after its last dropped one.
+pub const BOT_GAPS_PER_STRATEGY_MAX: usize = 200;
+pub const BOT_GAPS_MAX: usize = 16_384;
+
+/// Time for which a successor must work before it fails. Otherwise it has not taken over.
+pub const BOT_WORK_MS_MIN: u64 = 1000;
+
+/// Number of symbols of an account whose stops are recorded at the same time. Others are recorded when these
+/// have opened.
+pub const STOPPED_SYMBOLS_MAX: usize = 16;
+
+/// Precision of the start and the end of a stop: the accounts are examined at most once in this time.
+pub const STOP_PRECISION_MS: u64 = 100;
+
+/// Time after a hand-over for which a closed account counts as a planned stop. Orders wait for about that
+/// long; later ones are refused.
+pub const PLANNED_HAND_OVER_MS_MAX: u64 = 2000;
+
+/// Time for which the records of a removed account are kept, while there is room.
+pub const REMOVED_ACCOUNT_STOPS_MS: u64 = 90 * 86_400_000;
+
+/// Longest time by which a stop begins before the leader has noticed it. An order waits 11 s for its answer.
+pub const STOP_BACKDATED_MS_MAX: u64 = 15_000;
+
+/// Time for which valid orders must fail in a row, and their least number, until that is a stop. Fewer can be
+/// bad luck.
+pub const ORDERS_FAILING_MS: u64 = 10_000;
+pub const ORDERS_FAILING_MIN: u64 = 3;
+
+/// Time after which failed orders are forgotten if no further one fails. It outlasts the pause of a bot that
+/// tries once a minute.
+pub const FAILURES_KEPT_MS: u64 = 90_000;
+
+/// Number of pairs of a symbol and an order type whose failures an account counts apart. Others count only
+/// for the whole account.
+pub const FAILING_KINDS_MAX: usize = 16;
+
+/// Number of standbys that are listed for one lease.
+pub const STANDBYS_PER_LEASE_MAX: u32 = 16;
+
+/// Number of voters from which a cluster tolerates the failure of one.
+pub const TOLERANT_VOTERS_MIN: usize = 3;
+
+/// Longest pause between two log entries that is no outage: while a key has an expiry, and otherwise. Each is
+/// 800 ms more than the leader's interval between ticks, so that a slow commit does not count.
+pub const PAUSE_MS_MAX: u64 = 1000;
+pub const IDLE_PAUSE_MS_MAX: u64 = 1800;
+
+/// The same two limits right after a lost quorum. A leader timestamps entries before it can commit them
+/// again, so the outage ends only when they follow at the pace of its ticks.
+pub const RESUMED_PAUSE_MS_MAX: u64 = 300;
+pub const RESUMED_IDLE_PAUSE_MS_MAX: u64 = 1100;
+
+/// Longest time from a leader's last heartbeat to the candidacy of its successor, if that has a majority.
+/// With the profile `robust`, Raft's own timer needs up to 3.2 s.
+pub const FAILOVER_MS_MAX: u64 = 3500;
+
+/// Largest difference between two wall clocks that counts as drift. A larger one is a step, and the skipped
+/// time is unknown.
+pub const CLOCK_STEP_MS: u64 = 1000;
+
+/// Maximum length of the summary of a backup or a drill, in bytes.
+pub const JOB_SUMMARY_BYTES_MAX: usize = 1024;
