@@ -277,9 +277,18 @@ impl LaggingView {
         self.view = view;
     }
 
-    /// Queues an event that happened at `at_ms`. It becomes visible after the lag.
+    /// Queues an event that happened at `at_ms`. It becomes visible after the lag, or earlier if the queue
+    /// has more events than the view has room for rows.
     pub(crate) fn enqueue(&mut self, at_ms: i64, event: &Arc<Event>) {
         self.pending.push_back((at_ms + self.lag_ms, event.clone()));
+
+        // A view that no client queries must catch up too, or its queue would keep every event.
+        self.at(at_ms);
+        if self.pending.len() > self.view.rows_max
+            && let Some((_, oldest)) = self.pending.pop_front()
+        {
+            self.view.record(&oldest);
+        }
     }
 
     /// Catches up with the engine, then removes all orders and fills of these symbols.
@@ -364,5 +373,25 @@ mod tests {
         assert_eq!((view.forgotten().orders, view.forgotten().fills), (1, 1));
         assert_eq!(view.find("a", "BTCUSDT", "same").map(|order| order.id), Some(5));
         assert_eq!(view.open_orders().count(), 0);
+    }
+
+    /// Queues one event each millisecond, ten in all, and returns the length of the queue.
+    fn queue_length(mut view: LaggingView) -> usize {
+        for at_ms in 0..10 {
+            let event = Event::Leverage { account: "a".into(), at_ms, symbol: "BTCUSDT".into(), leverage: 2 };
+            view.enqueue(at_ms, &Arc::new(event));
+        }
+        view.pending.len()
+    }
+
+    #[test]
+    fn unread_view_queues_only_its_lag() {
+        assert_eq!(queue_length(LaggingView::new(3)), 3);
+    }
+
+    #[test]
+    fn long_lag_has_limited_queue() {
+        let view = View { rows_max: 2, ..View::default() };
+        assert_eq!(queue_length(LaggingView { view, ..LaggingView::new(1000) }), 2);
     }
 }
