@@ -60,6 +60,21 @@ fn amended_order_loses_its_client_id() {
     assert_eq!(client.signed("DELETE", "/api/v3/order", "symbol=ETHUSDT&orderId=1").0, 200);
 }
 
+/// Self-trade prevention takes 1.5 of the 2 ETH, so a new quantity of up to 1.5 would leave nothing.
+#[test]
+fn amendment_respects_prevented_quantity() {
+    let mut client = client_with_resting_order();
+    let sale = "symbol=ETHUSDT&side=SELL&type=LIMIT&timeInForce=GTC&quantity=1.5&price=2000";
+    client.ok("POST", "/api/v3/order", &format!("{sale}&selfTradePreventionMode=DECREMENT"));
+
+    let amend = |quantity| json!({"symbol": "ETHUSDT", "order_id": 1, "quantity": quantity}).to_string();
+    for quantity in ["1", "1.5"] {
+        assert!(client.venue.amend(&amend(quantity)).unwrap_err().contains("must be above 1.5"));
+    }
+    client.venue.amend(&amend("1.6")).unwrap();
+    assert_eq!(locked(&mut client), "200.00000000");
+}
+
 /// A fill by smart order routing has an allocation id `a` instead of a trade id `t`. It is listed in
 /// `myAllocations`, and the ordinary fill of the rest in `myTrades`.
 #[test]

@@ -376,7 +376,8 @@ impl MarketExecutor<'_> {
         client_order_id: String,
     ) -> Result<(), Rejection> {
         let before = self.market.open[&id].clone();
-        assert!(before.executed < quantity && quantity < before.quantity, "the caller has checked the order");
+        let used = add(before.executed, before.prevented);
+        assert!(used < quantity && quantity < before.quantity, "the caller has checked the order");
         if self.market.find(&before.account, &client_order_id).is_some_and(|other| other.id != id) {
             return Err(Rejection::DuplicateOrder);
         }

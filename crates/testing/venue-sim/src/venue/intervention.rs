@@ -157,9 +157,11 @@ impl Venue {
         }
 
         let quantity = parse_quantity(&quantity)?;
-        if quantity <= order.executed || quantity >= order.quantity {
-            let (executed, ordered) = (show(order.executed), show(order.quantity));
-            return Err(format!("quantity must be above {executed} and below {ordered}"));
+        // Self-trade prevention can have taken a part of the order, as a fill does.
+        let used = amount::add(order.executed, order.prevented);
+        if quantity <= used || quantity >= order.quantity {
+            let (used, ordered) = (show(used), show(order.quantity));
+            return Err(format!("quantity must be above {used} and below {ordered}"));
         }
 
         let (symbol, order_id) = (target.symbol, order.id);
