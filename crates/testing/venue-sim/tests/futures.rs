@@ -148,6 +148,16 @@ fn faults_affect_futures_requests_and_events() {
     assert!(client.venue.fill(r#"{"product": "options", "symbol": "BTCUSDT", "order_id": 1}"#).is_err());
 }
 
+/// The list is `["a"]`. The ledger and the faults read the same client ids.
+#[test]
+fn batch_cancel_is_recorded_in_either_case() {
+    for name in ["origClientOrderIdList", "origclientorderidlist"] {
+        let mut client = Client::new(without_market_maker());
+        client.ok("DELETE", "/fapi/v1/batchOrders", &format!("symbol=BTCUSDT&{name}=%5B%22a%22%5D"));
+        assert_eq!(client.venue.ledger()["requests"][0]["leg_client_order_ids"], json!(["a"]), "{name}");
+    }
+}
+
 #[test]
 fn listen_key_lasts_until_deleted() {
     let mut client = Client::new(without_market_maker());

@@ -189,7 +189,9 @@ fn leg_client_order_ids(params: &Params) -> Vec<String> {
     let of_list = legs.into_iter().filter_map(|name| params.raw(name));
 
     // A batch of new orders is a JSON list of objects, and a batch of cancels is a list of client order ids.
-    let batch = params.raw("batchOrders").or(params.raw("origClientOrderIdList"));
+    // Clients also send the name of the latter in lower case.
+    let batches = ["batchOrders", "origClientOrderIdList", "origclientorderidlist"];
+    let batch = batches.into_iter().find_map(|name| params.raw(name));
     let batch: Vec<Value> = batch.and_then(|list| serde_json::from_str(list).ok()).unwrap_or_default();
     let of_batch = batch.iter().filter_map(|order| order.as_str().or(order["newClientOrderId"].as_str()));
     of_list.chain(of_batch).map(str::to_owned).collect()
