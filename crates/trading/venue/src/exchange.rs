@@ -90,6 +90,10 @@ pub trait Exchange: Queries + Relay {
     /// Subscribes to the transfers and order events of the account, including orders that others placed.
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>>;
 
+    /// Notes that the last subscription was accepted, but has brought no events. The next one is made in
+    /// another form, if the exchange has one.
+    fn note_silent_stream(&self);
+
     /// Keeps what lets [`Exchange::events`] subscribe sooner: an open connection, or a listen key. A standby
     /// calls it every few seconds, and it reaches the exchange only every few minutes.
     fn stand_by(&self) -> BoxFuture<'_, ()>;

@@ -63,6 +63,9 @@ pub const STANDBY_CONNECT_INTERVAL: Duration = Duration::from_secs(120);
 /// Rows in a page of orders or trades: the most that Binance returns at once.
 pub const PAGE_ROWS: usize = 1_000;
 
+/// Histories of a wallet that are read at once. The other connections for queries stay free for trading.
+pub const WALLET_READS_MAX: usize = 6;
+
 /// Symbols in one price query. For more, the adapter queries all prices, because a request URL is limited to
 /// some kilobytes.
 pub const SYMBOLS_NAMED_MAX: usize = 100;

@@ -18,6 +18,9 @@ pub trait Relay {
     /// Returns the request weight of a read. Fails if its path or one of its parameters is not listed.
     fn relay_cost(&self, read: &RawRead) -> Result<u32, UnlistedRead>;
 
+    /// Returns whether a read shows the present balances or positions, which a bot needs to trade at all.
+    fn shows_holdings(&self, read: &RawRead) -> bool;
+
     /// Signs a listed read and sends it once. Returns the answer, whatever its status.
     fn relay<'a>(&'a self, read: &'a RawRead) -> Read<'a, RawAnswer>;
 

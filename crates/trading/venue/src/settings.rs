@@ -13,7 +13,8 @@ use domain::trading::futures::settings::{FuturesSettings, MarginSettings, Margin
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
     pub position_mode: PositionMode,
-    /// Whether several assets back one position, which Tenure does not support.
+    /// Whether several assets back one position, which Tenure does not support. An account in Binance's
+    /// Credits Trading Mode has no other mode.
     pub is_multi_asset: bool,
     /// Every symbol that the exchange lists.
     pub symbols: BTreeMap<Symbol, MarginSettings>,
@@ -105,9 +106,9 @@ impl fmt::Display for SettingDifference {
             Self::PositionMode { found, wanted } => {
                 write!(f, "the position mode is {found} at the exchange, and {wanted} in the desk file")
             }
-            Self::MultiAssetMargin => {
-                f.write_str("the margin mode is multi-asset at the exchange, and must be single-asset")
-            }
+            Self::MultiAssetMargin => f.write_str(
+                "the margin mode is multi-asset at the exchange, and must be single-asset (Credits Trading Mode is not supported)",
+            ),
             Self::MarginType { symbol, found, wanted } => {
                 write!(
                     f,

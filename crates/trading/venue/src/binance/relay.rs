@@ -1,8 +1,8 @@
 //! The reads that a leader signs for bots; and public reads, which need no key.
 //!
 //! Each market has a table of its reads. The table is the only guard of the API key: a bot chooses path and
-//! parameters. It must have no read of orders or trades, because those would show the orders of other
-//! strategies.
+//! parameters. It must have no read of the orders or trades of bots, because those would show the orders of
+//! other strategies.
 
 use std::time::Duration;
 

@@ -54,6 +54,31 @@ async fn histories_become_signed_entries() {
     assert_eq!(history.failure, None);
 }
 
+/// The second row of the transfers and of Convert has not succeeded. The host lacks all other histories.
+#[tokio::test(start_paused = true)]
+async fn only_completed_movements_become_entries() {
+    let (exchange, account) = Canned::start().await;
+    let row = |direction: &str, status: &str, time: i64| json!({"asset": "USDT", "amount": "5", "type": direction, "status": status, "timestamp": time});
+    let sent = [row("MAIN_UMFUTURE", "CONFIRMED", 1), row("MAIN_UMFUTURE", "FAILED", 2)];
+    exchange.answer("type=MAIN_UMFUTURE", 200, &json!({"rows": sent}));
+    exchange.answer("type=MARGIN_MAIN&", 200, &json!({"rows": [row("MARGIN_MAIN", "CONFIRMED", 3)]}));
+    exchange.answer("type=FUNDING_MAIN", 200, &json!({"total": 0}));
+
+    let trade = |status: &str| json!({"orderStatus": status, "fromAsset": "USDT", "fromAmount": "20", "toAsset": "BNB", "toAmount": "0.06", "createTime": 4});
+    exchange.answer("tradeFlow", 200, &json!({"list": [trade("SUCCESS"), trade("FAIL")]}));
+    exchange.answer(
+        "assetDividend",
+        200,
+        &json!({"rows": [{"asset": "BTC", "amount": "0.1", "divTime": 5}]}),
+    );
+
+    let history = account.wallet_history(0).await;
+    let entries =
+        history.entries.iter().map(|entry| format!("{} {}", entry.transfer.amount, entry.transfer.asset));
+    assert_eq!(Vec::from_iter(entries), ["-5 USDT", "5 USDT", "-20 USDT", "0.06 BNB", "0.1 BTC"]);
+    assert_eq!(history.failure, None);
+}
+
 /// A history that the host or the key does not allow counts as empty. No refusal of the wallet makes trading
 /// change its host.
 #[tokio::test(start_paused = true)]

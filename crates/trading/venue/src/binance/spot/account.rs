@@ -135,6 +135,9 @@ impl Exchange for Account {
         Box::pin(events::subscribe(self))
     }
 
+    /// Does nothing: Spot has only one form of a subscription.
+    fn note_silent_stream(&self) {}
+
     fn stand_by(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.standby.keep(&self.session.transport))
     }

@@ -10,7 +10,7 @@ use std::future::ready;
 use std::time::Duration;
 
 use domain::orders::report::Report;
-use domain::{Symbol, VenueOrderId};
+use domain::{AccountNumber, Symbol, VenueOrderId};
 use futures_util::future::{BoxFuture, try_join_all};
 
 use super::account::{Account, ORDER};
@@ -51,6 +51,10 @@ impl Queries for Account {
             let account: AccountMessage = self.session.read(ACCOUNT, Vec::new()).await?;
             account.holdings().map_err(|InvalidMessage| invalid_answer("invalid account number"))
         })
+    }
+
+    fn former_number<'a>(&'a self, _: &'a AccountNumber) -> Read<'a, Option<AccountNumber>> {
+        Box::pin(ready(Ok(None)))
     }
 
     fn open_orders(&self) -> Read<'_, Vec<Report>> {

@@ -29,6 +29,10 @@ impl Relay for Account {
         listed(&READS, read).map(|(_, weight)| weight)
     }
 
+    fn shows_holdings(&self, read: &RawRead) -> bool {
+        matches!(read.path.as_str(), "/api/v3/account" | "/sapi/v3/asset/getUserAsset")
+    }
+
     fn relay<'a>(&'a self, read: &'a RawRead) -> Read<'a, RawAnswer> {
         Box::pin(self.session.relay(&READS, read))
     }

@@ -1,5 +1,5 @@
-//! The histories of an account's wallet: deposits, withdrawals, and conversions of *dust*, which is a balance
-//! too small to trade.
+//! The histories of an account's wallet: deposits, withdrawals, transfers from and to its other wallets,
+//! Convert, rewards, and conversions of *dust*, which is a balance too small to trade.
 //!
 //! The wallet (`/sapi`) is a service with rate limits of its own, and the test networks do not have it. Its
 //! failures and refusals must never stop trading. A history that the host or the key does not allow counts as
@@ -9,26 +9,33 @@ use std::time::UNIX_EPOCH;
 
 use domain::trading::Total;
 use domain::trading::balance::Transfer;
-use futures_util::future::join3;
+use futures_util::future::join_all;
 use hyper::{Method, StatusCode};
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use super::account::Account;
 use super::errors;
 use crate::binance::message::{InvalidMessage, parse};
 use crate::binance::refusal::Refusal;
 use crate::binance::row::{self, Row};
+use crate::binance::session::Parameters;
 use crate::binance::transport::{describe, request};
 use crate::breaker::Purpose;
 use crate::exchange::Signal;
-use crate::limits::READ_TIMEOUT;
+use crate::limits::{READ_TIMEOUT, WALLET_READS_MAX};
 use crate::queries::{WalletEntry, WalletHistory};
 
 const DEPOSITS: &str = "/sapi/v1/capital/deposit/hisrec";
 const WITHDRAWALS: &str = "/sapi/v1/capital/withdraw/history";
 const DUST: &str = "/sapi/v1/asset/dribblet";
+const TRANSFERS: &str = "/sapi/v1/asset/transfer";
+const CONVERT: &str = "/sapi/v1/convert/tradeFlow";
+const REWARDS: &str = "/sapi/v1/asset/assetDividend";
+
+/// The Spot wallet, and the others with which it exchanges funds. The type of a transfer is `FROM_TO`.
+const SPOT_WALLET: &str = "MAIN";
+const OTHER_WALLETS: [&str; 6] = ["UMFUTURE", "CMFUTURE", "FUNDING", "MARGIN", "OPTION", "PORTFOLIO_MARGIN"];
 
 /// Statuses of a deposit that is in the balance: successful, and credited but not yet free for withdrawal.
 const CREDITED: [u8; 2] = [1, 6];
@@ -38,6 +45,16 @@ const REFUNDED: [u8; 3] = [1, 3, 5];
 
 /// The asset that dust becomes, unless the conversion names another.
 const DUST_TARGET: &str = "BNB";
+
+/// The query of one history, and the meaning of its rows.
+struct History {
+    path: &'static str,
+    /// The parameters beside the times. They ask for the greatest page.
+    parameters: Parameters,
+    /// The field of the answer that has the rows; `None` if the answer is the list.
+    list: Option<&'static str>,
+    entries: fn(Row) -> Result<Vec<WalletEntry>, InvalidMessage>,
+}
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -59,10 +76,35 @@ struct Withdrawal {
     apply_time: Time,
 }
 
-#[derive(Default, Deserialize)]
-struct DustLog {
-    #[serde(rename = "userAssetDribblets")]
-    conversions: Option<Vec<Row>>,
+#[derive(Deserialize)]
+struct WalletTransfer {
+    asset: String,
+    amount: String,
+    #[serde(rename = "type")]
+    direction: String,
+    status: String,
+    timestamp: Time,
+}
+
+/// A trade by Convert, which is in no list of orders or trades.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ConvertTrade {
+    order_status: String,
+    from_asset: String,
+    from_amount: String,
+    to_asset: String,
+    to_amount: String,
+    create_time: Time,
+}
+
+/// A distribution by Binance, such as interest, a rebate or an airdrop.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Reward {
+    asset: String,
+    amount: String,
+    div_time: Time,
 }
 
 /// The conversion of the dust of several assets into one.
@@ -96,57 +138,117 @@ enum Time {
 impl Account {
     /// See [`Queries::wallet_history`](crate::Queries::wallet_history).
     pub(super) async fn read_wallet(&self, since_ms: i64) -> WalletHistory {
-        let mut history = WalletHistory::default();
+        let mut wallet = WalletHistory::default();
         if !self.session.transport.has_wallet() {
-            return history;
+            return wallet;
         }
 
-        let (deposits, withdrawals, dust) = join3(
-            self.read_history::<Vec<Row>>(DEPOSITS, since_ms),
-            self.read_history::<Vec<Row>>(WITHDRAWALS, since_ms),
-            self.read_history::<DustLog>(DUST, since_ms),
-        )
-        .await;
+        // The caller's comparison waits for this read, so all histories share one deadline.
+        let deadline = Instant::now() + READ_TIMEOUT;
+        let histories = histories();
+        for batch in histories.chunks(WALLET_READS_MAX) {
+            let mut reads = Vec::new();
+            for history in batch {
+                reads.push(self.read_history(history, since_ms, deadline));
+            }
 
-        let lists = [
-            deposits.map(|rows| row::convert(&rows, DEPOSITS, Deposit::entries)),
-            withdrawals.map(|rows| row::convert(&rows, WITHDRAWALS, Withdrawal::entries)),
-            dust.map(|log| row::convert(&log.conversions.unwrap_or_default(), DUST, Conversion::entries)),
-        ];
-
-        // A history that has failed must not hide the entries of the others.
-        for list in lists {
-            match list {
-                Ok(entries) => history.entries.extend(entries.into_iter().flatten()),
-                Err(cause) => history.failure = Some(cause),
+            // A history that has failed must not hide the entries of the others.
+            for result in join_all(reads).await {
+                match result {
+                    Ok(entries) => wallet.entries.extend(entries),
+                    Err(cause) => wallet.failure = Some(cause),
+                }
             }
         }
 
-        history.entries.sort_by_key(|entry| entry.transfer.venue_ms);
-        history
+        wallet.entries.sort_by_key(|entry| entry.transfer.venue_ms);
+        wallet
     }
 
     /// Reads the newest page of one history, once. Fails with the cause if a later attempt could succeed.
-    async fn read_history<T: DeserializeOwned + Default>(
+    async fn read_history(
         &self,
-        path: &str,
+        history: &History,
         since_ms: i64,
-    ) -> Result<T, String> {
+        deadline: Instant,
+    ) -> Result<Vec<WalletEntry>, String> {
+        let session = &self.session;
+        let path = history.path;
         let build = || {
-            let now_ms = self.session.transport.clock.now_ms().unwrap_or(since_ms);
-            let range = vec![("startTime", since_ms.to_string()), ("endTime", now_ms.to_string())];
-            request(Method::GET, path, &self.session.query_with_time(range)?, Some(&self.session.key))
+            let now_ms = session.transport.clock.now_ms().unwrap_or(since_ms);
+            let mut parameters = history.parameters.clone();
+            parameters.extend([("startTime", since_ms.to_string()), ("endTime", now_ms.to_string())]);
+            request(Method::GET, path, &session.query_with_time(parameters)?, Some(&session.key))
         };
-        let reply = match timeout(READ_TIMEOUT, self.session.transport.send(Purpose::Wallet, build)).await {
+        let reply = match timeout_at(deadline, session.transport.send(Purpose::Wallet, build)).await {
             Ok(sent) => sent.map_err(|failure| describe(Purpose::Wallet, &failure).message)?,
             Err(_) => return Err(format!("the exchange did not answer {path} in time")),
         };
 
         if Refusal::from_reply(&reply).is_some_and(|refusal| is_not_allowed(&refusal)) {
-            return Ok(T::default());
+            return Ok(Vec::new());
         }
-        self.session.transport.parse(&reply).map_err(|error| error.message)
+
+        // An answer without rows can lack their field.
+        let rows: Result<Vec<Row>, _> = match history.list {
+            Some(name) => {
+                session.transport.parse::<Row>(&reply).map(|body| body.field(name).unwrap_or_default())
+            }
+            None => session.transport.parse(&reply),
+        };
+        let rows = rows.map_err(|error| error.message)?;
+        Ok(row::convert(&rows, path, history.entries).concat())
     }
+}
+
+/// Returns all histories that show changes of the Spot wallet. Those of Convert and rewards also show changes
+/// of other wallets, so an entry proves nothing without a difference of its amount.
+fn histories() -> Vec<History> {
+    let mut histories = vec![
+        History {
+            path: DEPOSITS,
+            parameters: Vec::new(),
+            list: None,
+            entries: |row| row.parse().and_then(Deposit::entries),
+        },
+        History {
+            path: WITHDRAWALS,
+            parameters: Vec::new(),
+            list: None,
+            entries: |row| row.parse().and_then(Withdrawal::entries),
+        },
+        History {
+            path: DUST,
+            parameters: Vec::new(),
+            list: Some("userAssetDribblets"),
+            entries: |row| row.parse().and_then(Conversion::entries),
+        },
+        History {
+            path: CONVERT,
+            parameters: vec![("limit", "1000".into())],
+            list: Some("list"),
+            entries: |row| row.parse().and_then(ConvertTrade::entries),
+        },
+        History {
+            path: REWARDS,
+            parameters: vec![("limit", "500".into())],
+            list: Some("rows"),
+            entries: |row| row.parse().and_then(Reward::entries),
+        },
+    ];
+
+    // Binance lists transfers only by their type.
+    for other in OTHER_WALLETS {
+        for direction in [format!("{SPOT_WALLET}_{other}"), format!("{other}_{SPOT_WALLET}")] {
+            histories.push(History {
+                path: TRANSFERS,
+                parameters: vec![("type", direction), ("size", "100".into())],
+                list: Some("rows"),
+                entries: |row| row.parse().and_then(WalletTransfer::entries),
+            });
+        }
+    }
+    histories
 }
 
 /// Returns whether a refusal will last: the host has no such history, or the key may not read it.
@@ -182,6 +284,42 @@ impl Withdrawal {
             entries.push(entry(venue_ms, &self.coin, amount, fee.negated())?);
         }
         Ok(entries)
+    }
+}
+
+impl WalletTransfer {
+    /// Returns the change of the Spot wallet if the transfer is complete, and else nothing.
+    fn entries(self) -> Result<Vec<WalletEntry>, InvalidMessage> {
+        if self.status != "CONFIRMED" {
+            return Ok(Vec::new());
+        }
+
+        let amount: Total = parse(&self.amount)?;
+        let change = if self.direction.starts_with(SPOT_WALLET) { amount.negated() } else { amount };
+        Ok(vec![entry(self.timestamp.ms()?, &self.asset, change, Total::ZERO)?])
+    }
+}
+
+impl ConvertTrade {
+    /// Returns an entry for the asset that was given and one for the asset that was received, if the trade
+    /// has succeeded.
+    fn entries(self) -> Result<Vec<WalletEntry>, InvalidMessage> {
+        if self.order_status != "SUCCESS" {
+            return Ok(Vec::new());
+        }
+
+        let venue_ms = self.create_time.ms()?;
+        let given: Total = parse(&self.from_amount)?;
+        Ok(vec![
+            entry(venue_ms, &self.from_asset, given.negated(), Total::ZERO)?,
+            entry(venue_ms, &self.to_asset, parse(&self.to_amount)?, Total::ZERO)?,
+        ])
+    }
+}
+
+impl Reward {
+    fn entries(self) -> Result<Vec<WalletEntry>, InvalidMessage> {
+        Ok(vec![entry(self.div_time.ms()?, &self.asset, parse(&self.amount)?, Total::ZERO)?])
     }
 }
 

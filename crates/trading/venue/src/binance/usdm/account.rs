@@ -17,12 +17,14 @@ use domain::{Serial, Symbol};
 use futures_util::future::BoxFuture;
 use hyper::Method;
 
+use super::alias::FormerAlias;
 use super::errors::{NO_SUCH_ORDER, is_refused_as};
 use super::fees::FeeSign;
 use super::listen_key::ListenKeys;
 use super::order::{ORDER, OrderMessage};
 use super::placement::{amendment_query, order_query, stop_query, unsupported_option};
 use super::stop::{CanceledStop, STOP, StopMessage, identify_stop};
+use super::stream_url::StreamUrls;
 use super::{errors, events, market_data, weight};
 use crate::binance::message::parse_json;
 use crate::binance::session::{Session, identify};
@@ -47,6 +49,8 @@ pub(super) struct Account {
     pub(super) session: Session,
     pub(super) fee_sign: FeeSign,
     pub(super) listen_keys: Arc<ListenKeys>,
+    pub(super) stream_urls: StreamUrls,
+    pub(super) former_alias: FormerAlias,
 }
 
 impl Account {
@@ -237,7 +241,11 @@ impl Exchange for Account {
     }
 
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>> {
-        Box::pin(events::subscribe(&self.session, &self.listen_keys))
+        Box::pin(events::subscribe(self))
+    }
+
+    fn note_silent_stream(&self) {
+        self.stream_urls.try_other();
     }
 
     /// Keeps only the listen key. It is a part of the URL, so there is no connection without a subscription.

@@ -7,9 +7,11 @@ use domain::Symbol;
 use domain::orders::report::UnknownCause;
 
 use super::account::Account;
+use super::alias::FormerAlias;
 use super::fees::FeeSign;
 use super::listen_key::ListenKeys;
 use super::market_data::{read_quotes, read_rules};
+use super::stream_url::StreamUrls;
 use super::{errors, weight};
 use crate::adapter::{Adapter, Quotes};
 use crate::binance::api::Api;
@@ -61,7 +63,13 @@ impl Api for Usdm {
 
     fn account(&self, session: Session) -> Arc<dyn Exchange> {
         let listen_keys = Arc::new(ListenKeys::new(&session));
-        Arc::new(Account { session, fee_sign: FeeSign::default(), listen_keys })
+        Arc::new(Account {
+            session,
+            fee_sign: FeeSign::default(),
+            listen_keys,
+            stream_urls: StreamUrls::default(),
+            former_alias: FormerAlias::default(),
+        })
     }
 
     fn symbol_rules<'a>(

@@ -8,8 +8,6 @@
 //! The *listen key* is a secret that the exchange returns to a POST request, and that expires unless it is
 //! posted again.
 
-use std::sync::Arc;
-
 use domain::AccountId;
 use domain::trading::futures::PositionName;
 use futures_util::StreamExt;
@@ -19,13 +17,14 @@ use serde::Deserialize;
 use serde_json::Value;
 use tokio::sync::broadcast;
 
+use super::account::Account;
 use super::fees::Convention;
 use super::listen_key::{ListenKey, ListenKeys};
 use super::order::{CALCULATED, OrderMessage, position_side};
 use super::stop::StopMessage;
+use super::stream_url::Form;
 use super::trades::TradeMessage;
 use crate::binance::message::{InvalidMessage, fill_reports, positive};
-use crate::binance::session::Session;
 use crate::binance::socket::{Connection, connect, receive, stream_error};
 use crate::binance::transport::Transport;
 use crate::breaker::Purpose;
@@ -46,31 +45,38 @@ struct Subscription {
 }
 
 /// Subscribes to the events of an account.
-pub(super) async fn subscribe(session: &Session, keys: &Arc<ListenKeys>) -> Result<Events, ReadError> {
-    let opened = open(&session.transport, keys).await;
+pub(super) async fn subscribe(account: &Account) -> Result<Events, ReadError> {
+    let Account { session, listen_keys, stream_urls, .. } = account;
+    let form = stream_urls.choose();
+    let opened = open(&session.transport, listen_keys, form).await;
 
     // Events may have been missed before now, and a gap makes bots read their balances. It is sent also after
     // a failure: bots then learn their balances at least once for each attempt.
     let _ = session.balance_events.send(BalanceEvent::Gap);
 
     let (key, connection) = opened?;
+    stream_urls.note_connected(form);
     let subscription = Subscription {
         connection,
         account: session.id.clone(),
         relayed: session.balance_events.clone(),
-        renewals: Box::pin(keys.clone().keep_valid(key)),
+        renewals: Box::pin(listen_keys.clone().keep_valid(key)),
     };
     Ok(try_unfold(subscription, next_event).boxed())
 }
 
 /// Returns the account's listen key, and a connection with that key.
-async fn open(transport: &Transport, keys: &ListenKeys) -> Result<(ListenKey, Connection), ReadError> {
+async fn open(
+    transport: &Transport,
+    keys: &ListenKeys,
+    form: Form,
+) -> Result<(ListenKey, Connection), ReadError> {
     transport.admit(Purpose::Query).map_err(|why| stream_error(&why.0))?;
 
     // The key from an earlier request is probably still valid. To connect with it during the POST saves a
     // round trip.
     let kept = keys.kept();
-    let connect_with_kept = async { Some(connect(transport, &kept.as_ref()?.path()).await) };
+    let connect_with_kept = async { Some(connect(transport, &form.target(kept.as_ref()?)).await) };
     let (posted, early) = join(keys.post(), connect_with_kept).await;
     let key = posted.map_err(|error| ReadError { signal: error.signal, ..stream_error(&error) })?;
 
@@ -78,7 +84,7 @@ async fn open(transport: &Transport, keys: &ListenKeys) -> Result<(ListenKey, Co
     // silent.
     let (_, connection) = match early {
         Some(connected) if kept.as_ref() == Some(&key) => connected?,
-        _ => connect(transport, &key.path()).await?,
+        _ => connect(transport, &form.target(&key)).await?,
     };
     Ok((key, connection))
 }
@@ -123,8 +129,13 @@ fn convert(kind: &str, message: &Value, account: &AccountId) -> Result<Option<Ev
             stop.updated_ms = message["T"].as_i64();
             Some(Event::Order(stop.reports(account)?))
         }
-        // The fill of an order has its own event, with the profit and the fee.
-        "ACCOUNT_UPDATE" if message["a"]["m"] != "ORDER" => Some(Event::IncomeBooked),
+        "ACCOUNT_UPDATE" => match message["a"]["m"].as_str() {
+            // The fill of an order has its own event, with the profit and the fee.
+            Some("ORDER") => None,
+            // This is the only event of a new margin type.
+            Some("MARGIN_TYPE_CHANGE") => Some(Event::SettingsChanged),
+            _ => Some(Event::IncomeBooked),
+        },
         "ACCOUNT_CONFIG_UPDATE" => Some(Event::SettingsChanged),
         "MARGIN_CALL" => {
             let positions = message["p"].as_array().ok_or(InvalidMessage)?;
@@ -183,6 +194,13 @@ mod tests {
             &json!({"cw": "3.1", "p": [{"s": "ETHUSDT", "ps": "LONG", "pa": "1.327"}, 7]}),
         );
         assert_eq!(call, Event::MarginCall(vec![("ETHUSDT".parse().unwrap(), PositionSide::Long)]));
+    }
+
+    #[test]
+    fn new_margin_type_changes_the_settings() {
+        let update = |reason: &str| event("ACCOUNT_UPDATE", &json!({"a": {"m": reason}}));
+        assert_eq!(update("MARGIN_TYPE_CHANGE"), Event::SettingsChanged);
+        assert_eq!(update("FUNDING_FEE"), Event::IncomeBooked);
     }
 
     /// The event of a liquidation has the trade id (`t`) 0. It must report the status and the cause, but no

@@ -13,14 +13,15 @@ use futures_util::future::try_join;
 use serde::Deserialize;
 
 use super::account::Account;
+use super::alias::alias_in;
 use super::order::position_side;
 use crate::binance::message::{InvalidMessage, parse};
 use crate::binance::row::Row;
-use crate::binance::transport::invalid_answer;
 use crate::exchange::ReadError;
 use crate::queries::Holdings;
 
-const BALANCES: &str = "/fapi/v3/balance";
+/// Version 3 has the same figures, but its alias may not identify the account.
+const BALANCES: &str = "/fapi/v2/balance";
 const POSITIONS: &str = "/fapi/v3/positionRisk";
 
 #[derive(Deserialize)]
@@ -58,12 +59,8 @@ impl Account {
         let (balances, positions): (Vec<Row>, Vec<Row>) =
             try_join(session.read(BALANCES, Vec::new()), session.read(POSITIONS, Vec::new())).await?;
 
-        // A futures account has no `uid`. Each of its balances has this code instead.
-        let number = balances.iter().find_map(|row| row.field::<String>("accountAlias")?.parse().ok());
         let mut holdings = Holdings {
-            number: number.ok_or_else(|| {
-                invalid_answer("no balance names the account; transfer funds to its futures wallet")
-            })?,
+            number: alias_in(&balances)?,
             balances: BTreeMap::new(),
             free: BTreeMap::new(),
             positions: BTreeMap::new(),

@@ -20,6 +20,8 @@ use crate::queries::IncomePage;
 const INCOME: &str = "/fapi/v1/income";
 
 const FUNDING: &str = "FUNDING_FEE";
+/// The dividend of the share behind a contract, which holders of its positions pay or receive.
+const SPECIAL_FUNDING: &str = "SPECIAL_FUNDING_FEE";
 const LIQUIDATION_FEE: &str = "INSURANCE_CLEAR";
 const TRANSFER: &str = "TRANSFER";
 
@@ -71,7 +73,7 @@ impl Account {
     /// Reads the funding, the liquidation fees and the transfers of one millisecond.
     async fn usual_income_at(&self, time_ms: i64) -> Result<Vec<Row>, ReadError> {
         let mut rows = Vec::new();
-        for income_type in [FUNDING, LIQUIDATION_FEE, TRANSFER] {
+        for income_type in [FUNDING, SPECIAL_FUNDING, LIQUIDATION_FEE, TRANSFER] {
             let filter = vec![("incomeType", income_type.to_owned())];
             let of_type = self.session.rows_between(INCOME, &filter, time_ms, Some(time_ms)).await?;
             rows.extend(of_type.unwrap_or_default());
@@ -85,7 +87,7 @@ impl IncomeMessage {
     fn income(self) -> Result<Option<Income>, InvalidMessage> {
         let kind = match self.income_type.as_str() {
             name if OF_FILLS.contains(&name) => return Ok(None),
-            FUNDING => IncomeKind::Funding,
+            FUNDING | SPECIAL_FUNDING => IncomeKind::Funding,
             LIQUIDATION_FEE => IncomeKind::LiquidationFee,
             _ => IncomeKind::Other,
         };

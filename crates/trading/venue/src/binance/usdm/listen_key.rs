@@ -44,9 +44,8 @@ pub(super) struct ListenKeys {
 }
 
 impl ListenKey {
-    /// Returns the path of the stream.
-    pub(super) fn path(&self) -> String {
-        format!("/private/ws/{}", self.text)
+    pub(super) fn as_str(&self) -> &str {
+        &self.text
     }
 }
 

@@ -5,12 +5,13 @@
 //!
 //! Read in this order: [`api`] (hosts), [`account`] (the adapter), [`placement`] (parameters of orders, stops
 //! and amendments), [`errors`] (their classification), [`order`] and [`stop`] (their JSON), [`queries`] (open
-//! orders and lookups), [`resolution`] (one unknown order), [`holdings`] (wallet and positions), [`history`]
-//! (lists by time), [`trades`], [`fees`] (their sign), [`income`], [`settings`], [`events`] and
-//! [`listen_key`] (the stream), [`market_data`] (rules and prices), [`weight`] (request weight), [`relay`]
-//! (reads for bots).
+//! orders and lookups), [`resolution`] (one unknown order), [`holdings`] (wallet and positions), [`alias`]
+//! (the account's number), [`history`] (lists by time), [`trades`], [`fees`] (their sign), [`income`],
+//! [`settings`], [`events`], [`listen_key`] and [`stream_url`] (the stream), [`market_data`] (rules and
+//! prices), [`weight`] (request weight), [`relay`] (reads for bots).
 
 mod account;
+mod alias;
 mod api;
 mod errors;
 mod events;
@@ -27,6 +28,7 @@ mod relay;
 mod resolution;
 mod settings;
 mod stop;
+mod stream_url;
 mod trades;
 mod weight;
 

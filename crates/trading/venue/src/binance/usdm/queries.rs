@@ -9,7 +9,7 @@ use std::future::ready;
 use std::time::Duration;
 
 use domain::orders::report::Report;
-use domain::{Symbol, VenueOrderId};
+use domain::{AccountNumber, Symbol, VenueOrderId};
 use futures_util::future::{BoxFuture, try_join, try_join_all};
 
 use super::account::Account;
@@ -47,6 +47,10 @@ pub(super) const PATHS: OrderPaths = OrderPaths {
 impl Queries for Account {
     fn holdings(&self) -> Read<'_, Holdings> {
         Box::pin(self.read_holdings())
+    }
+
+    fn former_number<'a>(&'a self, number: &'a AccountNumber) -> Read<'a, Option<AccountNumber>> {
+        Box::pin(async move { self.read_former_alias(number).await.map(Some) })
     }
 
     fn open_orders(&self) -> Read<'_, Vec<Report>> {

@@ -8,16 +8,22 @@ use crate::binance::relay::{ListedRead, listed};
 use crate::queries::Read;
 use crate::relay::{BalanceEvent, RawAnswer, RawRead, Relay, UnlistedRead};
 
-/// Several of these paths change a setting under POST, so the method must stay GET.
-static READS: [ListedRead; 17] = [
+/// Binance has removed this parameter of the income. Bots still send it, so it is accepted and not passed on.
+const PAGE: &str = "page";
+
+/// Several of these paths change a setting under POST, so the method must stay GET. A weight that depends on
+/// the parameters is the greater one.
+static READS: [ListedRead; 19] = [
     (Method::GET, "/fapi/v1/accountConfig", 5, &[]),
     (Method::GET, "/fapi/v1/adlQuantile", 5, &["symbol"]),
     (Method::GET, "/fapi/v1/apiTradingStatus", 10, &["symbol"]),
     (Method::GET, "/fapi/v1/commissionRate", 20, &["symbol"]),
     (Method::GET, "/fapi/v1/feeBurn", 30, &[]),
-    (Method::GET, "/fapi/v1/income", 30, &["symbol", "incomeType", "startTime", "endTime", "page", "limit"]),
+    (Method::GET, "/fapi/v1/forceOrders", 50, &["symbol", "autoCloseType", "startTime", "endTime", "limit"]),
+    (Method::GET, "/fapi/v1/income", 30, &["symbol", "incomeType", "startTime", "endTime", PAGE, "limit"]),
     (Method::GET, "/fapi/v1/leverageBracket", 1, &["symbol"]),
     (Method::GET, "/fapi/v1/multiAssetsMargin", 30, &[]),
+    (Method::GET, "/fapi/v1/positionMargin/history", 1, &["symbol", "type", "startTime", "endTime", "limit"]),
     (Method::GET, "/fapi/v1/positionSide/dual", 30, &[]),
     (Method::GET, "/fapi/v1/rateLimit/order", 1, &[]),
     (Method::GET, "/fapi/v1/symbolConfig", 5, &["symbol"]),
@@ -34,8 +40,14 @@ impl Relay for Account {
         listed(&READS, read).map(|(_, weight)| weight)
     }
 
+    fn shows_holdings(&self, read: &RawRead) -> bool {
+        ["/account", "/balance", "/positionRisk"].iter().any(|name| read.path.ends_with(*name))
+    }
+
     fn relay<'a>(&'a self, read: &'a RawRead) -> Read<'a, RawAnswer> {
-        Box::pin(self.session.relay(&READS, read))
+        let mut read = read.clone();
+        read.parameters.remove(PAGE);
+        Box::pin(async move { self.session.relay(&READS, &read).await })
     }
 
     fn balance_events(&self) -> broadcast::Receiver<BalanceEvent> {

@@ -218,6 +218,17 @@ async fn only_listed_reads_are_relayed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn relayed_income_loses_its_page() {
+    let (exchange, account) = Canned::start_with(Adapter::BinanceUsdm, "http://primary").await;
+    let parameters = [("page".into(), "1".into()), ("limit".into(), "7".into())].into();
+    let read = RawRead { path: "/fapi/v1/income".into(), parameters };
+    assert_eq!(account.relay_cost(&read), Ok(30));
+
+    account.relay(&read).await.unwrap();
+    assert_eq!((exchange.requests("limit=7").len(), exchange.requests("page").len()), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
 async fn spot_refuses_calls_of_futures() {
     let spot = crate::fixture::Fixture::new().await.account;
     let outcome = spot.set_countdown(&parsed("BTCUSDT"), Duration::from_secs(60), OPEN_GATE).await.outcome;
