@@ -13,12 +13,13 @@ use domain::orders::id::OrderId;
 use domain::trading::account::Account;
 use domain::trading::venue::Market;
 use domain::trading::{BlockCause, Subject, TradingBlock};
-use domain::{AccountId, VenueId};
+use domain::{AccountId, Symbol, VenueId};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard, Notify, watch};
 use tokio::time::{Instant, timeout};
 use venue::{Exchange, Signal};
 
+use crate::event_watch::EventWatch;
 use crate::limits::{
     LATE_ORDERS_MAX, LATE_ORDERS_PAUSE, OVERLOAD_ENDS_AFTER, OVERLOAD_REFUSALS_MIN, ROUND_PAUSE,
 };
@@ -31,8 +32,11 @@ pub(crate) struct AccountHandle {
     pub(crate) faults: Mutex<Faults>,
     /// Whether the key in use has failed its last check here, whichever node led then.
     pub(crate) is_key_refused: AtomicBool,
-    /// Whether the event stream is connected.
+    /// Whether the event stream is connected, and not known to be silent.
     pub(crate) has_events: AtomicBool,
+    pub(crate) event_watch: Mutex<EventWatch>,
+    /// The time until which a countdown can run at the exchange, for each symbol that the desk gave one.
+    pub(crate) countdowns: Mutex<BTreeMap<Symbol, Instant>>,
     /// Whether a mass cancel has orders that it has not tried yet. It repeats no cancel until then.
     pub(crate) has_untried_cancels: AtomicBool,
     /// Orders whose status at the exchange may differ from the one in the log.
@@ -128,6 +132,8 @@ impl AccountHandle {
             faults: Mutex::default(),
             is_key_refused: AtomicBool::new(false),
             has_events: AtomicBool::new(false),
+            event_watch: Mutex::default(),
+            countdowns: Mutex::default(),
             has_untried_cancels: AtomicBool::new(false),
             orders_to_query: Mutex::default(),
             taken_over_term: AtomicU64::new(0),
@@ -167,6 +173,12 @@ impl AccountHandle {
                 name(at_node)
             )
         })
+    }
+
+    /// Returns whether the exchange refuses the event stream, or the stream is silent.
+    pub(crate) fn lacks_events(&self) -> bool {
+        let is_refused = self.faults.lock().events.is_some();
+        is_refused || self.event_watch.lock().is_silent()
     }
 
     pub(crate) fn rounds(&self) -> Rounds {

@@ -16,9 +16,9 @@ use parking_lot::{Mutex, MutexGuard};
 use venue::WeightBudget;
 
 use crate::limits::{
-    WEIGHT_AT_ONCE_PERCENT, WEIGHT_BACKGROUND_PERCENT, WEIGHT_COMPARISON_PERCENT,
-    WEIGHT_RELAYED_AT_ONCE_PERCENT, WEIGHT_ROUTINE_PERCENT, WEIGHT_SWEEP_PERCENT, WEIGHT_TAKE_OVER_PERCENT,
-    WEIGHT_URGENT_PERCENT,
+    WEIGHT_AT_ONCE_PERCENT, WEIGHT_BACKGROUND_PERCENT, WEIGHT_BOT_HOLDINGS_PERCENT,
+    WEIGHT_COMPARISON_PERCENT, WEIGHT_RELAYED_AT_ONCE_PERCENT, WEIGHT_RELAYED_HOLDINGS_PERCENT,
+    WEIGHT_ROUTINE_PERCENT, WEIGHT_SWEEP_PERCENT, WEIGHT_TAKE_OVER_PERCENT, WEIGHT_URGENT_PERCENT,
 };
 
 /// Urgency of a query, the lowest first.
@@ -28,6 +28,8 @@ pub(crate) enum Priority {
     Sweep,
     /// The log is probably complete, and no order waits.
     Background,
+    /// A bot's first reads of its balances and positions. Its other reads must not crowd them out.
+    BotHoldings,
     /// Comparisons of accounts that trade. Those of many accounts must not keep a blocked symbol waiting.
     Comparison,
     /// Repeated and numerous queries. Their share rises through the window, so that a burst leaves something
@@ -49,9 +51,25 @@ struct Spent {
     /// Forecast cost of this node's routine queries in that window.
     routine: u64,
     /// Cost of the reads that were relayed for each strategy in that window.
-    relayed: BTreeMap<StrategyId, u64>,
+    relayed: BTreeMap<StrategyId, RelayedCost>,
     /// Forecast cost of the queries that the exchange's count may not contain yet.
     in_flight: u64,
+}
+
+/// Cost of the reads that were relayed for one strategy.
+#[derive(Clone, Copy, Default)]
+struct RelayedCost {
+    all: u64,
+    /// The part of it that has read balances and positions.
+    holdings: u64,
+}
+
+/// A read that a bot wants relayed.
+#[derive(Clone, Copy)]
+pub(crate) struct RelayedRead {
+    pub(crate) cost: u64,
+    /// Whether it reads the present balances or positions.
+    pub(crate) shows_holdings: bool,
 }
 
 /// Weight of a query in flight. Drop it after the answer, which has the exchange's own count.
@@ -71,14 +89,14 @@ impl Budget {
         weight_budget: WeightBudget,
     ) -> Option<Reservation<'_>> {
         let (mut spent, elapsed_ms) = self.spent(now_ms, weight_budget);
-        let share = share_of(weight_budget, priority.percent());
-        if u64::from(weight_budget.used) + spent.in_flight + cost > share {
+        if !spent.has_room(cost, priority, weight_budget) {
             return None;
         }
 
         // The limit of routine queries rises evenly through the window, so that a burst leaves something for
         // later.
         if priority == Priority::Routine {
+            let share = share_of(weight_budget, priority.percent());
             let at_once = share_of(weight_budget, WEIGHT_AT_ONCE_PERCENT);
             let limit = at_once + (share - at_once) * elapsed_ms / window_ms(weight_budget);
             if spent.routine + cost > limit {
@@ -95,31 +113,36 @@ impl Budget {
     /// `strategies`.
     pub(crate) fn reserve_relayed(
         &self,
-        cost: u64,
+        RelayedRead { cost, shows_holdings }: RelayedRead,
         strategy: &StrategyId,
         strategies: u64,
         now_ms: i64,
         weight_budget: WeightBudget,
     ) -> Option<Reservation<'_>> {
-        let reservation = self.reserve(cost, Priority::Background, now_ms, weight_budget)?;
-
-        // Declared after the reservation, so that it is unlocked first: a dropped reservation takes the same
-        // lock.
         let (mut spent, elapsed_ms) = self.spent(now_ms, weight_budget);
+        let before = spent.relayed.get(strategy).copied().unwrap_or_default();
 
-        // A strategy's part rises through the window, so that this node's own queries come first. It is at
-        // least one read.
+        // A strategy's part rises through the window, so that this node's own queries come first.
         let part = share_of(weight_budget, WEIGHT_BACKGROUND_PERCENT) / strategies.max(1);
         let accrued = part * elapsed_ms / window_ms(weight_budget);
-        let at_once = part * WEIGHT_RELAYED_AT_ONCE_PERCENT / 100;
-        let limit = accrued.max(at_once).max(cost);
+        let limit = accrued.max(part * WEIGHT_RELAYED_AT_ONCE_PERCENT / 100);
 
-        let relayed = spent.relayed.entry(strategy.clone()).or_default();
-        if *relayed + cost > limit {
+        // A bot that cannot see its position cannot trade, so some of these reads pass whatever else it has
+        // read. Each limit allows at least one read.
+        let holdings_limit = limit * WEIGHT_RELAYED_HOLDINGS_PERCENT / 100;
+        let is_admitted = if shows_holdings && before.holdings + cost <= holdings_limit.max(cost) {
+            spent.has_room(cost, Priority::BotHoldings, weight_budget)
+        } else {
+            before.all + cost <= limit.max(cost) && spent.has_room(cost, Priority::Background, weight_budget)
+        };
+        if !is_admitted {
             return None;
         }
-        *relayed += cost;
-        Some(reservation)
+
+        let holdings = if shows_holdings { before.holdings + cost } else { before.holdings };
+        spent.relayed.insert(strategy.clone(), RelayedCost { all: before.all + cost, holdings });
+        spent.in_flight += cost;
+        Some(Reservation { budget: self, cost })
     }
 
     /// Returns the counts of the present window, and the milliseconds since it began.
@@ -135,12 +158,20 @@ impl Budget {
     }
 }
 
+impl Spent {
+    /// Returns whether the address stays within the share of a priority after a query of this cost.
+    fn has_room(&self, cost: u64, priority: Priority, weight_budget: WeightBudget) -> bool {
+        u64::from(weight_budget.used) + self.in_flight + cost <= share_of(weight_budget, priority.percent())
+    }
+}
+
 impl Priority {
     /// Returns the share of the window's limit up to which queries of this priority are sent.
     fn percent(self) -> u64 {
         match self {
             Self::Sweep => WEIGHT_SWEEP_PERCENT,
             Self::Background => WEIGHT_BACKGROUND_PERCENT,
+            Self::BotHoldings => WEIGHT_BOT_HOLDINGS_PERCENT,
             Self::Comparison => WEIGHT_COMPARISON_PERCENT,
             Self::Routine => WEIGHT_ROUTINE_PERCENT,
             Self::Urgent => WEIGHT_URGENT_PERCENT,
@@ -171,6 +202,8 @@ mod tests {
     use super::*;
 
     const MINUTE: Duration = Duration::from_secs(60);
+    const HISTORY: RelayedRead = RelayedRead { cost: 20, shows_holdings: false };
+    const POSITIONS: RelayedRead = RelayedRead { cost: 5, shows_holdings: true };
 
     /// Returns how many queries of weight 20 are admitted at once. The limit is 6,000 a minute, of which the
     /// address has `used` some.
@@ -204,8 +237,9 @@ mod tests {
         let budget = Budget::default();
         let weight_budget = WeightBudget { weight_per_minute: 6_000, used: 0, window: MINUTE };
         let relayed = |strategy: &str, strategies, now_ms, weight_budget| {
-            let reserve =
-                || budget.reserve_relayed(20, &strategy.parse().unwrap(), strategies, now_ms, weight_budget);
+            let reserve = || {
+                budget.reserve_relayed(HISTORY, &strategy.parse().unwrap(), strategies, now_ms, weight_budget)
+            };
             std::iter::from_fn(reserve).count()
         };
         // Each of two strategies gets 1,500 of the 3,000: a quarter at once, and the rest through the minute.
@@ -216,12 +250,29 @@ mod tests {
         assert_eq!(relayed("greedy", 2, 120_000, WeightBudget { used: 2_981, ..weight_budget }), 0);
     }
 
+    /// A strategy has 300 of weight at the start of a minute, and 1,200 at its end. Its histories use all of
+    /// it, or all that the address has left below 50 %. A quarter of it must remain for positions.
+    #[test]
+    fn history_burst_leaves_room_for_positions() {
+        let strategy: StrategyId = "bot".parse().unwrap();
+        for (now_ms, used, admitted) in [(60_000, 0, [15, 15]), (119_999, 1_200, [0, 59])] {
+            let budget = Budget::default();
+            let weight_budget = WeightBudget { weight_per_minute: 2_400, used, window: MINUTE };
+            let relayed = |read: RelayedRead| {
+                std::iter::from_fn(|| budget.reserve_relayed(read, &strategy, 1, now_ms, weight_budget))
+                    .count()
+            };
+            assert_eq!([HISTORY, POSITIONS].map(relayed), admitted, "{now_ms}");
+        }
+    }
+
     #[test]
     fn each_priority_stops_at_its_share() {
-        use Priority::{Background, Comparison, Routine, Sweep, TakeOver, Urgent};
+        use Priority::{Background, BotHoldings, Comparison, Routine, Sweep, TakeOver, Urgent};
         for (priority, share) in [
             (Sweep, 1_500),
             (Background, 3_000),
+            (BotHoldings, 3_600),
             (Comparison, 3_900),
             (Routine, 5_400),
             (Urgent, 5_700),

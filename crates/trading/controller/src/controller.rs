@@ -20,6 +20,7 @@ use consensus::{Authorized, ExchangeTime, Replica};
 use domain::orders::order::TermAndTime;
 use domain::trading::account::AccountMode;
 use domain::trading::command::TradingAction;
+use domain::trading::venue::Market;
 use domain::trading::{BlockCause, TradingBlock};
 use domain::{AccountId, Audit, VenueId, level};
 use futures_util::future::{join3, join4};
@@ -31,6 +32,7 @@ use tokio::time::{sleep, timeout};
 use venue::Exchange;
 
 use crate::account::{AccountHandle, missing_key};
+use crate::event_watch::EventWatch;
 use crate::giving_way;
 use crate::in_flight::InFlight;
 use crate::limits::{ANSWER_TIMEOUT, ROUND_PAUSE};
@@ -139,6 +141,7 @@ impl Controller {
     /// each new one over as after an election. All accounts of a venue must share one connection to it.
     pub fn add_accounts(&self, accounts: Accounts) {
         let mut new_exchanges = Vec::new();
+        let mut new_handles = Vec::new();
         self.0.accounts.send_modify(|handles| {
             for (id, Account { venue, exchange: adapter }) in accounts {
                 if handles.contains_key(&id) {
@@ -154,7 +157,9 @@ impl Controller {
                     }
                 };
                 exchange.put_under_breaker(&*adapter);
-                handles.insert(id.clone(), Arc::new(AccountHandle::new(id, exchange, adapter)));
+                let handle = Arc::new(AccountHandle::new(id.clone(), exchange, adapter));
+                new_handles.push(handle.clone());
+                handles.insert(id, handle);
             }
         });
 
@@ -164,6 +169,9 @@ impl Controller {
             background.task("standby", Box::pin(self.clone().stand_by(exchange.clone())));
             spawn.task("exchange", Box::pin(self.clone().watch_reachability(exchange.clone())));
             spawn.task("circuit breaker", Box::pin(async move { exchange.breaker.run().await }));
+        }
+        for handle in new_handles.into_iter().filter(|handle| handle.adapter.market() != Market::Spot) {
+            background.task("countdowns", Box::pin(self.clone().note_countdowns(handle)));
         }
     }
 
@@ -206,8 +214,8 @@ impl Controller {
         exchanges.map(|exchange| (exchange.venue.clone(), exchange.order_durations.read())).collect()
     }
 
-    /// Returns whether the event stream of each followed account is connected; nothing unless this node
-    /// leads.
+    /// Returns whether the event stream of each followed account is connected and not silent; nothing unless
+    /// this node leads.
     pub fn event_streams(&self) -> Vec<(AccountId, bool)> {
         if !self.leads() {
             return Vec::new();
@@ -244,6 +252,7 @@ impl Controller {
             // Only a leader keeps these up to date.
             for handle in self.accounts() {
                 handle.has_events.store(false, Ordering::Relaxed);
+                *handle.event_watch.lock() = EventWatch::default();
             }
             for exchange in self.exchanges() {
                 exchange.rules.send_modify(Rules::clear);

@@ -5,9 +5,13 @@
 //! round, so a leader that is cut off from the cluster cannot keep the orders alive. A new leader renews at
 //! once, so a failover cancels nothing.
 //!
+//! The log does not show whether a leader has ended a countdown that has left the desk. So every node notes
+//! until when each can still run, and a new leader ends those once more.
+//!
 //! The *desk* is the trading configuration. The *take-over* is a leader's first reconciliation of an account.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use domain::Symbol;
@@ -19,7 +23,7 @@ use venue::{Outcome, ReadKind};
 use crate::account::AccountHandle;
 use crate::budget::Priority;
 use crate::controller::Controller;
-use crate::limits::{COUNTDOWN_REQUESTS_MAX, RETRY_PAUSE_MAX, ROUND_PAUSE};
+use crate::limits::{COUNTDOWN_NOTE_INTERVAL, COUNTDOWN_REQUESTS_MAX, RETRY_PAUSE_MAX, ROUND_PAUSE};
 
 /// Countdowns of an account, as the desk wants them or as the exchange has them.
 #[derive(Clone, Default, PartialEq)]
@@ -29,21 +33,38 @@ struct Countdowns {
 }
 
 impl Controller {
+    /// Notes until when the countdown of each symbol can run at the exchange, whichever node leads. Never
+    /// returns.
+    pub(crate) async fn note_countdowns(self, handle: Arc<AccountHandle>) {
+        loop {
+            let Countdowns { span, symbols } = self.wanted_countdowns(&handle);
+            let ends_at = Instant::now() + COUNTDOWN_NOTE_INTERVAL + span;
+            for symbol in symbols {
+                // After the desk has shortened the span, the longer countdown can still run.
+                let mut countdowns = handle.countdowns.lock();
+                let noted = countdowns.entry(symbol).or_insert(ends_at);
+                *noted = ends_at.max(*noted);
+            }
+            sleep(COUNTDOWN_NOTE_INTERVAL).await;
+        }
+    }
+
     /// Keeps the countdowns at the exchange as the desk wants them. Never returns.
     pub(crate) async fn keep_countdown(&self, handle: &AccountHandle, term: u64) {
         // `running` is the state that the exchange should have, and `due` has the symbols that still need a
         // request for it.
         let mut running = Countdowns::default();
-        let mut due = BTreeSet::new();
+        let mut due = inherited_countdowns(handle);
         let mut renewed_at = Instant::now();
         let mut retry_at = Instant::now();
         loop {
             sleep(ROUND_PAUSE).await;
 
             // Until the take-over has confirmed the key, a countdown could cancel the orders of another
-            // account.
+            // account. The end of one needs only the exchange's clock.
             let wanted = self.wanted_countdowns(handle);
-            if !wanted.symbols.is_empty() && !handle.is_taken_over(term) {
+            let may_end = wanted.symbols.is_empty() && handle.exchange().is_clock_measured(term);
+            if !may_end && !handle.is_taken_over(term) {
                 continue;
             }
 
@@ -131,4 +152,11 @@ impl Controller {
             Outcome::Unknown(cause) => Err(format!("no answer ({cause})")),
         }
     }
+}
+
+/// Returns the symbols in which the countdown of an earlier leader can still run.
+fn inherited_countdowns(handle: &AccountHandle) -> BTreeSet<Symbol> {
+    let mut countdowns = handle.countdowns.lock();
+    countdowns.retain(|_, ends_at| *ends_at > Instant::now());
+    countdowns.keys().cloned().collect()
 }

@@ -164,7 +164,8 @@ impl Controller {
     /// does not have yet.
     async fn is_key_of_account(&self, handle: &AccountHandle) -> bool {
         let Ok(holdings) = handle.adapter.holdings().await else { return false };
-        handle.foreign_key_fault(&self.0.replica.local(), &holdings.number).is_none()
+        let identity = self.identify(handle, &*handle.adapter, &holdings.number).await;
+        identity.is_ok_and(|identity| identity.fault().is_none())
     }
 
     /// Returns whether a test order has shown that an account's key may trade; false if none could be sent.

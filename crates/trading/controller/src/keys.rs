@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use domain::trading::account::Account;
 use domain::trading::breaker::venue_failures::VenueFailures;
-use domain::{AccountId, AccountNumber, State, Symbol, VenueId};
+use domain::{AccountId, AccountNumber, Symbol, VenueId};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
@@ -221,22 +221,7 @@ impl Keys {
             None => check.number.insert(adapter.holdings().await?.number),
         };
 
-        Ok(handle.foreign_key_fault(&self.controller.0.replica.local(), number))
-    }
-}
-
-impl AccountHandle {
-    /// Returns the fault of a key for which the exchange names `number`, if the log shows that to be another
-    /// account.
-    pub(crate) fn foreign_key_fault(&self, state: &State, number: &AccountNumber) -> Option<String> {
-        let trading = state.trading();
-        // If the log has no number for this account yet, the key is foreign only if another account has it.
-        let contradiction = match trading.ledgers.number(&self.account) {
-            Some(known) => (known != number).then(|| format!("and not to {known}")),
-            None => (trading.ledgers.account_with(&trading.configuration, self.venue(), number))
-                .map(|_| "which the desk has under another name".to_owned()),
-        };
-        Some(format!("the key belongs to account {number} of the exchange, {}", contradiction?))
+        Ok(self.controller.identify(handle, &**adapter, number).await?.fault())
     }
 }
 

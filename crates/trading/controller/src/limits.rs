@@ -43,6 +43,12 @@ pub const WEIGHT_BACKGROUND_PERCENT: u64 = 50;
 /// Part of its share for relayed reads that a strategy can use at the beginning of a minute.
 pub const WEIGHT_RELAYED_AT_ONCE_PERCENT: u64 = 25;
 
+/// Part of that share which a strategy can use for its balances and positions, whatever else it has read.
+pub const WEIGHT_RELAYED_HOLDINGS_PERCENT: u64 = 25;
+
+/// Share of an address's rate limit up to which such reads are relayed. Other relayed reads stop before it.
+pub const WEIGHT_BOT_HOLDINGS_PERCENT: u64 = 60;
+
 /// Share for comparisons of accounts that trade.
 pub const WEIGHT_COMPARISON_PERCENT: u64 = 65;
 
@@ -59,6 +65,17 @@ pub const WEIGHT_TAKE_OVER_PERCENT: u64 = 97;
 /// Part of the rate limit that all regular comparisons use at most. Their interval grows beyond 10 accounts
 /// at Binance Spot, and beyond 4 at its futures.
 pub const COMPARISON_LOAD_PERCENT: u64 = 34;
+
+/// Time within which an accepted order or a fill must bring an event, or the stream counts as silent. It is
+/// as long as the lag of Binance's queries, so that an exchange under load raises no alarm.
+pub const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Interval between two polls for the fills of an account without events. It leaves a second for the reads,
+/// so that a fill is logged within 3 s.
+pub const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Part of the rate limit that these polls use at most. Their interval grows beyond 2 accounts at Binance.
+pub const POLL_LOAD_PERCENT: u64 = 25;
 
 /// Pause before events are subscribed to again. It doubles each time. Binance allows 300 connections in 5
 /// minutes.
@@ -223,6 +240,9 @@ pub const INCOME_OVERLAP: Duration = Duration::from_secs(60);
 /// Maximum number of an account's renewals of countdowns in flight. They share their connections with
 /// cancels.
 pub const COUNTDOWN_REQUESTS_MAX: usize = 8;
+
+/// Interval at which each node notes the countdowns of the desk. Each lasts at least a minute.
+pub const COUNTDOWN_NOTE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Number of closing orders from which a flatten leaves further positions to its next pass: one for each
 /// connection for orders.

@@ -48,8 +48,9 @@ pub enum NoteKind {
     /// An account was removed from the desk while it had open orders.
     /// * Next: Add it again, or cancel them. See docs/risk.md#the-books-match-the-coins.
     AbandonedOrders,
-    /// An account gets no events from its exchange, and is polled instead.
-    /// * Next: `tenure venue check`
+    /// An account gets no events from its exchange, and is polled instead: its stream is refused, or connects
+    /// and stays silent.
+    /// * Next: `tenure venue check`. See docs/reconciliation.md#without-events.
     NoEvents,
     /// An account cannot be compared with its exchange.
     /// * Next: `tenure venue check`
@@ -200,8 +201,19 @@ impl Controller {
             ..kind.note(what, "tenure venue check")
         };
 
+        // A silent stream passes `tenure venue check`, so it has a next step of its own.
+        let mut notes = Vec::new();
+        let no_events = "gets no events, and is polled instead";
+        let silence = handle.event_watch.lock().problem();
+        if let Some(cause) = silence.filter(|_| faults.events.is_none()) {
+            let next = "the leader subscribes anew, and the next event of an order ends this; if it lasts, check \
+                        events_url and proxy in its config file, or run tenure leader transfer";
+            let what = format!("account {account} {no_events}: {cause}");
+            notes.push(Note { next: next.into(), ..warning(NoteKind::NoEvents, what) });
+        }
+
         let failures = [
-            (NoteKind::NoEvents, "gets no events, and is polled instead", faults.events),
+            (NoteKind::NoEvents, no_events, faults.events),
             (
                 NoteKind::NoComparison,
                 "cannot be compared with its exchange",
@@ -216,7 +228,6 @@ impl Controller {
                 faults.overload.problem(),
             ),
         ];
-        let mut notes = Vec::new();
         for (kind, consequence, error) in failures {
             if let Some(error) = error {
                 notes.push(warning(kind, format!("account {account} {consequence}: {error}")));

@@ -11,6 +11,7 @@
 //! | loop | work |
 //! |---|---|
 //! | [`listener`] | records the events of the exchange |
+//! | [`polling`] | finds the symbols with new fills while the account gets no events |
 //! | [`comparison`] | compares open orders, [`balances`] and [`positions`] with the log, marks the [`symbols`] that differ, reads the [`wallet`], and logs findings |
 //! | [`trades`] | reads the marked symbols by pages, and sweeps the idle ones |
 //! | [`inquiry`] | queries single orders that are still unresolved, or have [`vanished`] |
@@ -34,6 +35,7 @@ mod listener;
 mod margins;
 mod opening;
 mod order_limits;
+mod polling;
 mod positions;
 mod prompts;
 mod selling;
@@ -119,6 +121,7 @@ enum Stream {
     #[default]
     Subscribing,
     Up,
+    /// Not connected, or silent.
     Down,
 }
 
@@ -156,6 +159,7 @@ impl Controller {
                 () = reconciler.follow_order_limits(), if is_gateway => {}
                 () = reconciler.listen() => {}
                 () = reconciler.keep_comparing() => {}
+                () = reconciler.poll_fills() => {}
                 () = reconciler.read_symbols() => {}
                 () = reconciler.inquire() => {}
                 () = reconciler.follow_settings(), if is_futures => {}

@@ -4,6 +4,8 @@
 //! error line, and a later read of the exchange finds it again. Long lists are compared and proposed in
 //! batches, so that Raft never waits long.
 
+use std::time::Duration;
+
 use consensus::ProposeError;
 use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::reason::Reason;
@@ -21,6 +23,7 @@ impl Controller {
     pub(crate) async fn record(&self, reports: Vec<Report>) -> bool {
         let reports = self.new_reports(reports);
         self.note_first_fills(&reports);
+        self.await_events_of_fills(&reports);
 
         // A stack with the first batch on top, so that a retry goes before the later batches.
         let mut batches: Vec<Vec<Report>> =
@@ -109,6 +112,20 @@ impl Controller {
                 .is_some_and(|order| order.venue.filled().is_positive());
             if !had_fills && let Some(handle) = self.account(&report.account) {
                 handle.note_first_fill();
+            }
+        }
+    }
+
+    /// Passes each reported fill to the watch of its account's event stream. If a query has found the fill,
+    /// its event must still come.
+    fn await_events_of_fills(&self, reports: &[Report]) {
+        for report in reports {
+            if let Some(filled_ms) = report.trades().iter().filter_map(|(_, fill)| fill.venue_ms).max()
+                && let Some(handle) = self.account(&report.account)
+                && let Some(now_ms) = handle.adapter.now_ms()
+            {
+                let age_ms = now_ms.saturating_sub(filled_ms).max(0);
+                handle.event_watch.lock().note_fill(Duration::from_millis(age_ms.unsigned_abs()));
             }
         }
     }

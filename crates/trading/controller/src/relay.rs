@@ -13,6 +13,7 @@ use futures_util::stream::{self, BoxStream};
 use venue::{BalanceEvent, Purpose, RawAnswer, RawRead, ReadError, UnlistedRead};
 
 use crate::account::AccountHandle;
+use crate::budget::RelayedRead;
 use crate::controller::Controller;
 
 /// The reason why a read has no answer.
@@ -41,6 +42,7 @@ impl Controller {
     ) -> Result<RawAnswer, RelayError> {
         let (term, handle) = self.relaying(account)?;
         let cost = handle.adapter.relay_cost(read).map_err(RelayError::Unlisted)?;
+        let relayed = RelayedRead { cost: cost.into(), shows_holdings: handle.adapter.shows_holdings(read) };
 
         let exchange = handle.exchange();
         exchange.admit(Purpose::Query).map_err(|reason| RelayError::Paused(reason.0))?;
@@ -51,7 +53,7 @@ impl Controller {
 
         let strategies = self.running_strategies(&exchange.venue);
         let _reservation =
-            exchange.reserve_relayed(cost, strategy, strategies).ok_or(RelayError::Throttled)?;
+            exchange.reserve_relayed(relayed, strategy, strategies).ok_or(RelayError::Throttled)?;
         handle.adapter.relay(read).await.map_err(RelayError::Failed)
     }
 

@@ -149,6 +149,7 @@ impl Controller {
             None => probe_if_slow(handle, handle.adapter.place(&placement, &gate)).await,
         };
         handle.time_order(began, &outcome);
+        handle.event_watch.lock().note_order(began, &outcome);
         (self.0.observer)(Step::Answered);
 
         self.record_health(handle, Call::Order, signal);
@@ -298,6 +299,7 @@ impl Controller {
         let began = Instant::now();
         let replaced = handle.adapter.replace(&old_name, attempt, &placement, &gate).await;
         handle.time_order(began, &replaced.order);
+        handle.event_watch.lock().note_order(began, &replaced.order);
         (self.0.observer)(Step::Answered);
         self.record_health(handle, Call::Order, replaced.signal);
         drop(probe);

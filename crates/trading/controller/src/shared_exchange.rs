@@ -16,8 +16,7 @@ use tokio::sync::{Notify, watch};
 use venue::{Breaker as _, Exchange, NotSentReason, Purpose, ReadKind, WeightBudget};
 
 use crate::breaker::CircuitBreaker;
-use crate::budget::{Budget, Priority, Reservation};
-use crate::limits::COMPARISON_LOAD_PERCENT;
+use crate::budget::{Budget, Priority, RelayedRead, Reservation};
 use crate::price_gap::PriceGap;
 use crate::reachability::Reachability;
 use crate::rules::Rules;
@@ -115,19 +114,24 @@ impl SharedExchange {
     /// share the limit.
     pub(crate) fn reserve_relayed(
         &self,
-        cost: u32,
+        read: RelayedRead,
         strategy: &StrategyId,
         strategies: u64,
     ) -> Option<Reservation<'_>> {
         let now_ms = self.adapter.now_ms()?;
-        self.budget.reserve_relayed(cost.into(), strategy, strategies, now_ms, self.adapter.weight_budget())
+        self.budget.reserve_relayed(read, strategy, strategies, now_ms, self.adapter.weight_budget())
     }
 
-    /// Returns the shortest interval at which this many accounts can repeat these queries, and still leave
-    /// room for others.
-    pub(crate) fn shortest_interval(&self, reads: &[ReadKind<'_>], accounts: usize) -> Duration {
+    /// Returns the shortest interval at which this many accounts can repeat these queries within
+    /// `load_percent` of the rate limit.
+    pub(crate) fn shortest_interval(
+        &self,
+        reads: &[ReadKind<'_>],
+        accounts: usize,
+        load_percent: u64,
+    ) -> Duration {
         let WeightBudget { weight_per_minute, window, .. } = self.adapter.weight_budget();
-        let share = u64::from(weight_per_minute) * COMPARISON_LOAD_PERCENT / 100;
+        let share = u64::from(weight_per_minute) * load_percent / 100;
         Duration::from_millis(window.as_millis() as u64 * self.cost(reads) * accounts as u64 / share.max(1))
     }
 

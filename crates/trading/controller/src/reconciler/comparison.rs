@@ -33,9 +33,10 @@ use super::statement::Statement;
 use super::symbols::SymbolState;
 use super::{Reconciler, Stream, backoff, local_error};
 use crate::budget::Priority;
+use crate::identity::Identity;
 use crate::limits::{
-    COMPARE_INTERVAL, COMPARE_INTERVAL_IN_DOUBT, COMPARE_INTERVAL_POLLING, REPORTS_PER_STEP_MAX,
-    RETRY_PAUSE_MAX, SUBSCRIBE_WAIT,
+    COMPARE_INTERVAL, COMPARE_INTERVAL_IN_DOUBT, COMPARE_INTERVAL_POLLING, COMPARISON_LOAD_PERCENT,
+    REPORTS_PER_STEP_MAX, RETRY_PAUSE_MAX, SUBSCRIBE_WAIT,
 };
 
 const QUERIES: [ReadKind<'static>; 2] = [ReadKind::Holdings, ReadKind::OpenOrders];
@@ -120,8 +121,8 @@ impl Reconciler<'_> {
     /// Returns the time from one comparison to the next routine one.
     fn interval(&self, mismatches: &Mismatches) -> Duration {
         // Many orders with an unknown outcome get the shortest interval: one comparison weighs less than a
-        // query for each. Without events, only a comparison finds a fill. A mismatch needs another comparison
-        // soon, and so does an old order that one list has lacked.
+        // query for each. Without events, only a comparison finds an order that has closed unfilled. A
+        // mismatch needs another comparison soon, and so does an old order that one list has lacked.
         let has_events = self.progress.lock().stream == Stream::Up;
         let mut interval = if self.has_many_unknown_orders() {
             COMPARE_INTERVAL_IN_DOUBT
@@ -138,7 +139,8 @@ impl Reconciler<'_> {
 
         // The comparisons of all accounts together must leave room in the rate limit.
         let exchange = self.handle.exchange();
-        interval.max(exchange.shortest_interval(&QUERIES, self.controller.accounts_at(exchange).len()))
+        let accounts = self.controller.accounts_at(exchange).len();
+        interval.max(exchange.shortest_interval(&QUERIES, accounts, COMPARISON_LOAD_PERCENT))
     }
 
     /// Repeats a comparison until it succeeds. Returns its trigger, which is a gap if there was one by then.
@@ -209,7 +211,8 @@ impl Reconciler<'_> {
         let listed = listed?;
 
         // Nothing is recorded before this check: the answers could be those of another account.
-        self.check_account_number(holdings.number.clone()).await?;
+        let number = holdings.number.clone();
+        let former = self.check_account_number(&number).await?;
 
         let configuration = self.configuration();
         let venue =
@@ -224,7 +227,15 @@ impl Reconciler<'_> {
 
         // No symbol waits for the margin figures.
         self.handle.wake();
-        self.record_margins(margins).await
+        self.record_margins(margins).await?;
+
+        if let Some(former) = former
+            && self.may_renumber(mismatches)
+        {
+            tracing::info!(account = %self.handle.account, %former, %number, "replacing the account's number");
+            self.record_ledger(LedgerEntry::Renumber { former, number }).await?;
+        }
+        Ok(())
     }
 
     /// Returns the account's orders that are open at the exchange, according to the log.
@@ -235,21 +246,34 @@ impl Reconciler<'_> {
     }
 
     /// Fails unless the key belongs to the account that was traded on before. The first call for an account
-    /// logs its number.
-    async fn check_account_number(&self, number: AccountNumber) -> Result<(), ReadError> {
+    /// logs its number. Returns the logged number if that is a former one.
+    async fn check_account_number(&self, number: &AccountNumber) -> Result<Option<AccountNumber>, ReadError> {
         if !self.has_level(level::LEDGERS) {
-            return Ok(());
+            return Ok(None);
         }
 
-        let is_logged = self.state().trading().ledgers.number(&self.handle.account).is_some();
-        if !is_logged {
-            self.record_ledger(LedgerEntry::Number(number.clone())).await?;
+        // The log does not keep a number that another account has just got, so a new one is checked again.
+        loop {
+            let identity = self.controller.identify(self.handle, &*self.handle.adapter, number).await?;
+            self.handle.faults.lock().has_foreign_key = matches!(identity, Identity::Foreign(_));
+            match identity {
+                Identity::Logged => return Ok(None),
+                Identity::Former(former) => return Ok(Some(former)),
+                Identity::Foreign(message) => {
+                    return Err(ReadError { message, signal: Signal::Unauthorized });
+                }
+                Identity::New(first) => self.record_ledger(LedgerEntry::Number(first)).await?,
+            }
         }
+    }
 
-        // The log does not keep a number that another account of the desk has.
-        let fault = self.handle.foreign_key_fault(&self.state(), &number);
-        self.handle.faults.lock().has_foreign_key = fault.is_some();
-        fault.map_or(Ok(()), |message| Err(ReadError { message, signal: Signal::Unauthorized }))
+    /// Returns whether the key's number may replace a former one. A former number can fit the key of another
+    /// account too, which must not be bound for good. So the balances and positions must agree with the log.
+    fn may_renumber(&self, mismatches: &Mismatches) -> bool {
+        let state = self.state();
+        let balances = state.trading().balances.get(&self.handle.account);
+        let has_no_finding = balances.is_some_and(|balances| balances.findings.is_empty());
+        state.level() >= level::PROTECTION && mismatches.is_empty() && has_no_finding
     }
 
     /// Records the `listed` orders, and notes the `resting` ones that are missing. The list was requested at

@@ -5,7 +5,8 @@
 //! regular comparison with the exchange finds what was missed, and runs at once after a *gap* in the stream.
 //!
 //! If the exchange refuses the subscription or ends it, the listener subscribes again after 0.5 s to 60 s. A
-//! refusal stops no trading; `tenure status` warns of it.
+//! refusal stops no trading; `tenure status` warns of it. The same holds for a stream that is
+//! [silent](crate::event_watch). It counts as down, through further subscriptions, until an event arrives.
 
 use std::sync::atomic::Ordering;
 
@@ -50,16 +51,33 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Records events until the stream ends, or the desk no longer follows the account.
+    /// Records events until the stream ends or is silent, or the desk no longer follows the account.
     async fn record_events(&self, events: Events) {
-        self.set_stream(Stream::Up);
+        let watch = &self.handle.event_watch;
+        watch.lock().note_subscription();
+        let was_silent = watch.lock().is_silent();
+        self.set_stream(if was_silent { Stream::Down } else { Stream::Up });
 
         // Events stay in the connection until the first comparison has confirmed that the key belongs to this
         // account.
         self.until_compared().await;
 
         let mut batches = events.ready_chunks(EVENTS_PER_BATCH_MAX);
-        while let Some(batch) = batches.next().await {
+        loop {
+            // Events that have arrived go first: a listener that was slow must not blame the stream.
+            let batch = tokio::select! {
+                biased;
+                batch = batches.next() => batch,
+                () = self.until_silent() => None,
+            };
+            let Some(batch) = batch else { return };
+
+            let has_order = batch.iter().any(|event| matches!(event, Ok(Event::Order(_))));
+            let ends_silence = has_order && watch.lock().note_event();
+            if ends_silence {
+                self.set_stream(Stream::Up);
+            }
+
             let mut reports = Vec::new();
             let mut transfers = Vec::new();
             let mut closed_legs = Vec::new();
@@ -102,6 +120,15 @@ impl Reconciler<'_> {
             // A transfer that the log does not take is found by a comparison.
             let _ = self.record_balances(transfers).await;
         }
+    }
+
+    /// Waits until an event is overdue, and has the adapter make the next subscription in another form.
+    async fn until_silent(&self) {
+        while !self.handle.event_watch.lock().expire() {
+            sleep(ROUND_PAUSE).await;
+        }
+        tracing::warn!(account = %self.handle.account, "the event stream is silent; polling, and subscribing again");
+        self.handle.adapter.note_silent_stream();
     }
 
     /// Has those legs of closed lists queried that still rest in the log at the next round: their own events

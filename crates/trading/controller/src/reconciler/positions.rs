@@ -200,7 +200,10 @@ impl Logged {
 }
 
 /// Returns the difference of each position of an account that has a finding.
-fn position_findings(trading: &Trading, account: &AccountId) -> BTreeMap<PositionName, Difference> {
+pub(super) fn position_findings(
+    trading: &Trading,
+    account: &AccountId,
+) -> BTreeMap<PositionName, Difference> {
     let mut findings = BTreeMap::new();
     for finding in trading.futures.get(account).into_iter().flat_map(|books| books.findings.values()) {
         if let FindingKind::Position(side, position) = &finding.kind {

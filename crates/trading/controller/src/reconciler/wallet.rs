@@ -1,5 +1,5 @@
-//! Explains a difference of a balance by the wallet's histories: deposits, withdrawals and dust whose events
-//! were missed.
+//! Explains a difference of a balance by the wallet's histories: deposits, withdrawals, transfers between
+//! wallets, conversions and rewards whose events were missed.
 //!
 //! Events and histories share no id, and differ in their times. So an entry is booked only if the log has no
 //! transfer of its amount, and if it explains the difference exactly, alone or with its neighbours in time.

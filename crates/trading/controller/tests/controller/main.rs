@@ -27,6 +27,7 @@ mod prices;
 mod reachability;
 mod replace;
 mod rules;
+mod silent_stream;
 mod standby;
 mod stop_cancels;
 mod stops;

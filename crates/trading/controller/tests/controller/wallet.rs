@@ -1,4 +1,4 @@
-//! Deposits, withdrawals and dust whose events were missed, and a wallet that refuses or fails.
+//! Changes of the wallet whose events were missed, and a wallet that refuses or fails.
 //!
 //! A *finding* is a logged difference between a balance at the exchange and the one that the log expects.
 //! Before it logs one, the leader reads the *wallet's histories*, and books the entries that explain the
@@ -76,8 +76,27 @@ async fn missed_transfers_explain_themselves() {
     }
 }
 
-/// A reward is in none of the histories that the leader reads. The earlier deposit of the same amount must
-/// not explain it too.
+/// One transfer to the futures wallet has its event. An equal one, a trade by Convert and a dividend have
+/// none. All must be booked once: −100 − 100 − 60 + 7 = −253 USDT.
+#[tokio::test(start_paused = true)]
+async fn transfers_convert_and_dividends_explain_themselves() {
+    let harness = open().await;
+    let transfer = json!({"kind": "transfer", "type": "MAIN_UMFUTURE", "asset": "USDT", "amount": "100"});
+    harness.call_simulator("POST", "/wallet", transfer.clone()).await;
+    harness.until_transferred("USDT", "-100").await;
+
+    for change in [
+        transfer,
+        json!({"kind": "convert", "asset": "USDT", "amount": "60", "to_asset": "BTC", "to_amount": "0.001"}),
+        json!({"kind": "dividend", "asset": "USDT", "amount": "7"}),
+    ] {
+        harness.change_wallet_unseen(change).await;
+    }
+    harness.until_transferred("USDT", "-253").await;
+    harness.until_transferred("BTC", "0.001").await;
+}
+
+/// This reward is in none of the histories. The earlier deposit of the same amount must not explain it too.
 #[tokio::test(start_paused = true)]
 async fn booked_deposit_hides_no_equal_difference() {
     let harness = open().await;

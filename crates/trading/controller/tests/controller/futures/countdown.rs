@@ -77,6 +77,22 @@ async fn removed_countdown_is_ended() {
     assert_eq!((harness.requests(COUNTDOWN).await, harness.status(order).await), (10, Status::Open));
 }
 
+/// The leader dies before the exchange has got its end of the countdown. The next leader has never renewed
+/// one, and must end it all the same.
+#[tokio::test(start_paused = true)]
+async fn new_leader_ends_removed_countdown() {
+    let mut harness = with_countdown().await;
+    sleep(Duration::from_secs(2)).await;
+    let lost = json!({"on": "request", "match": {"path": "/fapi/v1/countdownCancelAll"}, "count": null, "do": "drop_request"});
+    harness.call_simulator("POST", "/faults", json!({"faults": [lost]})).await;
+    harness.configure(|_| ()).await;
+
+    harness.kill_leader().await;
+    harness.call_simulator("DELETE", "/faults", json!(null)).await;
+    sleep(Duration::from_secs(65)).await;
+    assert!(is_resting(&harness).await);
+}
+
 #[tokio::test(start_paused = true)]
 async fn failed_renewal_is_noted_and_repeated() {
     let harness = with_countdown().await;

@@ -35,6 +35,19 @@ async fn event_prompts_read_of_funding() {
     harness.assert_log_equals_ledger().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn special_funding_counts_in_the_profit() {
+    let mut harness = Harness::one_way_futures().await;
+    harness.place_and_fill_with(|_| ()).await;
+    sleep(Duration::from_secs(2)).await;
+    let dividend = json!({"type": "SPECIAL_FUNDING_FEE", "amount": "-100", "symbol": SYMBOL});
+    harness.call_simulator("POST", "/futures/income", dividend).await;
+
+    within(15, "the dividend", async || income(&harness).await == parse("-100")).await;
+    let state = harness.leading().await.local();
+    assert_eq!(state.trading().profits.sums.values().map(|sums| sums.income).sum::<Total>(), parse("-100"));
+}
+
 /// The list of income lags by 9 s, so the read that the event prompts misses the row. The read after the lag
 /// must find it.
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,9 @@
 mod amendments;
 mod countdown;
 mod exits;
+mod fees;
 pub(crate) mod harness;
+mod identity;
 mod income;
 mod orders;
 mod positions;

@@ -40,6 +40,16 @@ async fn changed_leverage_limits_its_symbol() {
     harness.assert_log_equals_ledger().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn changed_margin_type_is_read_at_once() {
+    let harness = Harness::one_way_futures().await;
+    sleep(Duration::from_secs(20)).await;
+    harness
+        .call_simulator("POST", "/futures/account", json!({"symbol": SYMBOL, "margin_type": "ISOLATED"}))
+        .await;
+    until_restriction(&harness, 1, Some(BlockCause::Settings)).await;
+}
+
 /// The margin type changes during a failover, and the read of the settings takes 3 s. The account must wait
 /// for it, and open with the restriction.
 #[tokio::test(start_paused = true)]
