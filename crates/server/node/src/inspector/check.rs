@@ -40,6 +40,8 @@ const DIFFERENCES_NAMED_MAX: usize = 5;
 const FIX_ROUTE: &str = "check the URL, and the DNS, firewall and proxy of this machine";
 const REPLACE_KEY: &str = "correct the key and send SIGHUP";
 const WAIT: &str = "run this again after the pause; `tenure breaker list` shows its end";
+const CREDITS_MODE: &str =
+    "an account in Credits Trading Mode (BNFCR) cannot leave multi-asset mode, and is not supported";
 
 /// Result of one check: a message for the operator, or a fault.
 type CheckResult = Result<String, Fault>;
@@ -212,7 +214,11 @@ impl Check<'_> {
             .as_ref()
             .and_then(|replica| replica.local().trading().ledgers.number(id).cloned());
         if let Some(logged) = logged.filter(|logged| *logged != number) {
-            return Err(critical(format!("{owner}, and not to {logged}"), REPLACE_KEY));
+            // The log can still have the number that version 0.4.0 read.
+            let former = account.former_number(&number).await.map_err(|error| failed("is refused", error))?;
+            if former.as_ref() != Some(&logged) {
+                return Err(critical(format!("{owner}, and not to {logged}"), REPLACE_KEY));
+            }
         }
         match self.numbers.insert(number, id.clone()) {
             Some(other) => Err(critical(format!("{owner}, as does that of {other}"), REPLACE_KEY)),
@@ -258,7 +264,7 @@ impl Check<'_> {
         let replica = self.inspector.replica.as_ref();
         let Some(desk) = replica.and_then(|replica| FuturesAccount::of(&replica.local(), id)) else {
             return Some(if actual.is_multi_asset {
-                Err(critical("multi-asset mode is on".into(), "switch it off: it is not supported"))
+                Err(critical("multi-asset mode is on".into(), &format!("switch it off; {CREDITS_MODE}")))
             } else {
                 Ok(format!("{mode} mode; there is no desk to compare with"))
             });
@@ -274,7 +280,10 @@ impl Check<'_> {
         if differences.len() > named.len() {
             named.push(format!("{} more", differences.len() - named.len()));
         }
-        let remedy = format!("tenure venue configure {} --account {id}", self.visit.venue);
+        let mut remedy = format!("tenure venue configure {} --account {id}", self.visit.venue);
+        if actual.is_multi_asset {
+            remedy = format!("{remedy}; {CREDITS_MODE}");
+        }
         Some(Err(critical(format!("only reducing orders pass: {}", named.join("; ")), &remedy)))
     }
 

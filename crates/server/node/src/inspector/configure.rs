@@ -99,6 +99,11 @@ async fn send(
             format!("the account has {obstacles}, and {refusal}"),
             "close the positions and cancel the orders, or put the exchange's value into the desk file",
         ),
+        None if *difference == SettingDifference::MultiAssetMargin => (
+            SettingResult::Refused,
+            refusal,
+            "use another account if this one is in Credits Trading Mode (BNFCR), which has only multi-asset mode",
+        ),
         None => (SettingResult::Refused, refusal, "put a value that the exchange allows into the desk file"),
     }
 }

@@ -256,8 +256,8 @@ pub(super) const ACCOUNTS: &[Instrument] = &[
     ),
     gauge(
         "tenure_account_events_connected",
-        "1 if the event stream of this account is connected. Without it the leader polls the exchange. \
-         Leader only.",
+        "1 if the event stream of this account is connected, and not silent. Without it the leader polls the \
+         exchange. Leader only.",
         |seen| {
             labelled(
                 "account",
