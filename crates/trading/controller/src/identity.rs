@@ -63,7 +63,7 @@ impl Controller {
     ) -> Result<Identity, ReadError> {
         // Below level 7 a node of 0.4.0 can lead, and opens the account only under its former number.
         let Some(other) = self.name_with(handle, &former) else {
-            let has_only_new_nodes = self.0.replica.local().level() >= level::PROTECTION;
+            let has_only_new_nodes = self.0.replica.local().level() >= level::RENUMBERING;
             return Ok(Identity::New(if has_only_new_nodes { number.clone() } else { former }));
         };
 

@@ -273,7 +273,7 @@ impl Reconciler<'_> {
         let state = self.state();
         let balances = state.trading().balances.get(&self.handle.account);
         let has_no_finding = balances.is_some_and(|balances| balances.findings.is_empty());
-        state.level() >= level::PROTECTION && mismatches.is_empty() && has_no_finding
+        state.level() >= level::RENUMBERING && mismatches.is_empty() && has_no_finding
     }
 
     /// Records the `listed` orders, and notes the `resting` ones that are missing. The list was requested at
