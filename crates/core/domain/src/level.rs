@@ -191,6 +191,13 @@ pub const TAKE_OVERS_RUN_ONCE: FeatureLevel = FeatureLevel(7);
 /// From this level on, a failover that had to wait for a majority is recorded as a lost quorum.
 pub const LATE_FAILOVER_IS_LOST_QUORUM: FeatureLevel = FeatureLevel(7);
 
+/// From this level on, a futures order can trail, have `price_protect`, and expire at a date or with its
+/// position.
+pub const FUTURES_ORDERS: FeatureLevel = FeatureLevel(7);
+
+/// From this level on, the leader can replace the logged number of an account.
+pub const RENUMBERING: FeatureLevel = FeatureLevel(7);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

@@ -11,6 +11,7 @@
 
 mod access;
 mod accounting;
+mod activation;
 mod activity;
 mod advice;
 mod amend;

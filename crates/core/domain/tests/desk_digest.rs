@@ -761,6 +761,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
             origin: _,
             market: _,
             is_closing: _,
+            is_activated: _,
             amendment: _,
             authorization: _,
             denial: _,

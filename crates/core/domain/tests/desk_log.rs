@@ -19,7 +19,7 @@
 //! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol |
 //! | `resolve KEY` | resolves an order as an operator |
 //! | `kill SCOPE [NAME]`, `unkill …`, `mode SCOPE [NAME] MODE`, `breaker VENUE open\|closed`, each with `reason=TEXT` | changes a switch |
-//! | `learn ACCOUNT number N`, `learn ACCOUNT read SYMBOL TRADE` | records the account's number at its venue, or the last trade read |
+//! | `learn ACCOUNT number N`, `learn ACCOUNT renumber FORMER N`, `learn ACCOUNT read SYMBOL TRADE` | records the account's number at its venue, or the last trade read |
 //! | `adjust …`, `balance …`, `accept ID`, `empty SCOPE [NAME]`, `stage SCOPE [NAME] STAGE` | see `desk_accounting.rs` |
 //! | `amend …`, `close …`, `futures …`, `flattened …` | see `desk_futures.rs` |
 //! | `write …`, `hand_over …`, `vouch KEY`, `fill_state`, an order's `state=` and `files=`, `show state\|bots` | see `desk_bots.rs` |
@@ -658,6 +658,9 @@ impl Script {
                 let account = name(next(args)?);
                 let entry = match next(args)? {
                     "number" => LedgerEntry::Number(name(next(args)?)),
+                    "renumber" => {
+                        LedgerEntry::Renumber { former: name(next(args)?), number: name(next(args)?) }
+                    }
                     "read" => LedgerEntry::ReadTo { symbol: name(next(args)?), cursor: name(next(args)?) },
                     other => return Err(format!("unknown argument: {other}").into()),
                 };

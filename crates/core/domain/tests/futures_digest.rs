@@ -105,6 +105,7 @@ fn each_order_field_counts() {
         &[
             |order| order.market = Market::Linear,
             |order| order.is_closing = true,
+            |order| order.is_activated = true,
             |order| order.presence = Presence::Ended,
             |order| intent_of(order).options.position_side = PositionSide::Long,
             |order| intent_of(order).options.position_side = PositionSide::Short,
@@ -112,6 +113,10 @@ fn each_order_field_counts() {
             |order| intent_of(order).options.working_type = Some(WorkingType::MarkPrice),
             |order| intent_of(order).options.close_position = true,
             |order| intent_of(order).options.made_reducing = true,
+            |order| intent_of(order).options.price_protect = true,
+            |order| intent_of(order).options.expires_with_position = true,
+            |order| intent_of(order).options.expires_at_ms = Some(0),
+            |order| intent_of(order).options.expires_at_ms = Some(1),
             |order| _ = amendment(order),
             |order| amendment(order).authorization.serial = Serial(3),
             |order| amendment(order).lease = lease_name("other"),

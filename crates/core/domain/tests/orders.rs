@@ -408,13 +408,18 @@ fn commission(text: &str) -> Result<Commission> {
     Ok(Commission { amount: amount.parse()?, asset: asset.parse()? })
 }
 
-/// Parses `SIDE/QUANTITY[/PRICE][:POSITION_SIDE][ stop PRICE][ reduce]`.
+/// Parses `SIDE/QUANTITY[/PRICE][:POSITION_SIDE][ stop PRICE][ trail BPS][ reduce]`. A trailing stop is a
+/// take-profit, as on futures.
 pub(crate) fn terms(text: &str) -> Result<Terms> {
     let reduce_only = text.ends_with(" reduce");
-    let mut parts = text.trim_end_matches(" reduce").split(" stop ");
+    let mut parts = text.trim_end_matches(" reduce").split(" trail ");
+    let text = parts.next().unwrap_or_default();
+    let trailing_delta_bps = parts.next().map(str::parse).transpose()?;
+
+    let mut parts = text.split(" stop ");
     let text = parts.next().unwrap_or_default();
     let stop_price = parts.next().map(str::parse).transpose()?;
-    let conditions = Conditions { stop_price, reduce_only, ..Conditions::default() };
+    let conditions = Conditions { stop_price, trailing_delta_bps, reduce_only, ..Conditions::default() };
 
     let (text, position_side) = text.split_once(':').unwrap_or((text, "BOTH"));
     let position_side = desk_futures::position_side(position_side)?;
@@ -424,6 +429,7 @@ pub(crate) fn terms(text: &str) -> Result<Terms> {
     let mut next = || parts.next().map(str::parse::<Decimal>).transpose();
     let (quantity, price) = (next()?, next()?);
     let order_type = match conditions.stop_price {
+        Some(_) if conditions.trailing_delta_bps.is_some() => Some(OrderType::TakeProfit),
         Some(_) => Some(price.map_or(OrderType::StopLoss, |_| OrderType::StopLossLimit)),
         None => price.map(|_| OrderType::Limit),
     };

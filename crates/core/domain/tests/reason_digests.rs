@@ -54,6 +54,8 @@ fn reasons() -> Vec<(String, Reason)> {
         ("not in position mode", Fault::NotInPositionMode),
         ("not with close position", Fault::NotWithClosePosition),
         ("not amendable", Fault::NotAmendable),
+        ("second time in force", Fault::SecondTimeInForce),
+        ("not isolated", Fault::NotIsolated),
     ];
     for (fault_name, fault) in faults {
         reasons.push((format!("{fault_name} quantity"), Reason::Invalid(Field::Quantity, fault)));

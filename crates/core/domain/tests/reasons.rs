@@ -66,7 +66,11 @@ fn fault_kind(fault: &Fault) -> &'static str {
         // These need feature level 6; the scripts `order_by_amount` and `oco_keys` have them.
         Fault::OnlyForBuys | Fault::NotOfThisLeg | Fault::AsOtherLeg => "of level 6",
         // The tests of futures accounts have these.
-        Fault::NotInPositionMode | Fault::NotWithClosePosition | Fault::NotAmendable => "of futures",
+        Fault::NotInPositionMode
+        | Fault::NotWithClosePosition
+        | Fault::NotAmendable
+        | Fault::SecondTimeInForce
+        | Fault::NotIsolated => "of futures",
     }
 }
 

@@ -180,6 +180,8 @@ impl Script {
                 }
                 "reduce" => order.reduce_only = true,
                 "close" => order.options.close_position = true,
+                "protect" => order.options.price_protect = true,
+                "gte" => order.options.expires_with_position = true,
                 "mark" => order.options.working_type = Some(WorkingType::MarkPrice),
                 "LONG" | "SHORT" => order.options.position_side = desk_futures::position_side(word)?,
                 _ => return Err(format!("unknown argument: {word}").into()),
@@ -196,6 +198,7 @@ impl Script {
 
         order.stop_price = args.take_key("stop").map(str::parse).transpose()?;
         order.options.trailing_delta_bps = args.take_key("trail").map(str::parse).transpose()?;
+        order.options.expires_at_ms = args.take_key("until").map(str::parse).transpose()?;
         order.options.quote_quantity = args.take_key("amount").map(str::parse).transpose()?;
         order.options.venue_strategy_id = args.take_key("label").map(str::parse).transpose()?;
         args.take_key("account").into_iter().for_each(|text| order.account = name(text));

@@ -11,12 +11,11 @@
 use bytes::Bytes;
 use domain::orders::command::{Authority, BotState, Cancel, OrderAction};
 use domain::orders::{Fact, PositionSide, Report};
-use domain::trading::BlockCause;
-use domain::trading::Draft;
 use domain::trading::account::OnDifference;
 use domain::trading::command::TradingAction;
 use domain::trading::flatten::RestKind;
 use domain::trading::limits::Limits;
+use domain::trading::{BlockCause, Draft, LedgerEntry};
 use domain::{Action, Command, FeatureLevel, IdempotencyKey, LogTime, Stamp};
 use prost::Message;
 
@@ -36,7 +35,7 @@ use crate::{DecodeError, level, log};
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
 /// | 5 | resolved orders, closed symbols and accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
 /// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
-/// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops, the state of leases, hand-overs | 0.5.0 |
+/// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops, the state of leases, hand-overs, `price_protect`, expiries of orders, replaced account numbers | 0.5.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -133,6 +132,18 @@ fn is_report_of_level_6(report: &Report) -> bool {
         || fills.any(|fill| fill.quote_quantity.is_some() || fill.realized_profit.is_some())
 }
 
+/// Returns whether an order command is of a kind that format 7 has added, or sets one of its fields.
+fn is_order_of_level_7(action: &OrderAction) -> bool {
+    match action {
+        OrderAction::StopStep(_) => true,
+        OrderAction::Report(report) => report.has_conditions(),
+        // An order can also write the state of its lease, or report on the files of its bot.
+        _ => action.submit().is_some_and(|submit| {
+            submit.state != BotState::default() || submit.intent.options.needs_level_7()
+        }),
+    }
+}
+
 /// Returns whether a trading command is of a kind that format 4 has added.
 fn is_trading_of_level_4(action: &TradingAction) -> bool {
     use TradingAction::{RecordLedger, RecordPrice, TurnBreaker};
@@ -197,6 +208,7 @@ fn is_trading_of_level_7(action: &TradingAction) -> bool {
         TradingAction::EngageDelayed(_)
         | TradingAction::RecordPrices { .. }
         | TradingAction::CountRejection(_)
+        | TradingAction::RecordLedger { entry: LedgerEntry::Renumber { .. }, .. }
         | TradingAction::AcknowledgeLostStop { .. } => true,
         _ => false,
     }
@@ -219,12 +231,7 @@ pub(crate) fn format_of(action: &Action) -> u32 {
         // itself exists since format 4.
         Action::RaiseLevel { level, .. } => level.0.max(4),
 
-        Action::Order(order) if matches!(&**order, OrderAction::Report(report) if report.has_conditions()) => {
-            7
-        }
-        Action::Order(order) if matches!(**order, OrderAction::StopStep(_)) => 7,
-        // The order also writes the state of its lease, or reports on the files of its bot.
-        Action::Order(order) if order.submit().is_some_and(|submit| submit.state != BotState::default()) => 7,
+        Action::Order(order) if is_order_of_level_7(order) => 7,
         Action::Trading(trading) if is_trading_of_level_7(trading) => 7,
         Action::Bot(_) => 7,
 

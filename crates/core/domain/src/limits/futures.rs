@@ -33,6 +33,26 @@ pub const INCOME_KEPT: usize = 2 * INSTRUMENTS_MAX;
 /// Time for which a stop that has failed at its trigger is a problem, even if it protected no position.
 pub const FAILED_STOP_SHOWN_MS: u64 = 15 * 60 * 1000;
 
+/// Greatest distance by which a stop trails on futures. Binance takes a callback rate of up to 10 %.
+pub const TRAILING_DELTA_BPS_MAX: u32 = 1_000;
+
+/// Step of that distance, and so its least value: 0.1 %.
+pub const TRAILING_DELTA_BPS_STEP: u32 = 10;
+
+/// Time that the expiry of a new order must be more than ahead, as at Binance.
+pub const EXPIRY_AHEAD_MS_MIN: u64 = 600_000;
+
+/// Step of an expiry. Binance drops the milliseconds, and the log must have what the exchange has.
+pub const EXPIRY_MS_STEP: u64 = 1_000;
+
+/// Latest expiry that Binance takes: the last but one second of the year 9999.
+pub const EXPIRY_MS_MAX: u64 = 253_402_300_798_000;
+
+/// Time for which a stop that has expired with its position is no problem. The fill that has closed the
+/// position is another event, and can arrive later: by seconds while the leader polls. A position that
+/// remains must still be a problem within 10 s.
+pub const CLOSING_FILL_DELAY_MS_MAX: u64 = 5_000;
+
 /// Rounds of closing orders for one position. The remainder is reported as a residual position.
 pub const FLATTEN_ROUNDS_MAX: u32 = 5;
 

@@ -384,12 +384,22 @@ impl Terms {
 
         // Terms from before the conditions existed keep their digest.
         if *conditions != Conditions::default() {
-            let Conditions { stop_price, trailing_delta_bps, reduce_only, close_position } = *conditions;
+            let Conditions {
+                stop_price,
+                trailing_delta_bps,
+                reduce_only,
+                close_position,
+                price_protect,
+                expires_with_position,
+                expires_at_ms,
+            } = *conditions;
             Decimal::feed_option(stop_price, hasher.bytes(b"conditions"));
             hasher
                 .option(trailing_delta_bps.map(u64::from))
                 .u64(reduce_only.into())
                 .u64(close_position.into());
+            hasher.u64(price_protect.into()).u64(expires_with_position.into());
+            hasher.option(expires_at_ms.map(i64::cast_unsigned));
         }
     }
 }

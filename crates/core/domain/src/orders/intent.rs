@@ -315,25 +315,47 @@ impl Intent {
         if options.close_position {
             faults.extend(self.close_position_faults());
         }
+        if options.needs_level_7() {
+            faults.extend(self.protection_and_expiry_faults());
+        }
         faults
     }
 
     /// Returns the faults of a stop that closes the whole position. It triggers a market order, whose
     /// quantity the venue sets.
-    fn close_position_faults(&self) -> impl Iterator<Item = Reason> {
+    fn close_position_faults(&self) -> Vec<Reason> {
         let is_market_stop = self.order_type.has_stop() && !self.order_type.has_price();
         let opens_its_side = self.options.position_side.closing_side() == Some(self.side.opposite());
 
-        // Columns: whether the order has the fault, the field, and the fault.
-        let checks = [
+        Reason::of_failed(&[
             (!is_market_stop, Field::ClosePosition, Fault::NotOfThisType),
             (opens_its_side, Field::ClosePosition, Fault::WouldNotReduce),
             (!self.quantity.is_zero(), Field::Quantity, Fault::NotWithClosePosition),
             (self.reduce_only, Field::ReduceOnly, Fault::NotWithClosePosition),
-        ];
-        checks
-            .into_iter()
-            .filter_map(|(is_wrong, field, fault)| is_wrong.then_some(Reason::Invalid(field, fault)))
+        ])
+    }
+
+    /// Returns the faults of `price_protect` and of the two expiries. At the venue each expiry is a time in
+    /// force, of which an order has one.
+    fn protection_and_expiry_faults(&self) -> Vec<Reason> {
+        let Options { price_protect, expires_with_position, expires_at_ms, close_position, .. } =
+            self.options;
+        let is_stop = self.order_type.has_stop();
+        let is_immediate = matches!(self.time_in_force, Some(TimeInForce::Ioc | TimeInForce::Fok));
+        let has_date = expires_at_ms.is_some();
+
+        Reason::of_failed(&[
+            (price_protect && !is_stop, Field::PriceProtect, Fault::NotOfThisType),
+            (expires_with_position && !is_stop, Field::ExpiresWithPosition, Fault::NotOfThisType),
+            (expires_with_position && is_immediate, Field::ExpiresWithPosition, Fault::SecondTimeInForce),
+            (
+                has_date && !is_stop && self.order_type != OrderType::Limit,
+                Field::ExpiresAt,
+                Fault::NotOfThisType,
+            ),
+            (has_date && (is_immediate || expires_with_position), Field::ExpiresAt, Fault::SecondTimeInForce),
+            (has_date && close_position, Field::ExpiresAt, Fault::NotWithClosePosition),
+        ])
     }
 }
 

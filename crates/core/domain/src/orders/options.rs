@@ -1,4 +1,4 @@
-//! Options of an order: the fields that most orders do not have. All need feature level 6.
+//! Options of an order: the fields that most orders do not have. They need feature level 6 or 7.
 //!
 //! An order without options must keep the hashes that it had before they existed.
 //!
@@ -33,6 +33,13 @@ pub struct Options {
     pub working_type: Option<WorkingType>,
     /// Makes a stop on futures close the whole position, whatever that is when it triggers.
     pub close_position: bool,
+    /// Keeps a stop on futures from triggering while the last price and the mark price are far apart.
+    pub price_protect: bool,
+    /// Makes a stop on futures expire when its position is closed. That does not make it reducing: the venue
+    /// does not promise to cut it to the position.
+    pub expires_with_position: bool,
+    /// Time at which the venue expires an order on futures, in milliseconds since 1970.
+    pub expires_at_ms: Option<i64>,
     /// The cluster has added `reduce_only`, because the order passes only as an exit. No client sets it, and
     /// it is in no hash of the intent: a retry is the same order.
     pub made_reducing: bool,
@@ -82,6 +89,11 @@ impl Options {
         *self == Self::default()
     }
 
+    /// Returns whether an option is set that needs [`FUTURES_ORDERS`](crate::level::FUTURES_ORDERS).
+    pub fn needs_level_7(&self) -> bool {
+        self.price_protect || self.expires_with_position || self.expires_at_ms.is_some()
+    }
+
     /// Adds the options that decide what is traded to the hash of an order's terms. Labels do not, so they
     /// hide no duplicate.
     pub(super) fn feed_terms(&self, hasher: &mut Hasher) {
@@ -93,6 +105,9 @@ impl Options {
             position_side,
             working_type,
             close_position,
+            price_protect,
+            expires_with_position,
+            expires_at_ms,
             venue_strategy_id: _,
             venue_strategy_type: _,
             made_reducing: _,
@@ -118,6 +133,16 @@ impl Options {
         }
         if *close_position {
             hasher.bytes(b"close position");
+        }
+
+        if *price_protect {
+            hasher.bytes(b"price protect");
+        }
+        if *expires_with_position {
+            hasher.bytes(b"expires with position");
+        }
+        if let Some(expires_at_ms) = expires_at_ms {
+            hasher.bytes(b"expires at").i64(*expires_at_ms);
         }
     }
 

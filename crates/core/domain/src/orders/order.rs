@@ -51,6 +51,8 @@ pub struct Order {
     pub market: Market,
     /// Whether the cluster itself has made the order, to close a position for a kill switch.
     pub is_closing: bool,
+    /// Whether a logged price has reached the activation price of this trailing stop on futures.
+    pub is_activated: bool,
     pub authorization: Option<Authorization>,
     pub denial: Option<Denial>,
     /// Serials under which its cancels were authorised, the [`CANCELS_PER_ORDER_MAX`] last.
@@ -148,6 +150,7 @@ impl Order {
             origin,
             market: Market::default(),
             is_closing: false,
+            is_activated: false,
             authorization: None,
             denial: None,
             cancels: BTreeSet::new(),

@@ -20,6 +20,7 @@ impl Order {
             origin,
             market,
             is_closing,
+            is_activated,
             amendment,
             authorization,
             denial,
@@ -90,6 +91,9 @@ impl Order {
         }
         if *is_closing {
             hasher.bytes(b"closing");
+        }
+        if *is_activated {
+            hasher.bytes(b"activated");
         }
         if let Some(amendment) = amendment {
             amendment.feed(&mut hasher);

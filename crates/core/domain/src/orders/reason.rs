@@ -103,6 +103,9 @@ pub enum Field {
     List,
     /// Labels that the venue keeps with the order.
     Label,
+    PriceProtect,
+    ExpiresWithPosition,
+    ExpiresAt,
 }
 
 /// Fault of a field.
@@ -143,6 +146,10 @@ pub enum Fault {
     NotWithClosePosition,
     /// The order is no limit order of a futures account.
     NotAmendable,
+    /// The order has IOC, FOK or another expiry too.
+    SecondTimeInForce,
+    /// The desk file does not give the symbol isolated margin.
+    NotIsolated,
 }
 
 /// Kind of scope that a switch or a mode covers.
@@ -247,6 +254,13 @@ impl Reason {
         "ORDER_STATE",
         "FULL",
     ];
+
+    /// Returns a reason for each check that has failed. A check is whether the order has the fault, the
+    /// field, and the fault.
+    pub(crate) fn of_failed(checks: &[(bool, Field, Fault)]) -> Vec<Self> {
+        let failed = checks.iter().filter(|(is_wrong, ..)| *is_wrong);
+        failed.map(|&(_, field, fault)| Self::Invalid(field, fault)).collect()
+    }
 
     /// Returns the code that clients switch on: one of the closed list of `google.rpc.ErrorInfo` reasons.
     pub fn code(&self) -> &'static str {
@@ -377,6 +391,9 @@ words! {
         ClosePosition => "close_position",
         List => "list",
         Label => "venue_strategy_id",
+        PriceProtect => "price_protect",
+        ExpiresWithPosition => "expires_with_position",
+        ExpiresAt => "expires_at_ms",
     }
     Scope {
         All => "all",

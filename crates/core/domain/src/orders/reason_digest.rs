@@ -109,6 +109,8 @@ fn write_fault(fault: &Fault, f: &mut String) -> fmt::Result {
         Fault::NotInPositionMode => f.write_str("is not for this position mode"),
         Fault::NotWithClosePosition => f.write_str("is not for an order that closes the position"),
         Fault::NotAmendable => f.write_str("cannot be amended"),
+        Fault::SecondTimeInForce => f.write_str("is a second time in force"),
+        Fault::NotIsolated => f.write_str("has no isolated margin"),
         Fault::WouldNotReduce => f.write_str(
             "needs a position that the order makes smaller, also after all else that is open on its side",
         ),

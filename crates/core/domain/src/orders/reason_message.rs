@@ -5,15 +5,29 @@
 use std::fmt;
 
 use crate::Decimal;
-use crate::limits::MARKET_PRICE_AGE_MS_MAX;
+use crate::limits::{EXPIRY_AHEAD_MS_MIN, MARKET_PRICE_AGE_MS_MAX};
 use crate::orders::reason::{Fault, Field, Limit, LimitScope, PriceSource, Reason, ReferencePrice};
 
 /// Writes the message for people: what is wrong, the value, the limit, and what to do.
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Invalid(field @ (Field::PositionSide | Field::WorkingType | Field::ClosePosition), Fault::NotOfThisVenue) => {
+            Self::Invalid(
+                field @ (Field::PositionSide
+                | Field::WorkingType
+                | Field::ClosePosition
+                | Field::PriceProtect
+                | Field::ExpiresWithPosition
+                | Field::ExpiresAt),
+                Fault::NotOfThisVenue,
+            ) => {
                 write!(f, "{field} is only for futures accounts: those with a position_mode in the desk file")
+            }
+            Self::Invalid(Field::StopPrice, Fault::NotOfThisVenue) => f.write_str(
+                "stop_price is not allowed for a trailing STOP_LOSS on futures, which trails at once; for an activation price use TAKE_PROFIT",
+            ),
+            Self::Invalid(Field::ExpiresAt, Fault::BelowMinimum { minimum }) => {
+                write!(f, "expires_at_ms must be more than {} s ahead: at least {minimum}", EXPIRY_AHEAD_MS_MIN / 1_000)
             }
             Self::Invalid(field, fault) => write!(f, "{field} {fault}"),
             Self::Unknown(Field::Order) => f.write_str("unknown order"),
@@ -147,6 +161,8 @@ impl fmt::Display for Fault {
             ),
             Self::NotWithClosePosition => f.write_str("is not allowed with close_position, which closes the whole position"),
             Self::NotAmendable => f.write_str("cannot be amended: only a limit order of a futures account can; while it is open, replace it instead"),
+            Self::SecondTimeInForce => f.write_str("is a second time in force: give only one of IOC, FOK, expires_at_ms and expires_with_position"),
+            Self::NotIsolated => f.write_str("has no isolated margin in the desk file, so no margin can be added to its position"),
             Self::WouldNotReduce => f.write_str(
                 "is set, but the order would not reduce the position, counting all open orders on its side",
             ),

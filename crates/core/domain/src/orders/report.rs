@@ -76,13 +76,17 @@ pub struct Terms {
     pub conditions: Conditions,
 }
 
-/// Conditions under which the venue executes an order. The log keeps them from feature level 7.
+/// Conditions under which the venue executes an order, with the meaning that they have in an intent. The log
+/// keeps them from feature level 7.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Conditions {
     pub stop_price: Option<Decimal>,
     pub trailing_delta_bps: Option<u32>,
     pub reduce_only: bool,
     pub close_position: bool,
+    pub price_protect: bool,
+    pub expires_with_position: bool,
+    pub expires_at_ms: Option<i64>,
 }
 
 /// Fact about an order.
@@ -247,7 +251,7 @@ impl Report {
         self.account.as_str().len() + self.symbol.as_str().len() + fixed + conditions + fact
     }
 
-    /// Returns whether the reported terms have a trigger, `reduce_only` or `close_position`.
+    /// Returns whether the reported terms have any [`Conditions`].
     pub fn has_conditions(&self) -> bool {
         self.terms.as_ref().is_some_and(|terms| terms.conditions != Conditions::default())
     }

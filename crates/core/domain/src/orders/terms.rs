@@ -8,6 +8,7 @@
 use crate::orders::intent::OrderType;
 use crate::orders::order::Order;
 use crate::orders::report::Conditions;
+use crate::orders::status::Status;
 
 impl Order {
     /// Returns whether the order waits for a trigger. An OCO list is one stop, for which its stop leg stands.
@@ -43,14 +44,30 @@ impl Order {
                 trailing_delta_bps: intent.options.trailing_delta_bps,
                 reduce_only: intent.is_sent_reduce_only(),
                 close_position: intent.options.close_position,
+                price_protect: intent.options.price_protect,
+                expires_with_position: intent.options.expires_with_position,
+                expires_at_ms: intent.options.expires_at_ms,
             },
             None => self.venue.terms.as_ref().map(|(_, terms)| terms.conditions).unwrap_or_default(),
         }
     }
 
-    /// Returns the type of an order with a trigger. Below feature level 7 the log has no trigger of an
-    /// external order.
+    /// Returns whether the venue has expired an untriggered stop that lasts only as long as its position. A
+    /// stop with `close_position` always is one.
+    pub(crate) fn has_expired_with_position(&self) -> bool {
+        let Conditions { expires_with_position, close_position, .. } = self.conditions();
+        (expires_with_position || close_position)
+            && self.end_at_venue() == Some(Status::Expired)
+            && self.venue_order_id().is_none()
+    }
+
+    /// Returns the type as which an order with a trigger acts now. Below feature level 7 the log has no
+    /// trigger of an external order.
     pub(crate) fn stop_type(&self) -> Option<OrderType> {
+        // Once a take-profit trails, it triggers when the market turns against its position.
+        if self.is_activated {
+            return Some(OrderType::StopLoss);
+        }
         if let Some(intent) = self.intent() {
             return intent.order_type.has_stop().then_some(intent.order_type);
         }

@@ -34,6 +34,8 @@ pub enum Advice {
     UnconfirmedEnd(OrderId),
     /// The order is against a futures position, but the venue would not keep it from reversing that.
     SetReduceOnly,
+    /// The order would reverse a futures position, and `position_max` counts all of it.
+    CloseFirst,
 }
 
 impl State {
@@ -68,7 +70,9 @@ impl State {
         // On futures only a reducing order is an exit. An old order that is not reducing counts towards
         // `position_max` until it is canceled.
         if self.trading.configuration.market_of(&intent.account) == Market::Linear {
-            advice.extend(is_against_position.then_some(Advice::SetReduceOnly));
+            let is_limited_reversal = desk.limits_reversals(intent) && reasons.iter().any(is_position_limit);
+            let way_out = if is_limited_reversal { Advice::CloseFirst } else { Advice::SetReduceOnly };
+            advice.extend(is_against_position.then_some(way_out));
             advice.extend(
                 old.filter(|old| !old.is_reducing() && reasons.iter().any(is_position_limit))
                     .map(|_| Advice::CancelFirst),
@@ -150,6 +154,9 @@ impl fmt::Display for Advice {
             ),
             Self::SetReduceOnly => f.write_str(
                 "on futures an order is an exit only with reduce_only, which the exchange enforces",
+            ),
+            Self::CloseFirst => f.write_str(
+                "with protect_positions a reversal counts in full, because a stop could close the position before it: close the position with reduce_only, then open the new one",
             ),
             Self::OpenOrder(order) => {
                 write!(f, "open order {order} counts against the position: cancel or replace it")

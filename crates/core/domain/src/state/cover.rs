@@ -1,8 +1,8 @@
 //! Cover: the part of a position that confirmed stop-loss orders would close. The checks, the problems and
 //! every list of positions get it from here.
 //!
-//! A take-profit is no cover. Neither is a stop that is being canceled, or a stop-limit whose limit the
-//! market has passed.
+//! A take-profit is no cover, unless it trails on futures and is activated. Neither is a stop that is being
+//! canceled, or a stop-limit whose limit the market has passed.
 //!
 //! A position has a *holder*: a strategy, the orders placed by hand, or the *restored* orders. Those were
 //! placed after the backup from which the cluster was restored, so their strategy is unknown. A stop is

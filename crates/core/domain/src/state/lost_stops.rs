@@ -13,7 +13,7 @@
 use std::collections::BTreeSet;
 
 use super::State;
-use crate::limits::UNCOVERED_MS_MAX;
+use crate::limits::{CLOSING_FILL_DELAY_MS_MAX, UNCOVERED_MS_MAX};
 use crate::orders::id::OrderId;
 use crate::orders::order::Order;
 use crate::orders::reason::Mode;
@@ -73,6 +73,7 @@ impl State {
         let watch = self.trading.protection.watches.get(key);
         if let Some(EndedStop { order, end, .. }) = watch.and_then(|watch| watch.ended_stop)
             && end != StopEnd::ByBot
+            && !(end == StopEnd::AtExchange && self.awaits_closing_fill(order))
             && !(end == StopEnd::AtExchange && planted::is_active(planted::Bug::ExpiredStopUnreported))
         {
             return Some(LostStop::Ended(order, end));
@@ -90,6 +91,15 @@ impl State {
 
         let is_overdue = watch?.uncovered_since?.plus_ms(UNCOVERED_MS_MAX) <= self.now;
         (is_overdue && acknowledged.is_none()).then_some(LostStop::Missing)
+    }
+
+    /// Returns whether a stop has just expired with its position, so that the fill which has closed that can
+    /// still arrive.
+    fn awaits_closing_fill(&self, stop: OrderId) -> bool {
+        self.orders.get(stop).is_some_and(|stop| {
+            let expired_at = stop.settled_at.unwrap_or(stop.updated_at);
+            stop.has_expired_with_position() && self.now < expired_at.plus_ms(CLOSING_FILL_DELAY_MS_MAX)
+        })
     }
 
     /// Returns whether the market has passed the limit of a confirmed stop. An acknowledgement hides that,

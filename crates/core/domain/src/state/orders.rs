@@ -261,6 +261,9 @@ impl State {
         let wall_ms = |clock: TermClock| clock.wall_zero.wall_ms(after.updated_at);
         after.updated_ms = after.updated_ms.or_else(|| self.term_clock.map(wall_ms));
 
+        // The price that activates a trailing stop can be logged before the report that confirms the stop.
+        after.is_activated |= self.reaches_activation(&after);
+
         // Replace the order's part in the sums of the open orders.
         match &before {
             Some(before) => self.exposures.remove_order(before),

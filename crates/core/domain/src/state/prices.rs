@@ -124,6 +124,10 @@ impl State {
         let wall_ms = self.wall_ms().unwrap_or_default();
         self.trading.revalue(venue, prices.keys(), |_| None, self.level, wall_ms);
         self.trading.convert_fees(wall_ms);
+
+        for symbol in prices.keys() {
+            self.activate_stops(venue, symbol);
+        }
         TradingAnswer::Switched(SwitchResult::Changed)
     }
 

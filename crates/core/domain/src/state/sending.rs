@@ -1,5 +1,5 @@
-//! Last check of an order before it is sent, and of a report before it is logged. The controller calls both;
-//! they change nothing.
+//! Last check of an order or an addition of margin before it is sent, and of a report before it is logged.
+//! They change nothing.
 //!
 //! An order with a reason against it is not sent, and is recorded as not sent. A report without news is
 //! dropped.
@@ -11,7 +11,7 @@ use crate::orders::intent::Intent;
 use crate::orders::order::{Authorization, Order, TermAndTime};
 use crate::orders::reason::Reason;
 use crate::orders::report::{Fact, Report};
-use crate::trading::CheckContext;
+use crate::trading::{CheckContext, MarginAddition};
 
 impl State {
     /// Returns the reasons against an authorised order that have come up since: a lost lease, a kill switch,
@@ -45,6 +45,14 @@ impl State {
             reasons = self.desk().send(intent, &CheckContext { waivers, ..request });
         }
 
+        reasons.extend(self.disagreement());
+        reasons
+    }
+
+    /// Returns the reasons against an addition of margin now.
+    pub fn reasons_against_margin(&self, addition: &MarginAddition) -> Vec<Reason> {
+        let lease = self.lease_of(&addition.lease);
+        let mut reasons = self.desk().add_margin(addition, lease.as_ref());
         reasons.extend(self.disagreement());
         reasons
     }

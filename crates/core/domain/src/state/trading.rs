@@ -75,6 +75,7 @@ impl State {
                 let Trading { market_prices, configuration, .. } = &mut self.trading;
                 let answer = market_prices.record(configuration, (venue.clone(), symbol.clone()), price);
                 self.revalue(&venue, &symbol, |_| None);
+                self.activate_stops(&venue, &symbol);
                 answer
             }
             TradingAction::RecordReconciled { account, term } => {

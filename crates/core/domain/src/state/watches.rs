@@ -77,7 +77,10 @@ impl State {
     pub(super) fn note_ended_order(&mut self, order: &Order, end: StopEnd) {
         if order.is_stop_loss() {
             self.note_ended_stop(order, end);
-        } else if let Some(intent) = order.intent().filter(|_| end != StopEnd::ByBot) {
+        } else if let Some(intent) = order.intent().filter(|_| end != StopEnd::ByBot)
+            // A take-profit that goes with its position has not failed: the exit has succeeded.
+            && !order.has_expired_with_position()
+        {
             self.note_not_replaced(intent);
         }
     }
@@ -193,8 +196,13 @@ impl State {
         let desk = self.desk();
         let is_behind_restored = self.exposures().own(&key.held_by(Holder::Restored)).orders > 0
             && added <= desk.closable(key, intent.side);
-        let is_exit =
-            desk.classify(intent, added).is_exit() || self.can_be_made_reducing(intent) || is_behind_restored;
+        // A bot that reverses with one market order stays in its position while that is refused.
+        let is_reversal = intent.order_type == OrderType::Market && desk.limits_reversals(intent);
+        let is_exit = desk.classify(intent, added).is_exit()
+            || self.can_be_made_reducing(intent)
+            || is_behind_restored
+            || is_reversal;
+
         // A position that is covered needs no further stop.
         is_exit && !(intent.order_type.has_stop() && self.is_dust(key, self.cover(key).uncovered))
     }

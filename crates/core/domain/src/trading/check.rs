@@ -17,7 +17,7 @@
 
 use planted::Bug;
 
-use crate::limits::{KEY_AGE_MS_MAX, KEY_AHEAD_MS_MAX};
+use crate::limits::{EXPIRY_AHEAD_MS_MIN, EXPIRY_MS_MAX, EXPIRY_MS_STEP, KEY_AGE_MS_MAX, KEY_AHEAD_MS_MAX};
 use crate::orders::intent::Intent;
 use crate::orders::reason::{Fault, Field, Mode, Reason, Scope};
 use crate::trading::account::Account;
@@ -28,15 +28,17 @@ use crate::trading::desk::DeskView;
 use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
 use crate::trading::venue::{Market, Valuation};
-use crate::{AccountId, LeaseName, Token, level};
+use crate::{AccountId, Decimal, Lease, LeaseName, Token, level};
 
 mod amount;
 mod limits;
+mod margin;
 mod objections;
 mod request;
 mod stops;
 mod usage;
 
+pub use margin::MarginAddition;
 use objections::Objections;
 use request::ConfiguredRecords;
 pub use request::{CheckContext, CheckedCancel, Overlap, Waivers};
@@ -167,7 +169,7 @@ impl DeskView<'_> {
         }
 
         // The name of the lease is a permitted one, so only its token is left to check.
-        let mut reasons = Vec::from_iter(check_lease(lease, lease, token, request));
+        let mut reasons = Vec::from_iter(check_lease(lease, lease, token, request.lease));
         if self.trading.account_mode(account, self.level) == Some(Mode::Halted) {
             reasons.push(Reason::Mode(Scope::Account, Mode::Halted));
         }
@@ -189,7 +191,7 @@ impl DeskView<'_> {
             None => None,
         };
         if let Some(expected_lease) = expected_lease {
-            reasons.extend(check_lease(expected_lease, lease, token, request));
+            reasons.extend(check_lease(expected_lease, lease, token, request.lease));
         }
 
         // Earlier feature levels refuse the cancel if the account or the strategy was removed.
@@ -226,9 +228,10 @@ impl DeskView<'_> {
         let faults = intent.faults();
         let has_valid_numbers = faults.is_empty();
 
-        // An amendment keeps the key of its order, which may have rested for longer than a new key is valid.
+        // An amendment keeps the key and the expiry of its order, which may no longer be valid for a new one.
         if !matches!(overlap, Overlap::Amendment { .. }) {
             objections.add_faults(check_key(intent, request.wall_ms));
+            objections.add_faults(check_expiry(intent, request.wall_ms));
         }
         objections.add_faults(faults);
         objections.add_faults(name_faults);
@@ -236,7 +239,7 @@ impl DeskView<'_> {
 
         if let Some((account, instrument)) = records.account.zip(records.instrument) {
             objections.add(Control::ExchangeRules, instrument.faults(intent, account.market()));
-            objections.add(Control::ExchangeRules, account.market_faults(intent));
+            objections.add(Control::ExchangeRules, account.market_faults(intent, self.level));
         }
 
         let breaker_stops = |breaker: &Breaker| breaker.stops_new(request.now);
@@ -299,6 +302,25 @@ fn check_key(intent: &Intent, wall_ms: i64) -> Option<Reason> {
     None
 }
 
+/// Checks the time at which an order is to expire, if it has one.
+fn check_expiry(intent: &Intent, wall_ms: i64) -> Option<Reason> {
+    // A time before 1970 is as much too early as 0.
+    let expires_at_ms = u64::try_from(intent.options.expires_at_ms?).unwrap_or(0);
+    let now_ms = u64::try_from(wall_ms).unwrap_or(0);
+    let earliest_ms = (now_ms + EXPIRY_AHEAD_MS_MIN + 1).next_multiple_of(EXPIRY_MS_STEP);
+
+    let fault = if expires_at_ms < earliest_ms {
+        Fault::BelowMinimum { minimum: Decimal::from(earliest_ms) }
+    } else if expires_at_ms > EXPIRY_MS_MAX {
+        Fault::AboveMaximum { maximum: Decimal::from(EXPIRY_MS_MAX) }
+    } else if !expires_at_ms.is_multiple_of(EXPIRY_MS_STEP) {
+        Fault::Precision { step: Decimal::from(EXPIRY_MS_STEP) }
+    } else {
+        return None;
+    };
+    Some(Reason::Invalid(Field::ExpiresAt, fault))
+}
+
 /// Refuses a request that is meant for the other kind of account: the cluster sends the orders of a *gateway*
 /// account, and bots those of a *direct* one. An unknown account gives no reason here.
 fn check_account_mode(account: Option<&Account>, request: &CheckContext<'_>) -> Option<Reason> {
@@ -312,21 +334,22 @@ fn check_strategy_lease(
     intent: &Intent,
     request: &CheckContext<'_>,
 ) -> Option<Reason> {
-    check_lease(&records.strategy?.lease, &intent.lease, intent.token, request)
+    check_lease(&records.strategy?.lease, &intent.lease, intent.token, request.lease)
 }
 
-/// Checks that a bot names the expected lease, and holds it under its current fencing token.
+/// Checks that a bot names the expected lease, and holds it under its current fencing token. `held` is
+/// the present grant of the named lease.
 fn check_lease(
     expected: &LeaseName,
     named: &LeaseName,
     token: Token,
-    request: &CheckContext<'_>,
+    held: Option<&Lease>,
 ) -> Option<Reason> {
     if expected != named {
         return Some(Reason::WrongLease { expected: expected.clone() });
     }
 
-    match request.lease {
+    match held {
         None => Some(Reason::LeaseFree),
         // A planted bug, which the checkers must find. It is absent from the product.
         Some(lease) if token < lease.token && planted::is_active(Bug::OldTokenTrades) => None,

@@ -1,7 +1,8 @@
 //! Ledger of an account: its number at the venue, and the trade up to which the log is complete.
 //!
 //! The elected node records them while it reconciles an account. A fact that contradicts a known one is
-//! ignored, so that an API key of another account is never traded with.
+//! ignored, so that an API key of another account is never traded with. A number is replaced only by an entry
+//! that names it.
 //!
 //! The *elected node* is the Raft leader. A *cursor* is a place in the venue's list of the trades in one
 //! symbol.
@@ -28,6 +29,8 @@ pub struct Ledger {
 pub enum LedgerEntry {
     /// Account number at the venue. The first one counts.
     Number(AccountNumber),
+    /// Better number for the account that is logged as `former`. It is ignored for any other logged number.
+    Renumber { former: AccountNumber, number: AccountNumber },
     /// End of a complete list of trades that has been logged.
     ReadTo { symbol: Symbol, cursor: TradeCursor },
 }
@@ -72,6 +75,17 @@ impl Ledgers {
 
         let result = match entry {
             LedgerEntry::Number(number) => self.record_number(configuration, venue, account, number),
+            LedgerEntry::Renumber { former, number } => {
+                // Two accounts of a venue never have the same number.
+                let is_free = self.account_with(configuration, venue, &number).is_none();
+                match self.0.get_mut(&account) {
+                    Some(ledger) if is_free && ledger.number.as_ref() == Some(&former) => {
+                        ledger.number = Some(number);
+                        SwitchResult::Changed
+                    }
+                    _ => SwitchResult::Unchanged,
+                }
+            }
             LedgerEntry::ReadTo { symbol, cursor } => {
                 // Earlier feature levels keep no cursor for a symbol outside the desk.
                 if level < level::CURSORS_OF_ALL_SYMBOLS && configuration.instrument(venue, &symbol).is_none()

@@ -75,7 +75,7 @@ pub mod venue;
 
 pub use block::{BlockCause, TradingBlock, TradingBlocks};
 pub use breaker::{Breaker, BreakerTransition, Phase};
-pub use check::{CheckContext, CheckedCancel, Overlap, Waivers};
+pub use check::{CheckContext, CheckedCancel, MarginAddition, Overlap, Waivers};
 pub use configuration::{Configuration, Day, Draft, Problem, Revision};
 pub use controls::Class;
 pub use counters::Counters;

@@ -27,6 +27,9 @@ impl From<&Options> for log::OrderOptions {
             working_type,
             close_position,
             made_reducing,
+            price_protect,
+            expires_with_position,
+            expires_at_ms,
         } = options;
 
         let self_trade_prevention =
@@ -42,6 +45,9 @@ impl From<&Options> for log::OrderOptions {
             working_type: working_type.map_or(log::WorkingType::Unspecified, Into::into).into(),
             close_position: *close_position,
             made_reducing: *made_reducing,
+            price_protect: *price_protect,
+            expires_with_position: *expires_with_position,
+            expires_at_ms: *expires_at_ms,
         }
     }
 }
@@ -61,6 +67,9 @@ impl TryFrom<log::OrderOptions> for Options {
             working_type,
             close_position,
             made_reducing,
+            price_protect,
+            expires_with_position,
+            expires_at_ms,
         } = options;
 
         let self_trade_prevention =
@@ -83,6 +92,9 @@ impl TryFrom<log::OrderOptions> for Options {
             working_type,
             close_position,
             made_reducing,
+            price_protect,
+            expires_with_position,
+            expires_at_ms,
         })
     }
 }

@@ -16,7 +16,8 @@ use crate::{DecodeError, log};
 enum_conversions! {
     Field as OrderField {
         Key, Account, Strategy, Symbol, OrderType, TimeInForce, Quantity, Price, StopPrice, Notional, ReduceOnly, Order,
-        Cumulative, Trades, Commission, TrailingDelta, QuoteQuantity, PositionSide, WorkingType, ClosePosition, List, Label
+        Cumulative, Trades, Commission, TrailingDelta, QuoteQuantity, PositionSide, WorkingType, ClosePosition, List, Label,
+        PriceProtect, ExpiresWithPosition, ExpiresAt
     }
     Scope as SwitchScope { All, Venue, Account, Strategy, Trader, Symbol }
     Mode as TradingMode { Normal, ReduceOnly, CancelOnly, Halted }
@@ -198,6 +199,8 @@ impl From<&Fault> for FaultKind {
             Fault::NotInPositionMode => Self::NotInPositionMode(PLAIN),
             Fault::NotWithClosePosition => Self::NotWithClosePosition(PLAIN),
             Fault::NotAmendable => Self::NotAmendable(PLAIN),
+            Fault::SecondTimeInForce => Self::SecondTimeInForce(PLAIN),
+            Fault::NotIsolated => Self::NotIsolated(PLAIN),
         }
     }
 }
@@ -228,6 +231,8 @@ impl TryFrom<FaultKind> for Fault {
             FaultKind::NotInPositionMode(PLAIN) => Self::NotInPositionMode,
             FaultKind::NotWithClosePosition(PLAIN) => Self::NotWithClosePosition,
             FaultKind::NotAmendable(PLAIN) => Self::NotAmendable,
+            FaultKind::SecondTimeInForce(PLAIN) => Self::SecondTimeInForce,
+            FaultKind::NotIsolated(PLAIN) => Self::NotIsolated,
         })
     }
 }

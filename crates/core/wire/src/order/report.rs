@@ -206,7 +206,15 @@ impl From<log::Rejection> for Rejection {
 impl From<&Terms> for log::Terms {
     fn from(terms: &Terms) -> Self {
         let Terms { side, order_type, time_in_force, quantity, price, position_side, conditions } = terms;
-        let Conditions { stop_price, trailing_delta_bps, reduce_only, close_position } = *conditions;
+        let Conditions {
+            stop_price,
+            trailing_delta_bps,
+            reduce_only,
+            close_position,
+            price_protect,
+            expires_with_position,
+            expires_at_ms,
+        } = *conditions;
         Self {
             side: log::OrderSide::from(*side).into(),
             order_type: order_type.map_or(log::OrderType::Unspecified, Into::into).into(),
@@ -218,6 +226,9 @@ impl From<&Terms> for log::Terms {
             trailing_delta_bps,
             reduce_only,
             close_position,
+            price_protect,
+            expires_with_position,
+            expires_at_ms,
         }
     }
 }
@@ -237,6 +248,9 @@ impl TryFrom<log::Terms> for Terms {
             trailing_delta_bps,
             reduce_only,
             close_position,
+            price_protect,
+            expires_with_position,
+            expires_at_ms,
         } = terms;
         let stop_price = decimal_option_of("Terms.stop_price", stop_price)?;
 
@@ -252,7 +266,15 @@ impl TryFrom<log::Terms> for Terms {
             quantity: decimal_option_of("Terms.quantity", quantity)?,
             price: decimal_option_of("Terms.price", price)?,
             position_side: position_side_of("Terms.position_side", position_side)?,
-            conditions: Conditions { stop_price, trailing_delta_bps, reduce_only, close_position },
+            conditions: Conditions {
+                stop_price,
+                trailing_delta_bps,
+                reduce_only,
+                close_position,
+                price_protect,
+                expires_with_position,
+                expires_at_ms,
+            },
         })
     }
 }

@@ -20,6 +20,10 @@ pub(crate) fn action_of(message: log::RecordLedger) -> Result<TradingAction, Dec
     let log::RecordLedger { account, entry } = message;
     let entry = match required_field("RecordLedger.entry", entry)? {
         Entry::Number(number) => LedgerEntry::Number(parse_stored("RecordLedger.number", &number)?),
+        Entry::Renumber(log::Renumber { former, number }) => LedgerEntry::Renumber {
+            former: parse_stored("Renumber.former", &former)?,
+            number: parse_stored("Renumber.number", &number)?,
+        },
         Entry::ReadTo(read_to) => {
             let (symbol, cursor) = read_to_of(read_to)?;
             LedgerEntry::ReadTo { symbol, cursor }
@@ -32,6 +36,9 @@ pub(crate) fn action_of(message: log::RecordLedger) -> Result<TradingAction, Dec
 pub(crate) fn message(account: &AccountId, entry: &LedgerEntry) -> log::RecordLedger {
     let entry = match entry {
         LedgerEntry::Number(number) => Entry::Number(number.to_string()),
+        LedgerEntry::Renumber { former, number } => {
+            Entry::Renumber(log::Renumber { former: former.to_string(), number: number.to_string() })
+        }
         LedgerEntry::ReadTo { symbol, cursor } => Entry::ReadTo(read_to((symbol, cursor))),
     };
     log::RecordLedger { account: account.to_string(), entry: Some(entry) }

@@ -172,6 +172,7 @@ pub(crate) fn order() -> Order {
         chain: None,
         amendment: None,
         is_closing: false,
+        is_activated: false,
         market: Market::Spot,
     }
 }

@@ -1,22 +1,39 @@
 //! Tests of what needs format version 7.
 
-use domain::orders::command::OrderAction;
+use domain::orders::command::{OrderAction, Submit};
+use domain::orders::options::Options;
+use domain::orders::order::Sender;
 use domain::orders::report::{Fact, Report, ReportSource};
+use domain::trading::LedgerEntry;
 use domain::trading::command::TradingAction;
 use domain::{Action, Command, FeatureLevel, LogTime, Stamp};
 use proptest::prelude::*;
 use wire::{Payload, decode_payload, encode_payload, required_level};
 
-use crate::desk::{audit, order, terms};
+use crate::desk::{audit, intent, name, order, terms};
 use crate::format_6::configure;
+
+/// Returns the submission of the example order after `change`.
+fn submit(change: fn(&mut Options)) -> Action {
+    let mut intent = intent();
+    change(&mut intent.options);
+    let submit =
+        Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None, state: Default::default() };
+    Action::Order(Box::new(OrderAction::Submit(submit)))
+}
 
 #[test]
 fn new_fields_need_level_7() {
     let acknowledge = TradingAction::AcknowledgeLostStop { position: order().position_key(), audit: audit() };
+    let renumber = LedgerEntry::Renumber { former: name("7"), number: name("8") };
     for action in [
         configure(|draft| draft.strategies[0].protect_positions = true),
         configure(|draft| draft.strategies[0].stop_required = true),
         Action::Trading(Box::new(acknowledge)),
+        Action::Trading(Box::new(TradingAction::RecordLedger { account: name("main"), entry: renumber })),
+        submit(|options| options.price_protect = true),
+        submit(|options| options.expires_with_position = true),
+        submit(|options| options.expires_at_ms = Some(0)),
     ] {
         assert_eq!(required_level(&action), FeatureLevel(7), "{action:?}");
     }

@@ -89,7 +89,12 @@ impl DeskView<'_> {
     }
 
     /// Adds the reasons of kill switches and modes.
-    fn check_switches(&self, key: &PositionKey, trader: Option<&TraderId>, objections: &mut Objections) {
+    pub(super) fn check_switches(
+        &self,
+        key: &PositionKey,
+        trader: Option<&TraderId>,
+        objections: &mut Objections,
+    ) {
         let switches = &self.trading.switches;
         for subject in self.subjects_of(key, trader).filter(|subject| switches.kills.contains_key(subject)) {
             let market = self.trading.configuration.market_of(&key.account);

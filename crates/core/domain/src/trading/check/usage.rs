@@ -142,7 +142,7 @@ impl DeskView<'_> {
 
     /// Returns the accounts of a strategy; none for an account, whose own figures contain its restored
     /// orders.
-    fn accounts_of(&self, owner: &Owner) -> impl Iterator<Item = &AccountId> {
+    pub(super) fn accounts_of(&self, owner: &Owner) -> impl Iterator<Item = &AccountId> {
         let strategy = match owner {
             Owner::Strategy(id) => self.trading.configuration.strategy(id),
             Owner::Account(_) => None,

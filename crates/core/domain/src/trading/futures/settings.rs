@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::Symbol;
 use crate::digest::Hasher;
-use crate::orders::intent::{Intent, PositionSide};
+use crate::limits::{TRAILING_DELTA_BPS_MAX, TRAILING_DELTA_BPS_STEP};
+use crate::orders::intent::{Intent, OrderType, PositionSide};
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::trading::account::Account;
 use crate::words::words;
+use crate::{Decimal, FeatureLevel, Symbol, level};
 
 /// Settings of a futures account.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,17 +105,20 @@ impl Account {
     }
 
     /// Returns a reason for each field of an order that the account's market or position mode does not have.
-    pub(crate) fn market_faults(&self, intent: &Intent) -> Vec<Reason> {
+    pub(crate) fn market_faults(&self, intent: &Intent, level: FeatureLevel) -> Vec<Reason> {
         let options = &intent.options;
         let has_label = options.venue_strategy_id.is_some() || options.venue_strategy_type.is_some();
+        let can_trail = level >= level::FUTURES_ORDERS;
 
-        // Columns: whether the order has the fault, the field, and the fault. A spot account lacks the
-        // options of futures, and the reverse.
+        // A spot account lacks the options of futures, and the reverse.
         let checks: &[_] = match &self.futures {
             None => &[
                 (options.position_side != PositionSide::Both, Field::PositionSide, Fault::NotOfThisVenue),
                 (options.working_type.is_some(), Field::WorkingType, Fault::NotOfThisVenue),
                 (options.close_position, Field::ClosePosition, Fault::NotOfThisVenue),
+                (options.price_protect, Field::PriceProtect, Fault::NotOfThisVenue),
+                (options.expires_with_position, Field::ExpiresWithPosition, Fault::NotOfThisVenue),
+                (options.expires_at_ms.is_some(), Field::ExpiresAt, Fault::NotOfThisVenue),
             ],
             Some(FuturesSettings { position_mode, .. }) => &[
                 (
@@ -127,14 +131,40 @@ impl Account {
                     Field::ReduceOnly,
                     Fault::NotInPositionMode,
                 ),
-                (options.trailing_delta_bps.is_some(), Field::TrailingDelta, Fault::NotOfThisVenue),
+                (
+                    options.trailing_delta_bps.is_some() && !can_trail,
+                    Field::TrailingDelta,
+                    Fault::NotOfThisVenue,
+                ),
                 (options.quote_quantity.is_some(), Field::QuoteQuantity, Fault::NotOfThisVenue),
                 (options.list_name.is_some(), Field::List, Fault::NotOfThisVenue),
                 (has_label, Field::Label, Fault::NotOfThisVenue),
             ],
         };
 
-        let failed = checks.iter().filter(|(is_wrong, ..)| *is_wrong);
-        failed.map(|&(_, field, fault)| Reason::Invalid(field, fault)).collect()
+        let mut faults = Reason::of_failed(checks);
+        if self.futures.is_some() && can_trail {
+            faults.extend(trailing_faults(intent));
+        }
+        faults
     }
+}
+
+/// Returns the faults of a trailing stop on futures. The venue has one kind: a market order with a quantity,
+/// which trails at once, or from a price that is better than the market's. As on Spot, the first is a
+/// stop-loss without a stop price, and the second a take-profit with one.
+fn trailing_faults(intent: &Intent) -> Vec<Reason> {
+    let Some(delta_bps) = intent.options.trailing_delta_bps else { return Vec::new() };
+    let Intent { order_type, stop_price, .. } = *intent;
+    let step = Decimal::from(u64::from(TRAILING_DELTA_BPS_STEP));
+    let maximum = Decimal::from(u64::from(TRAILING_DELTA_BPS_MAX));
+
+    Reason::of_failed(&[
+        (order_type.has_stop() && order_type.has_price(), Field::TrailingDelta, Fault::NotOfThisType),
+        (intent.options.close_position, Field::TrailingDelta, Fault::NotWithClosePosition),
+        (!delta_bps.is_multiple_of(TRAILING_DELTA_BPS_STEP), Field::TrailingDelta, Fault::Precision { step }),
+        (delta_bps > TRAILING_DELTA_BPS_MAX, Field::TrailingDelta, Fault::AboveMaximum { maximum }),
+        (order_type == OrderType::StopLoss && stop_price.is_some(), Field::StopPrice, Fault::NotOfThisVenue),
+        (order_type == OrderType::TakeProfit && stop_price.is_none(), Field::StopPrice, Fault::Missing),
+    ])
 }

@@ -143,8 +143,10 @@ fn options() -> BoxedStrategy<Options> {
         option::of(decimal()),
         option::of(name()),
         futures::options(),
+        any::<(bool, bool, Option<i64>)>(),
     )
-        .prop_map(|(numbers, self_trade_prevention, quote_quantity, list_name, of_futures)| {
+        .prop_map(|(numbers, self_trade_prevention, quote_quantity, list_name, of_futures, of_level_7)| {
+            let (price_protect, expires_with_position, expires_at_ms) = of_level_7;
             let (trailing_delta_bps, venue_strategy_id, venue_strategy_type) = numbers;
             Options {
                 trailing_delta_bps,
@@ -153,6 +155,9 @@ fn options() -> BoxedStrategy<Options> {
                 venue_strategy_type,
                 quote_quantity,
                 list_name,
+                price_protect,
+                expires_with_position,
+                expires_at_ms,
                 ..of_futures
             }
         })
@@ -220,14 +225,23 @@ fn report() -> BoxedStrategy<Report> {
 
 fn terms() -> BoxedStrategy<Terms> {
     let numbers = (option::of(decimal()), option::of(decimal()));
-    let conditions = (option::of(decimal()), any::<(Option<u32>, bool, bool)>()).prop_map(
-        |(stop_price, (trailing_delta_bps, reduce_only, close_position))| Conditions {
-            stop_price,
-            trailing_delta_bps,
-            reduce_only,
-            close_position,
-        },
-    );
+    let conditions =
+        (option::of(decimal()), any::<(Option<u32>, bool, bool)>(), any::<(bool, bool, Option<i64>)>())
+            .prop_map(
+                |(
+                    stop_price,
+                    (trailing_delta_bps, reduce_only, close_position),
+                    (price_protect, expires_with_position, expires_at_ms),
+                )| Conditions {
+                    stop_price,
+                    trailing_delta_bps,
+                    reduce_only,
+                    close_position,
+                    price_protect,
+                    expires_with_position,
+                    expires_at_ms,
+                },
+            );
     (side(), option::of(order_type()), time_in_force(), numbers, futures::position_side(), conditions)
         .prop_map(|(side, order_type, time_in_force, (quantity, price), position_side, conditions)| Terms {
             side,
@@ -427,7 +441,7 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
         bookkeeping,
         wall,
         (presence, option::of(resolution()), option::of(chain), option::of(order_id())),
-        (select(&Market::ALL), any::<bool>(), option::of(futures::amendment())),
+        (select(&Market::ALL), any::<(bool, bool)>(), option::of(futures::amendment())),
     )
         .prop_map(
             |(
@@ -440,7 +454,7 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
                 resolved,
                 of_futures,
             )| {
-                let (market, is_closing, amendment) = of_futures;
+                let (market, (is_closing, is_activated), amendment) = of_futures;
                 let (presence, resolution, chain, stop) = resolved;
                 let (id, origin, authorization, denial, epoch) = identity;
                 let (revision, updated_at, settled_at, held_until, valuation) = bookkeeping;
@@ -467,6 +481,7 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
                     updated_ms,
                     amendment,
                     is_closing,
+                    is_activated,
                     market,
                 }
             },
@@ -503,6 +518,8 @@ fn fault() -> impl Strategy<Value = Fault> {
         Fault::NotInPositionMode,
         Fault::NotWithClosePosition,
         Fault::NotAmendable,
+        Fault::SecondTimeInForce,
+        Fault::NotIsolated,
     ];
     prop_oneof![
         4 => select(plain.to_vec()),

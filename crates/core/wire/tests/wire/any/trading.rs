@@ -534,7 +534,8 @@ fn market_price() -> BoxedStrategy<MarketPrice> {
 
 fn ledger_entry() -> BoxedStrategy<LedgerEntry> {
     let read_to = (name(), name()).prop_map(|(symbol, cursor)| LedgerEntry::ReadTo { symbol, cursor });
-    prop_oneof![name().prop_map(LedgerEntry::Number), read_to].boxed()
+    let renumber = (name(), name()).prop_map(|(former, number)| LedgerEntry::Renumber { former, number });
+    prop_oneof![name().prop_map(LedgerEntry::Number), renumber, read_to].boxed()
 }
 
 fn breaker() -> BoxedStrategy<Breaker> {

@@ -1,0 +1,60 @@
+//! Records the activation of trailing stops on futures.
+//!
+//! A trailing stop with an activation price is a take-profit at first: it does nothing until the market has
+//! moved that far in favour of its position, so it gives no cover. From then on it acts as a stop-loss, also
+//! when the price falls back. The venue shows an activation price even for a stop that has trailed from the
+//! start, so an external or restored one becomes cover only in this way.
+//!
+//! Only a mark price that the venue has reported activates a stop. A peak between two logged prices is
+//! missed, and the stop then counts for less than it is.
+
+use super::State;
+use crate::orders::intent::{OrderType, Side};
+use crate::orders::order::Order;
+use crate::trading::Market;
+use crate::{Symbol, VenueId, level};
+
+impl State {
+    /// Activates the stops in a symbol whose activation price its new price has reached.
+    pub(super) fn activate_stops(&mut self, venue: &VenueId, symbol: &Symbol) {
+        let mut reached = Vec::new();
+        for account in self.trading.configuration.accounts() {
+            if account.venue == *venue && account.market() == Market::Linear {
+                let open = self.orders.open_in(&account.id, symbol);
+                reached.extend(open.into_iter().filter(|order| self.reaches_activation(order)).cloned());
+            }
+        }
+
+        for row in reached {
+            let mut stop = Order { is_activated: true, ..(*row).clone() };
+            stop.changed(self.serial, self.now);
+            self.put_order(stop);
+        }
+    }
+
+    /// Returns whether an order is a confirmed trailing stop that waits for its activation price, and the
+    /// logged price has reached that.
+    pub(super) fn reaches_activation(&self, order: &Order) -> bool {
+        let conditions = order.conditions();
+        let is_waiting = self.level >= level::FUTURES_ORDERS
+            && order.market == Market::Linear
+            && conditions.trailing_delta_bps.is_some()
+            && order.stop_type() == Some(OrderType::TakeProfit)
+            && order.venue.is_alive()
+            && order.end_at_venue().is_none();
+        let Some(activation_price) = conditions.stop_price.filter(|_| is_waiting) else { return false };
+
+        // A price from before the order proves nothing.
+        let Some(account) = self.trading.configuration.account(order.account()) else { return false };
+        let logged = self.trading.market_prices.0.get(&(account.venue.clone(), order.symbol().clone()));
+        let Some(mark) = logged.filter(|mark| Some(mark.venue_ms) >= order.submitted_ms()) else {
+            return false;
+        };
+
+        match order.side() {
+            Some(Side::Sell) => mark.price >= activation_price,
+            Some(Side::Buy) => mark.price <= activation_price,
+            None => false,
+        }
+    }
+}
