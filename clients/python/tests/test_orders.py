@@ -81,6 +81,18 @@ def test_new_field_waits_for_level(cluster, terms):
     assert [sent.name.partition(".")[2] for sent in cluster.sent] == ["Status", "Status", "Submit", "Submit"]
 
 
+@pytest.mark.parametrize(("name", "value"), [("price_protect", True), ("expires_with_position", True), ("expires_at_ms", 1_800_000_000_000)])
+def test_futures_field_waits_for_level_7(cluster, name, value):
+    cluster.nodes = [healthy(AUTHORIZED, level=6)] * 3
+    with pytest.raises(Refused, match=f"{name}: needs feature level 7"):
+        buy(cluster, **{name: value})
+    assert not cluster.copies()
+
+    cluster.nodes = [healthy(AUTHORIZED, level=7)] * 3
+    buy(cluster, **{name: value})
+    assert getattr(cluster.copies()[0].request.order, name) == value
+
+
 def test_order_waits_for_reconciliation(cluster):
     cluster.nodes = [frozen, healthy([denied("UNRECONCILED"), held("UNRECONCILED"), AUTHORIZED]), down]
     assert buy(cluster).order_id == 9

@@ -3,13 +3,14 @@
 //! The *feature level* is a number that an operator raises once all nodes are upgraded. New behaviour waits
 //! for it.
 //!
-//! A node of 0.3.0 skips fields that it does not know, and would place another order. Such a field must never
+//! An older node skips fields that it does not know, and would place another order. Such a field must never
 //! be sent before a node has shown the level that it needs. A level never falls, so one answer is enough.
 
 use std::sync::atomic::Ordering;
 
 use tenure_proto::level::{
-    ORDER_OPTIONS_LEVEL, STATE_LEVEL, has_state, level_too_low, newer_fields, state_level_too_low,
+    FUTURES_ORDERS_LEVEL, ORDER_OPTIONS_LEVEL, STATE_LEVEL, fields_of_level_7, futures_orders_level_too_low,
+    has_state, level_too_low, newer_fields, state_level_too_low,
 };
 
 use crate::limits::QUORUM_SEARCH;
@@ -38,7 +39,17 @@ impl Client {
         if has_state(order) {
             self.require_state_level("state").await?;
         }
+        self.require_fields_of_level_7(order).await?;
         self.require_level(&newer_fields(order)).await
+    }
+
+    /// Refuses an order with a field that needs [`FUTURES_ORDERS_LEVEL`], unless the cluster has that level.
+    pub(crate) async fn require_fields_of_level_7(&self, order: &v1::NewOrder) -> Result<(), Error> {
+        let fields = fields_of_level_7(order);
+        if fields.is_empty() || self.has_level(FUTURES_ORDERS_LEVEL).await? {
+            return Ok(());
+        }
+        Err(futures_orders_level_too_low(&fields).into())
     }
 
     /// Refuses a request or its part, naming it, unless the cluster has [`STATE_LEVEL`].

@@ -72,6 +72,8 @@ impl Client {
     /// Checks an order against all controls, and places nothing. Fails as its submission would. Needs a node
     /// of 0.4.0 or later.
     pub async fn check_order(&self, order: v1::NewOrder) -> Result<v1::CheckOrderResponse, Error> {
+        // A node of 0.4.0 would pass the order without these fields. It refuses older ones itself.
+        self.require_fields_of_level_7(&order).await?;
         let request = &v1::CheckOrderRequest { order: Some(order) };
         let call = |node| async move { Self::orders(node).check(request.clone()).await };
         self.call_hedged(Hedge::Read, call).await
@@ -103,6 +105,16 @@ impl Client {
         self.require_level(&[AMENDMENT]).await?;
         let request = &v1::AmendRequest { request_id: or_new(request.request_id), ..request };
         self.call_repeatable(|node| async move { Self::orders(node).amend(request.clone()).await }).await
+    }
+
+    /// Moves funds to the isolated margin of a futures position. Check `added` of the response: the exchange
+    /// can refuse it.
+    ///
+    /// It is never repeated, because each copy would add the amount. After [`Error::Unknown`], read the
+    /// position before you try again.
+    pub async fn add_margin(&self, request: v1::AddMarginRequest) -> Result<v1::AddMarginResponse, Error> {
+        let request = &request;
+        self.call(|node| async move { Self::venues(node).add_margin(request.clone()).await }).await
     }
 
     /// Reports the answers of an exchange about orders of a direct account.

@@ -29,6 +29,10 @@ pub const PROTECTION_LEVEL: u32 = 7;
 /// lease over.
 pub const STATE_LEVEL: u32 = 7;
 
+/// Feature level from which a futures order can trail, and have the fields that [`fields_of_level_7`]
+/// returns.
+pub const FUTURES_ORDERS_LEVEL: u32 = 7;
+
 /// Returns whether an order has a field that needs [`STATE_LEVEL`].
 pub fn has_state(order: &v1::NewOrder) -> bool {
     !order.state.is_empty() || order.state_files != 0
@@ -60,8 +64,29 @@ pub fn newer_fields(order: &v1::NewOrder) -> Vec<&'static str> {
 
 /// Returns the refusal of these parts of a request, by a cluster below [`ORDER_OPTIONS_LEVEL`].
 pub fn level_too_low(parts: &[&str]) -> Status {
+    nothing_placed(parts, ORDER_OPTIONS_LEVEL, "0.4.0")
+}
+
+/// Returns the names of the set fields that need [`FUTURES_ORDERS_LEVEL`]. A node of 0.4.0 would skip them. A
+/// trailing stop is not among them: that node knows the field, and refuses it on futures.
+pub fn fields_of_level_7(order: &v1::NewOrder) -> Vec<&'static str> {
+    let fields = [
+        ("price_protect", order.price_protect),
+        ("expires_with_position", order.expires_with_position),
+        ("expires_at_ms", order.expires_at_ms.is_some()),
+    ];
+    fields.into_iter().filter_map(|(name, is_set)| is_set.then_some(name)).collect()
+}
+
+/// Returns the refusal of these fields of an order, by a cluster below [`FUTURES_ORDERS_LEVEL`].
+pub fn futures_orders_level_too_low(fields: &[&str]) -> Status {
+    nothing_placed(fields, FUTURES_ORDERS_LEVEL, "0.5.0")
+}
+
+/// Returns the refusal of an order whose parts need a level, which `version` is the first to have.
+fn nothing_placed(parts: &[&str], level: u32, version: &str) -> Status {
     Reason::InvalidOrder.status(format!(
-        "{}: needs feature level {ORDER_OPTIONS_LEVEL}, and nothing was placed; upgrade every node to 0.4.0 or later, then run `tenure upgrade finish`",
+        "{}: needs feature level {level}, and nothing was placed; upgrade every node to {version} or later, then run `tenure upgrade finish`",
         parts.join(", ")
     ))
 }

@@ -38,7 +38,7 @@ OrderT = TypeVar("OrderT", bound="BaseOrder")
 Stage = Literal["open", "closed"]
 
 _AMOUNTS = {"quantity", "price", "stop_price", "quote_quantity"}
-_INTEGERS = {"trailing_delta_bps", "venue_strategy_id", "venue_strategy_type"}
+_INTEGERS = {"trailing_delta_bps", "venue_strategy_id", "venue_strategy_type", "expires_at_ms"}
 # The terms from which the type of an order follows.
 TYPE_TERMS = {"price", "stop_price", "trailing_delta_bps"}
 _ENUMS = {
@@ -68,6 +68,9 @@ class Terms(TypedDict, total=False):
     working_type: WorkingType | None
     close_position: bool
     state: Mapping[str, Any] | None
+    price_protect: bool
+    expires_with_position: bool
+    expires_at_ms: int | None
 
 
 def order_key() -> str:

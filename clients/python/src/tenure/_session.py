@@ -17,6 +17,9 @@ ORDER_OPTIONS_LEVEL = 6
 # Feature level from which a lease has state.
 STATE_LEVEL = 7
 
+# Feature level from which a futures order can have `price_protect` and an expiry.
+FUTURES_ORDERS_LEVEL = 7
+
 
 class Session:
     """Leases and watches have connections of their own, so that no other call delays a renewal, and no slow reader a call."""
@@ -70,8 +73,11 @@ class Session:
         if order.state or order.state_files:
             yield from self.require_state("state")
 
-        last_known = order_pb2.NewOrder.HOLD_MS_FIELD_NUMBER
-        yield from self.require_order_options([field.name for field, _ in order.ListFields() if field.number > last_known])
+        newest = _set_after(order, order_pb2.NewOrder.STATE_FILES_FIELD_NUMBER)
+        if newest and not (yield from self._has_level(FUTURES_ORDERS_LEVEL)):
+            raise _level_too_low(", ".join(newest), FUTURES_ORDERS_LEVEL, "0.5.0", "INVALID_ORDER")
+
+        yield from self.require_order_options(_set_after(order, order_pb2.NewOrder.HOLD_MS_FIELD_NUMBER))
 
     def _has_level(self, level: int) -> Plan[bool]:
         if self._seen_level < level:
@@ -79,6 +85,11 @@ class Session:
             status: cluster_pb2.StatusResponse = yield from self.call("ClusterService.Status", request)
             self._seen_level = max(self._seen_level, status.node.level)
         return self._seen_level >= level
+
+
+def _set_after(order: order_pb2.NewOrder, number: int) -> list[str]:
+    """Returns the names of the set fields that were added after the one with this number."""
+    return [field.name for field, _ in order.ListFields() if field.number > number]
 
 
 def _level_too_low(part: str, level: int, version: str, reason: str) -> Refused:

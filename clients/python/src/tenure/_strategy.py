@@ -74,6 +74,7 @@ class BaseStrategy(Generic[OrderT]):
             key: The idempotency key. Default: a new `order_key()`. The same key returns the same order, with `existing` set.
             price: Makes it a LIMIT order. Without a price it is a MARKET order. None raises `TypeError` unless `type` is given.
             stop_price, trailing_delta_bps: Make it a STOP_LOSS order, or with a price a STOP_LOSS_LIMIT order.
+                On futures, a trailing stop with an activation price has that as `stop_price`, and type="TAKE_PROFIT".
             type: Any other type, such as "LIMIT_MAKER".
             time_in_force: "GTC" (the default), "IOC" or "FOK".
             reduce_only: Refuses the order unless it reduces the strategy's position.
@@ -82,6 +83,9 @@ class BaseStrategy(Generic[OrderT]):
             position_side: "LONG" or "SHORT", on a futures account in hedge mode.
             working_type: "MARK_PRICE" lets the mark price trigger a stop on futures.
             close_position: Lets a stop on futures close the whole position, in place of `quantity`.
+            price_protect: Keeps a stop on futures from triggering while the last price and the mark price are far apart.
+            expires_with_position: Lets a stop on futures expire when its position is closed (GTE_GTC).
+            expires_at_ms: Lets an order on futures expire then (GTD). Milliseconds since 1970: whole seconds, more than 600 s ahead.
             state: Values for `Lease.state`. They are set once, when the order is authorised; the exchange can still reject it.
 
         Raises:

@@ -358,6 +358,19 @@ class OrderValue:
         return self.message.close_position
 
     @property
+    def price_protect(self) -> bool:
+        return self.message.price_protect
+
+    @property
+    def expires_with_position(self) -> bool:
+        return self.message.expires_with_position
+
+    @property
+    def expires_at_ms(self) -> int | None:
+        """The time at which the exchange expires the order, in milliseconds since 1970."""
+        return self.message.expires_at_ms or None
+
+    @property
     def venue_stop_id(self) -> str | None:
         """The exchange's id of a stop on futures. It has a `venue_order_id` only once it has `triggered`."""
         return self.message.venue_stop_id or None

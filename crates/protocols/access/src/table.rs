@@ -89,6 +89,8 @@ pub fn permission(method: Method) -> Permission {
         Method::VenueConfigure => Operate,
         // Each strategy has a share of the request weight.
         Method::VenueRelay | Method::VenueWatchBalances => Trade,
+        // Like an order, it needs the lease of the strategy.
+        Method::VenueAddMargin => Trade,
 
         // Every client can ask for the nodes and the leader, as a load balancer can.
         Method::ClusterStatus | Method::ClusterDiagnose | Method::ClusterMembers | Method::ClusterWatch => {

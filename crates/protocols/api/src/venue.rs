@@ -1,13 +1,14 @@
-//! `tenure.v1.VenueService`: symbol rules, checks, settings, probes and relayed reads, for which this node
-//! asks the exchanges in its own config file.
+//! `tenure.v1.VenueService`: symbol rules, checks, settings, probes, relayed reads and added margin, for
+//! which this node asks the exchanges in its own config file.
 //!
-//! This crate knows no exchange: the node passes in [`LocalVenues`] and [`LeaderRelay`]. No call is forwarded
-//! to the leader, and only the audit records of `configure` are proposed.
+//! This crate knows no exchange: the node passes in [`LocalVenues`], [`LeaderRelay`] and [`MarginSender`].
+//! No call is forwarded to the leader, and only the audit records of `configure` and `margin` are proposed.
 //!
 //! An *exchange port* serves the exchange's own API to unchanged bots. The leader *relays* its reads to the
 //! exchange. A *probe* is a series of questions to a test exchange.
 
 mod configure;
+mod margin;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use wire::v1::probe_request::Probe;
 use wire::v1::{self, venue_service_server::VenueService};
 
 pub use self::configure::{FuturesAccount, SETTING_CHANGES_MAX, describe_difference};
+pub use self::margin::{MarginOutcome, MarginSender};
 use crate::access::Guarded;
 use crate::call::local_header;
 use crate::cluster::{LocalNode, WallClock};
@@ -138,6 +140,16 @@ impl VenueService for Venues {
 
         let answer = self.leader()?.read(&account, &strategy, request).await?;
         Ok(Response::new(v1::RelayResponse { header: Some(local_header(&self.replica)), ..answer }))
+    }
+
+    async fn add_margin(
+        &self,
+        request: Request<v1::AddMarginRequest>,
+    ) -> Result<Response<v1::AddMarginResponse>, Status> {
+        let request = request.into_inner();
+        self.guard().account(&request.account)?;
+        self.guard().lease(&request.lease)?;
+        self.send_margin(&request).await.map(Response::new)
     }
 
     async fn watch_balances(

@@ -305,13 +305,14 @@ mod tests {
 
     /// The methods without a route. Only `tenure backup`, the exchange drill and the exchange port can use
     /// them.
-    const ONLY_GRPC: [Method; 8] = [
+    const ONLY_GRPC: [Method; 9] = [
         Method::BackupReadSnapshot,
         Method::BackupReadLog,
         Method::BackupReadHistory,
         Method::BackupRestore,
         Method::VenueRelay,
         Method::VenueWatchBalances,
+        Method::VenueAddMargin,
         Method::VenueProbe,
         Method::VenueConfigure,
     ];

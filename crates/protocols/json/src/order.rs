@@ -89,6 +89,12 @@ record! {
         pub owner: Option<String>,
         /// The last amendment. Once it is applied, `quantity` and `price` are the amended ones.
         pub amendment: Option<Amendment> = optional(amendment),
+        /// The stop does not trigger while the last price and the mark price are far apart.
+        pub price_protect: bool,
+        /// The stop expires when its position is closed.
+        pub expires_with_position: bool,
+        /// The time at which the exchange expires the order, in milliseconds since 1970.
+        pub expires_at_ms: Option<i64>,
     }
 }
 

@@ -79,6 +79,14 @@ pub struct NewOrder {
     working_type: String,
     /// For a `STOP_LOSS` or a `TAKE_PROFIT` on futures: closes the whole position, and takes no `quantity`.
     close_position: bool,
+    /// For a stop or a take-profit on futures: no trigger while the last price and the mark price are far
+    /// apart.
+    price_protect: bool,
+    /// For a stop or a take-profit on futures: it expires when its position is closed (`GTE_GTC`).
+    expires_with_position: bool,
+    /// On futures: the time at which the order expires (`GTD`), in milliseconds since 1970. Whole seconds,
+    /// more than 600 s ahead.
+    expires_at_ms: Option<i64>,
     /// New values for the state of the lease; null deletes one. They are set once, when the order is
     /// authorised.
     state: BTreeMap<String, Option<String>>,
@@ -262,6 +270,9 @@ impl NewOrder {
             position_side: _,
             working_type: _,
             close_position,
+            price_protect,
+            expires_with_position,
+            expires_at_ms,
             state,
             request_id: _,
         } = self;
@@ -290,6 +301,9 @@ impl NewOrder {
             position_side,
             working_type,
             close_position,
+            price_protect,
+            expires_with_position,
+            expires_at_ms,
             state: lease_state::entries(state),
             state_files: v1::StateFiles::Unspecified.into(),
         };

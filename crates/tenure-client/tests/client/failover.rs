@@ -52,6 +52,30 @@ async fn call_moves_on_to_the_leader() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn margin_is_not_sent_again() {
+    let (client, [mut first, second]) = cluster();
+    let added = spawn(async move { in_time(client.add_margin(v1::AddMarginRequest::default())).await });
+    first.answer_probe().await;
+    let _call = first.expect("AddMargin").await;
+    first.crash().await;
+
+    assert!(matches!(added.await.unwrap(), Err(Error::Unknown { .. })));
+    assert!(second.is_unasked());
+}
+
+#[tokio::test(start_paused = true)]
+async fn level_6_gets_no_expiry() {
+    let (client, [mut node]) = cluster();
+    let order = v1::NewOrder { expires_with_position: true, ..Default::default() };
+    let submitted = spawn(async move { in_time(client.submit(order)).await });
+    let status = v1::NodeStatus { level: 6, ..Default::default() };
+    node.expect("Status").await.send(v1::StatusResponse { node: Some(status), ..Default::default() });
+
+    assert_eq!(submitted.await.unwrap().unwrap_err().reason(), Some(Reason::InvalidOrder));
+    assert!(node.is_unasked());
+}
+
+#[tokio::test(start_paused = true)]
 async fn unreachable_cluster_has_executed_nothing() {
     let (client, [_node]) = cluster();
     let client = client.at(vec![DOWN.into(), DOWN.into()]).unwrap();

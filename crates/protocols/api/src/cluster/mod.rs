@@ -25,7 +25,7 @@ use crate::call::{header, local_header, propose, read_state, reused_request_id};
 use crate::config::is_unlogged;
 use crate::limits::WATCH_BUFFER;
 use crate::refusal::{Reason, from_admin, from_read, reason_of};
-use crate::venue::{LeaderRelay, LocalVenues};
+use crate::venue::{LeaderRelay, LocalVenues, MarginSender};
 use crate::write_id::WriteId;
 
 mod availability;
@@ -76,6 +76,11 @@ pub trait LocalNode: Send + Sync {
 
     /// Returns the relay for exchange ports.
     fn relay(&self) -> Option<&dyn LeaderRelay> {
+        None
+    }
+
+    /// Returns the sender of the margin that bots add.
+    fn margin_sender(&self) -> Option<&dyn MarginSender> {
         None
     }
 

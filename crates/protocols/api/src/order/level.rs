@@ -5,9 +5,11 @@
 //! The *feature level* is the newest log format that the cluster may use. An operator raises it after an
 //! upgrade.
 
-use domain::level;
+use std::collections::BTreeSet;
+
+use domain::{FeatureLevel, level};
 use tonic::Status;
-use wire::reason::{has_state, level_too_low, newer_fields};
+use wire::reason::{fields_of_level_7, futures_orders_level_too_low, has_state, level_too_low, newer_fields};
 use wire::v1;
 
 use crate::call::require_state_level;
@@ -25,20 +27,35 @@ impl Orders {
             require_state_level(&self.replica, "state").await?;
         }
 
-        let mut fields: Vec<_> = orders.into_iter().flat_map(newer_fields).collect();
-        fields.sort_unstable();
-        fields.dedup();
+        let fields = distinct(orders.iter().copied().flat_map(fields_of_level_7));
+        if !fields.is_empty() && !self.has_level(level::FUTURES_ORDERS).await? {
+            return Err(futures_orders_level_too_low(&fields));
+        }
+
+        let fields = distinct(orders.iter().copied().flat_map(newer_fields));
         self.require_level(&fields).await
     }
 
     /// Refuses these parts of a request below their feature level.
     pub(super) async fn require_level(&self, parts: &[&str]) -> Result<(), Status> {
-        if parts.is_empty() || self.replica.local().level() >= level::ORDER_OPTIONS {
+        if parts.is_empty() || self.has_level(level::ORDER_OPTIONS).await? {
             return Ok(());
+        }
+        Err(level_too_low(parts))
+    }
+
+    async fn has_level(&self, needed: FeatureLevel) -> Result<bool, Status> {
+        if self.replica.local().level() >= needed {
+            return Ok(true);
         }
 
         // Another node may just have raised the level.
         let (_, level) = self.read(|view| view.state.level()).await?;
-        if level >= level::ORDER_OPTIONS { Ok(()) } else { Err(level_too_low(parts)) }
+        Ok(level >= needed)
     }
+}
+
+/// Returns each name once, in the order of the alphabet.
+fn distinct(names: impl Iterator<Item = &'static str>) -> Vec<&'static str> {
+    Vec::from_iter(BTreeSet::from_iter(names))
 }

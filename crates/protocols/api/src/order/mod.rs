@@ -51,7 +51,7 @@ mod refused;
 mod repeated;
 mod replace;
 mod report;
-mod request;
+pub(crate) mod request;
 mod resolve;
 mod view;
 mod watch;

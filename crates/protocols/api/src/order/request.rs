@@ -87,6 +87,9 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
         close_position,
         state: _,
         state_files: _,
+        price_protect,
+        expires_with_position,
+        expires_at_ms,
     } = order;
     let time_in_force = time_in_force(order.time_in_force(), order_type);
     let key = faults.parse("key", key);
@@ -116,6 +119,9 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
         position_side: position_side(order.position_side, faults),
         working_type: working_type(order.working_type()),
         close_position: *close_position,
+        price_protect: *price_protect,
+        expires_with_position: *expires_with_position,
+        expires_at_ms: *expires_at_ms,
         // Only the cluster sets this, when it adds `reduce_only` to a futures order.
         made_reducing: false,
     };
@@ -142,7 +148,7 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
 }
 
 /// Parses the lease that authorises the request, and its fencing token.
-pub(super) fn authority(lease: &str, token: u64, faults: &mut RequestErrors) -> Option<(LeaseName, Token)> {
+pub(crate) fn authority(lease: &str, token: u64, faults: &mut RequestErrors) -> Option<(LeaseName, Token)> {
     let name = LeaseName::new(lease);
     if name.is_none() {
         faults.add_error("lease", "must be the name of the lease that the bot holds");

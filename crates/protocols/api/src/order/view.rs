@@ -48,6 +48,9 @@ const PROTECTIVE_STOP: &str = "protective_stop";
 /// Flag of a futures order to which the cluster has added `reduce_only`.
 const MADE_REDUCING: &str = "made_reducing";
 
+/// Flag of a trailing stop on futures whose activation price the market has reached.
+const ACTIVATED: &str = "activated";
+
 /// Flag of an order that a kill switch has sent to close a position.
 const CLOSING: &str = "closing";
 
@@ -115,6 +118,9 @@ impl View<'_> {
             quote_quantity,
             working_type,
             close_position,
+            price_protect,
+            expires_with_position,
+            expires_at_ms,
             position_side: _,
             account: _,
             symbol: _,
@@ -189,6 +195,9 @@ impl View<'_> {
             position_side: position_side_to_wire(order.position_side()).into(),
             working_type,
             close_position,
+            price_protect,
+            expires_with_position,
+            expires_at_ms,
             venue_stop_id: order.venue_stop_id().and_then(|id| id.as_stop().map(str::to_owned)),
             triggered: is_futures_stop && venue_order_id.is_some(),
             forced: forced_to_wire(order.forced()).into(),
@@ -226,6 +235,7 @@ impl View<'_> {
             is_protective.then_some(PROTECTIVE_STOP),
             order.is_closing.then_some(CLOSING),
             order.intent().is_some_and(|intent| intent.options.made_reducing).then_some(MADE_REDUCING),
+            order.is_activated.then_some(ACTIVATED),
         ];
         status::flags(order, evidence)
             .words()
@@ -319,6 +329,9 @@ fn requested_by_bot(intent: &Intent) -> v1::NewOrder {
         position_side,
         working_type,
         close_position,
+        price_protect,
+        expires_with_position,
+        expires_at_ms,
         made_reducing,
     } = options;
     v1::NewOrder {
@@ -348,6 +361,9 @@ fn requested_by_bot(intent: &Intent) -> v1::NewOrder {
         position_side: position_side_to_wire(*position_side).into(),
         working_type: working_type_to_wire(*working_type).into(),
         close_position: *close_position,
+        price_protect: *price_protect,
+        expires_with_position: *expires_with_position,
+        expires_at_ms: *expires_at_ms,
     }
 }
 
@@ -368,6 +384,9 @@ fn described_by_venue(evidence: &Evidence) -> v1::NewOrder {
         trailing_delta_bps: conditions.trailing_delta_bps,
         reduce_only: conditions.reduce_only,
         close_position: conditions.close_position,
+        price_protect: conditions.price_protect,
+        expires_with_position: conditions.expires_with_position,
+        expires_at_ms: conditions.expires_at_ms,
         ..v1::NewOrder::default()
     }
 }

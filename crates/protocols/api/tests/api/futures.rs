@@ -24,7 +24,7 @@ use wire::v1::{self, PositionSide::Long, PositionSide::Short};
 use crate::fixture::Fixture;
 
 /// Returns the desk with both accounts in hedge mode.
-fn hedged() -> Draft {
+pub(crate) fn hedged() -> Draft {
     let mut draft = draft("desk");
     draft.venues[0].kind = name("binance-usdm");
     for account in &mut draft.accounts {
@@ -195,6 +195,26 @@ async fn spot_order_shows_side_both() {
         (order.position_side(), order.triggered, order.amendment),
         (v1::PositionSide::Both, false, None)
     );
+}
+
+#[tokio::test]
+async fn order_shows_protection_and_expiry() {
+    let fixture = Fixture::hedged().await;
+    let stop = |key| v1::NewOrder {
+        r#type: v1::OrderType::StopLoss.into(),
+        price: None,
+        stop_price: Some("110".into()),
+        ..fixture.entry(key, Long)
+    };
+    let tomorrow_ms = Some(WALL_MS + 86_400_000);
+
+    let dated = v1::NewOrder { price_protect: true, expires_at_ms: tomorrow_ms, ..stop("dated") };
+    let bound = v1::NewOrder { expires_with_position: true, ..stop("bound") };
+    for (order, expected) in [(dated, (true, false, tomorrow_ms)), (bound, (false, true, None))] {
+        let id = fixture.submit(order).await.unwrap().order.unwrap().order_id;
+        let shown = fixture.get(id).await.unwrap();
+        assert_eq!((shown.price_protect, shown.expires_with_position, shown.expires_at_ms), expected);
+    }
 }
 
 #[tokio::test]

@@ -14,6 +14,7 @@ mod history;
 mod keys;
 mod late_switches;
 mod many_fills;
+mod margin;
 mod order_options;
 mod orders;
 mod overview;

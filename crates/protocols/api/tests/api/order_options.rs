@@ -254,3 +254,19 @@ async fn lower_level_refuses_by_name() {
     }
     assert_eq!(fixture.recorded().await, [old]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn level_6_refuses_protection_and_expiry() {
+    let fixture = Fixture::at_level(FeatureLevel(6)).await;
+    let order = v1::NewOrder {
+        price_protect: true,
+        expires_with_position: true,
+        expires_at_ms: Some(0),
+        ..fixture.gateway_order("k")
+    };
+
+    let refused = fixture.submit(order).await.unwrap_err();
+    assert_eq!(api::reason_of(&refused), Some(Reason::InvalidOrder));
+    let expected = "expires_at_ms, expires_with_position, price_protect: needs feature level 7";
+    assert!(refused.message().starts_with(expected), "{refused:?}");
+}

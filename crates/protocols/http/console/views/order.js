@@ -63,6 +63,8 @@ function options(shown) {
     ["Exchange's stop id", shown.venue_stop_id && `${printable(shown.venue_stop_id)}, ${shown.triggered ? "triggered" : "not triggered"}`],
     ["Amendment", amendment && printable(`${amendment.state}: ${amendment.quantity} at ${amendment.price} ${amendment.reason ?? ""}`)],
     ["Trails by", shown.trailing_delta_bps && `${shown.trailing_delta_bps} bps`],
+    ["Price protection", shown.price_protect ? "on" : null],
+    ["Expires", shown.expires_with_position ? "with its position" : shown.expires_at_ms && new Date(shown.expires_at_ms).toISOString()],
     ["OCO list", shown.list_name && `${shown.list_name}, ${leg} leg`],
     ["Other leg", link(shown.other_leg_id)],
     ["Replaces", link(shown.replaced_id)],

@@ -53,7 +53,8 @@ async fn order_has_documented_json() {
     assert!(at.as_str().is_some_and(|at| at.starts_with("2026-09-21T") && at.ends_with('Z')), "{at}");
     for unset in
         "trailing_delta_bps self_trade_prevention venue_strategy_id venue_strategy_type quote_quantity \
-                  list_id list_name other_leg_id replaced_id working_type venue_stop_id forced owner amendment"
+                  list_id list_name other_leg_id replaced_id working_type venue_stop_id forced owner amendment \
+                  expires_at_ms"
             .split(' ')
     {
         assert_eq!(json.as_object_mut().unwrap().remove(unset), Some(json!(null)), "{unset}");
@@ -68,6 +69,7 @@ async fn order_has_documented_json() {
         "timestamp_ms": 1_790_000_000_000_u64, "window_ms": 2000,
         "average_price": null, "fees": {}, "fills": [], "existing": false, "waits_for": [],
         "position_side": "BOTH", "close_position": false, "triggered": false,
+        "price_protect": false, "expires_with_position": false,
     });
     assert_eq!(json, expected);
 

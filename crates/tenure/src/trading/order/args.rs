@@ -187,7 +187,7 @@ pub struct NewOrder {
     #[arg(long, allow_hyphen_values = true)]
     pub stop_price: Option<String>,
     /// Let a stop loss or a take profit trail the best price by so many basis points, from --stop-price on or
-    /// at once.
+    /// at once. On futures a stop_loss trails at once, and a take_profit from --stop-price on.
     #[arg(long)]
     pub trailing_delta_bps: Option<u32>,
     /// Reaction of the venue if the order would trade with another one of yours. Default: the symbol's.
@@ -214,6 +214,8 @@ pub struct NewOrder {
     /// Let a stop_loss or a take_profit on futures close the whole position, in place of --quantity.
     #[arg(long, conflicts_with = "quantity")]
     pub close_position: bool,
+    #[command(flatten)]
+    pub conditions: Conditions,
     /// Set this value in the state of the lease once the order is authorised. Repeatable.
     #[arg(long, value_name = "KEY=VALUE", value_parser = state_entry)]
     pub(super) state: Vec<v1::StateEntry>,
@@ -234,6 +236,21 @@ pub struct NewOrder {
     /// whenever the same order is submitted again.
     #[arg(long, value_parser = humantime::parse_duration, default_value = "0s")]
     pub hold: Duration,
+}
+
+/// The conditions that only an order on futures can have.
+#[derive(clap::Args, Debug, Clone)]
+pub struct Conditions {
+    /// Keep a stop on futures from triggering while the last price and the mark price are far apart.
+    #[arg(long)]
+    pub price_protect: bool,
+    /// Let a stop on futures expire when its position is closed: GTE_GTC at Binance.
+    #[arg(long, conflicts_with = "expires_at")]
+    pub expires_with_position: bool,
+    /// Let an order on futures expire at this time, such as 2026-12-01T08:00:00Z: GTD at Binance. It must be
+    /// more than 10 minutes ahead.
+    #[arg(long, value_name = "TIME", value_parser = expiry)]
+    pub expires_at: Option<i64>,
 }
 
 #[derive(clap::Args, Debug, Clone)]
@@ -292,6 +309,11 @@ pub struct Replace {
     /// New price that triggers the order.
     #[arg(long, allow_hyphen_values = true)]
     pub stop_price: Option<String>,
+    /// New distance by which the order trails, in basis points.
+    #[arg(long)]
+    pub trailing_delta_bps: Option<u32>,
+    #[command(flatten)]
+    pub conditions: Conditions,
     #[command(flatten)]
     pub authority: Authority,
     /// Algorithm that decided on the order.
@@ -455,6 +477,15 @@ pub fn instant(text: &str) -> Result<i64, String> {
     let at = text::parse_time(text).or_else(ago);
     let at =
         at.ok_or("must be a time such as 2026-12-01T08:00:00+02:00 or 2026-12-01, or an age such as 24h")?;
+    epoch_ms(at)
+}
+
+/// Parses the time at which an order expires. It takes no duration: a retry must be the same order.
+fn expiry(text: &str) -> Result<i64, String> {
+    epoch_ms(text::parse_time(text).ok_or("must be a time such as 2026-12-01T08:00:00+02:00")?)
+}
+
+fn epoch_ms(at: SystemTime) -> Result<i64, String> {
     let since = at.duration_since(UNIX_EPOCH).map_err(|_| "must be after 1970".to_owned())?;
     i64::try_from(since.as_millis()).map_err(|_| "is too far in the future".to_owned())
 }

@@ -180,6 +180,7 @@ fn new_order(order: NewOrder) -> v1::NewOrder {
         position_side,
         working_type,
         close_position,
+        conditions,
         state,
     } = order;
     let Authority { lease, token } = authority;
@@ -209,6 +210,9 @@ fn new_order(order: NewOrder) -> v1::NewOrder {
         position_side: position_side.unwrap_or_default().into(),
         working_type: working_type.unwrap_or_default().into(),
         close_position,
+        price_protect: conditions.price_protect,
+        expires_with_position: conditions.expires_with_position,
+        expires_at_ms: conditions.expires_at,
         state,
         state_files: v1::StateFiles::Unspecified.into(),
     }
@@ -230,9 +234,27 @@ async fn acknowledge(client: &Client, id: args::OrderName, reason: String, forma
 /// Replaces an order. Omitted values are those of the old order.
 async fn replace(client: &Client, new: Replace, waiting: &Waiting, format: Format) -> Result<()> {
     use v1::replace_request::Which;
-    let Replace { id, key, quantity, price, stop_price, authority, algorithm, trader } = new;
+    let Replace {
+        id,
+        key,
+        quantity,
+        price,
+        stop_price,
+        trailing_delta_bps,
+        conditions,
+        authority,
+        algorithm,
+        trader,
+    } = new;
     let old = read::get(client, read::which(Some(id.clone()), None)).await?;
     let Authority { lease, token } = authority;
+
+    // A new expiry of either kind takes the place of the old one.
+    let (expires_with_position, expires_at_ms) =
+        match (conditions.expires_with_position, conditions.expires_at) {
+            (false, None) => (old.expires_with_position, old.expires_at_ms),
+            given => given,
+        };
     let order = v1::NewOrder {
         key,
         side: old.side,
@@ -253,12 +275,15 @@ async fn replace(client: &Client, new: Replace, waiting: &Waiting, format: Forma
         lease,
         token,
         hold_ms: 0,
-        trailing_delta_bps: old.trailing_delta_bps,
+        trailing_delta_bps: trailing_delta_bps.or(old.trailing_delta_bps),
         self_trade_prevention: old.self_trade_prevention,
         venue_strategy_id: old.venue_strategy_id,
         venue_strategy_type: old.venue_strategy_type,
         position_side: old.position_side,
         working_type: old.working_type,
+        price_protect: conditions.price_protect || old.price_protect,
+        expires_with_position,
+        expires_at_ms,
         ..Default::default()
     };
     let into_failure = failure_with_lookup(&order);

@@ -106,7 +106,9 @@ pub(super) fn oco(list: &SubmittedOco) -> Table {
 fn describe(order: &View, table: &mut Table) {
     const FIRST: [&str; 4] = ["order_id", "status", "flags", "reason"];
     let is_shown = |(name, value): &(&str, String)| match *name {
-        "reduce_only" | "close_position" | "triggered" => value == "true",
+        "reduce_only" | "close_position" | "triggered" | "price_protect" | "expires_with_position" => {
+            value == "true"
+        }
         "position_side" => !value.is_empty() && value != "BOTH",
         "timestamp_ms" | "window_ms" => false,
         _ => !value.is_empty(),

@@ -125,6 +125,17 @@ fn closing_stop_needs_no_quantity() {
 }
 
 #[test]
+fn order_has_one_absolute_expiry() {
+    let replace = |flags: &str| parse(&format!("replace 7 --key k --lease l --token 1 {flags}"));
+    let parsed = replace("--expires-at 1970-01-02T00:00:00Z");
+    let Ok(Order::Replace { new, .. }) = parsed else { panic!("{parsed:?}") };
+    assert_eq!(new.conditions.expires_at, Some(86_400_000));
+
+    assert!(replace("--expires-at 24h").is_err());
+    assert!(replace("--expires-at 1970-01-02T00:00:00Z --expires-with-position").is_err());
+}
+
+#[test]
 fn amendment_needs_quantity_or_price() {
     let parse = |line: &str| parse(&format!("amend 7 --lease l --token 1 {line}")).is_ok();
     assert!(parse("--quantity 2") && parse("--price 3") && parse("--quantity 2 --price 3"));
