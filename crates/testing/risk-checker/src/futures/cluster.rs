@@ -24,7 +24,10 @@ use domain::trading::{Day, Draft, MarketPrice, PositionKey};
 use domain::{Action, Answer, FeatureLevel, Serial, VenueKind, VenueOrderId};
 
 use super::model::{Model, first_desk_file};
-use super::step::{Event, Fact, Finding, NOTIONAL_MIN, Origin, Position, Report, Request, owner_of};
+use super::step::{
+    EXPIRY_MS, Event, Extra, Fact, Finding, NOTIONAL_MIN, Origin, Position, Report, Request, TRAILING_BPS,
+    owner_of,
+};
 use crate::cluster::{self, TERM, acquire, audit, authority, release, token};
 use crate::desk_file::{DeskFile, Edit};
 use crate::names::{NAMES, decimal, draft, money, parsed, price, side, symbol_of, total};
@@ -219,16 +222,19 @@ impl Cluster {
         let account = NAMES.account(Account::Main);
         let wall_ms = model.wall_ms();
         let audit = || audit(wall_ms);
-        let configure = |file: &DeskFile, mode| {
+        let configure = |file: &DeskFile, mode, protects_positions| {
             let tag = Tag::parse("desk").expect("it has four characters");
-            TradingAction::Configure { draft: futures_draft(file, mode), expected: None, tag, audit: audit() }
+            let draft = futures_draft(file, mode, protects_positions);
+            TradingAction::Configure { draft, expected: None, tag, audit: audit() }
         };
 
         match *event {
-            Event::Configure { mode, cancel_after_ms } => configure(&first_desk_file(cancel_after_ms), mode),
+            Event::Configure { mode, cancel_after_ms, protects_positions } => {
+                configure(&first_desk_file(cancel_after_ms), mode, protects_positions)
+            }
             Event::SetLimits(table, limits) => {
                 let mode = model.mode.expect("the first desk file comes first");
-                configure(&model.desk.edited(Edit::SetLimits(table, limits)), mode)
+                configure(&model.desk.edited(Edit::SetLimits(table, limits)), mode, model.protects_positions)
             }
             Event::Reconcile => TradingAction::RecordReconciled { account, term: TERM },
             Event::Mark(symbol, mark) => {
@@ -327,7 +333,7 @@ fn futures_entry(event: &Event, model: &Model) -> FuturesEntry {
 }
 
 /// Returns a desk file whose account is a futures account, and whose strategies own one symbol each.
-fn futures_draft(file: &DeskFile, position_mode: PositionMode) -> Draft {
+fn futures_draft(file: &DeskFile, position_mode: PositionMode, protects_positions: bool) -> Draft {
     let mut draft = draft(file);
 
     let venue = &mut draft.venues[0];
@@ -346,6 +352,7 @@ fn futures_draft(file: &DeskFile, position_mode: PositionMode) -> Draft {
         let owned =
             Symbol::TRADED.into_iter().filter(|symbol| NAMES.strategy(owner_of(*symbol)) == strategy.id);
         strategy.symbols = owned.map(|symbol| NAMES.symbol(symbol)).collect();
+        strategy.protect_positions = protects_positions;
     }
     draft
 }
@@ -353,8 +360,18 @@ fn futures_draft(file: &DeskFile, position_mode: PositionMode) -> Draft {
 /// Returns the order that a request asks for, with the given idempotency key, in the name of the strategy
 /// that owns its symbol.
 fn intent(request: &Request, key: domain::OrderKey, model: &Model) -> Intent {
-    let Request { position, close_position, .. } = *request;
+    let Request { position, close_position, extra, .. } = *request;
     let order_type = order_type(request);
+    let options = Options {
+        position_side: position.side,
+        close_position,
+        trailing_delta_bps: matches!(extra, Some(Extra::Trails | Extra::TrailsFromPrice))
+            .then_some(TRAILING_BPS),
+        price_protect: extra == Some(Extra::PriceProtect),
+        expires_with_position: extra == Some(Extra::ExpiresWithPosition),
+        expires_at_ms: (extra == Some(Extra::ExpiresAtDate)).then_some(EXPIRY_MS),
+        ..Options::default()
+    };
 
     Intent {
         key,
@@ -368,9 +385,9 @@ fn intent(request: &Request, key: domain::OrderKey, model: &Model) -> Intent {
         time_in_force: order_type.has_time_in_force().then_some(TimeInForce::Gtc),
         quantity: decimal(request.quantity),
         price: request.price.map(price),
-        stop_price: request.stop_price.map(price),
+        stop_price: request.stop_price.filter(|_| extra != Some(Extra::Trails)).map(price),
         reduce_only: request.reduce_only,
-        options: Options { position_side: position.side, close_position, ..Options::default() },
+        options,
         lease: NAMES.lease(position.lease()),
         token: token(position.lease(), request.is_fenced, &model.leases),
     }
@@ -394,6 +411,7 @@ fn order_type(request: &Request) -> OrderType {
     match (request.is_stop(), request.price.is_some()) {
         (false, false) => OrderType::Market,
         (false, true) => OrderType::Limit,
+        (true, false) if request.extra == Some(Extra::TrailsFromPrice) => OrderType::TakeProfit,
         (true, false) => OrderType::StopLoss,
         (true, true) => OrderType::StopLossLimit,
     }

@@ -37,7 +37,7 @@ impl Replayable for Run {
 
     fn from_seed(seed: u64, steps: usize, level: FeatureLevel) -> Self {
         let mut run = Self::new(level, false);
-        let mut actors = Actors::new(seed);
+        let mut actors = Actors::new(seed, level);
 
         while run.steps.len() < steps && !run.tally.are_books_spoiled() {
             let step = actors.next_step(&run.model, &run.cluster);
@@ -183,7 +183,9 @@ impl Run {
         let model = &mut self.model;
 
         match *event {
-            Event::Configure { mode, cancel_after_ms } => model.configure(mode, cancel_after_ms),
+            Event::Configure { mode, cancel_after_ms, protects_positions } => {
+                model.configure(mode, cancel_after_ms, protects_positions)
+            }
             Event::SetLimits(table, limits) => model.desk = model.desk.edited(Edit::SetLimits(table, limits)),
             Event::Reconcile => model.is_reconciled = true,
 

@@ -8,7 +8,9 @@ use domain::trading::futures::settings::PositionMode;
 use domain::{FeatureLevel, Serial};
 
 use super::run::Run;
-use super::step::{Event, Fact, NOTIONAL_MIN, Origin, Position, Report, Request, owner_of};
+use super::step::{
+    EXPIRY_MS, Event, Extra, Fact, NOTIONAL_MIN, Origin, Position, Report, Request, TRAILING_BPS, owner_of,
+};
 use crate::cluster::FENCED_TOKEN;
 use crate::names::QUANTITY_MAX;
 use crate::script::{ENDING, beginning, field, fields, signed, word_if};
@@ -74,7 +76,9 @@ impl Run {
             Event::Cancel(label, by) => self.cancel(label, by),
             Event::Report(report) => self.report(&report),
 
-            Event::Configure { mode, cancel_after_ms } => configure(mode, cancel_after_ms),
+            Event::Configure { mode, cancel_after_ms, protects_positions } => {
+                configure(mode, cancel_after_ms, protects_positions)
+            }
             Event::SetLimits(table, limits) => format!("limits {table}{}\nconfigure", fields(&limits)),
             Event::Kill(scope) => format!("kill {scope}"),
             Event::MassCancel { scope, flatten } => format!("empty {scope}{}", word_if(flatten, "flatten")),
@@ -200,7 +204,7 @@ impl Run {
 
 /// Returns the lines that write and apply the first desk file: one futures account, and one strategy for each
 /// symbol.
-fn configure(mode: PositionMode, cancel_after_ms: Option<i64>) -> String {
+fn configure(mode: PositionMode, cancel_after_ms: Option<i64>, protects_positions: bool) -> String {
     let mut lines = vec!["kind binance-usdm".to_owned(), format!("account main futures={mode}")];
     let rules = format!(
         "tick={} quantity_max={} notional_min={}",
@@ -209,26 +213,40 @@ fn configure(mode: PositionMode, cancel_after_ms: Option<i64>) -> String {
         Money(NOTIONAL_MIN)
     );
     let delay = field("cancel_after_lease_loss_ms", cancel_after_ms);
+    let protection = word_if(protects_positions, "protect_positions=true");
 
     for symbol in Symbol::TRADED {
         let name = symbol.name();
         let owner = owner_of(symbol);
         lines.push(format!("symbol sim {name} base={} {rules} reference_price=none", symbol.base()));
-        lines.push(format!("strategy {} symbols={name} lease={}{delay}", owner.name(), owner.lease().name()));
+        lines.push(format!(
+            "strategy {} symbols={name} lease={}{delay}{protection}",
+            owner.name(),
+            owner.lease().name()
+        ));
     }
     lines.join("\n") + "\nconfigure"
 }
 
 /// Returns the line of a bot's order.
 fn submit(request: &Request) -> String {
-    let Request { label, position, side, quantity, .. } = *request;
+    let Request { label, position, side, quantity, extra, .. } = *request;
     let price = request.price.map(|price| format!(" at {}", Shown(price))).unwrap_or_default();
     let stop_type = if request.price.is_some() { "STOP_LOSS_LIMIT" } else { "STOP_LOSS" };
-    let stop = request.stop_price.map(|stop| format!(" type={stop_type} stop={}", Shown(stop)));
+    let stop = request.stop_price.map(|stop| match extra {
+        Some(Extra::Trails) => format!(" type=STOP_LOSS trail={TRAILING_BPS}"),
+        Some(Extra::TrailsFromPrice) => {
+            format!(" type=TAKE_PROFIT stop={} trail={TRAILING_BPS}", Shown(stop))
+        }
+        _ => format!(" type={stop_type} stop={}", Shown(stop)),
+    });
     let flags = [
         word_if(position.side != PositionSide::Both, position.side.as_str()),
         word_if(request.reduce_only, "reduce"),
         word_if(request.close_position, "close"),
+        word_if(extra == Some(Extra::PriceProtect), "protect"),
+        word_if(extra == Some(Extra::ExpiresWithPosition), "gte"),
+        field("until", (extra == Some(Extra::ExpiresAtDate)).then_some(EXPIRY_MS)),
         field("token", request.is_fenced.then_some(FENCED_TOKEN)),
     ];
 

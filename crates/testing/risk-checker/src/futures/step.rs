@@ -10,11 +10,19 @@ use domain::trading::futures::settings::PositionMode;
 
 use crate::desk_file::Limits;
 use crate::step::Canceler;
-use crate::terms::{Account, Amount, LOT, Label, Lease, Place, Price, Scope, Side, Strategy, Symbol, Table};
+use crate::terms::{
+    Account, Amount, DAY_MS, LOT, Label, Lease, Place, Price, START_MS, Scope, Side, Strategy, Symbol, Table,
+};
 
 /// Minimum notional of an order. One lot is below it at any price of a run, and the usual quantities are
 /// above it.
 pub(super) const NOTIONAL_MIN: Amount = 1_000 * LOT;
+
+/// Distance of every trailing stop, in basis points.
+pub(super) const TRAILING_BPS: u32 = 100;
+
+/// Date of every order that has one. No run lasts that long.
+pub(super) const EXPIRY_MS: i64 = START_MS + DAY_MS;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Event {
@@ -68,6 +76,7 @@ pub(crate) enum Event {
     Configure {
         mode: PositionMode,
         cancel_after_ms: Option<i64>,
+        protects_positions: bool,
     },
     SetLimits(Table, Limits),
     Kill(Scope),
@@ -99,8 +108,21 @@ pub(crate) struct Request {
     pub(super) stop_price: Option<Price>,
     pub(super) reduce_only: bool,
     pub(super) close_position: bool,
+    pub(super) extra: Option<Extra>,
     /// Whether it comes from a former holder of the lease.
     pub(super) is_fenced: bool,
+}
+
+/// Field of feature level 7. None of them may change the class of an order, or a limit on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Extra {
+    /// The stop trails at once, and its stop price is not sent.
+    Trails,
+    /// The stop price is an activation price.
+    TrailsFromPrice,
+    PriceProtect,
+    ExpiresWithPosition,
+    ExpiresAtDate,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -232,6 +254,7 @@ impl Request {
             stop_price: None,
             reduce_only: false,
             close_position: false,
+            extra: None,
             is_fenced: false,
         }
     }
@@ -253,6 +276,28 @@ impl Request {
 
     pub(super) fn is_stop(&self) -> bool {
         self.stop_price.is_some()
+    }
+}
+
+impl Extra {
+    pub(super) const ALL: [Self; 5] = [
+        Self::Trails,
+        Self::TrailsFromPrice,
+        Self::PriceProtect,
+        Self::ExpiresWithPosition,
+        Self::ExpiresAtDate,
+    ];
+
+    /// Returns whether an order of this type can have the field.
+    pub(super) fn fits(self, request: &Request) -> bool {
+        let has_limit = request.price.is_some();
+        match self {
+            Self::Trails | Self::TrailsFromPrice => {
+                request.is_stop() && !has_limit && !request.close_position
+            }
+            Self::PriceProtect | Self::ExpiresWithPosition => request.is_stop(),
+            Self::ExpiresAtDate => (request.is_stop() || has_limit) && !request.close_position,
+        }
     }
 }
 

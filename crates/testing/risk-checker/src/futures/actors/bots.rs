@@ -10,7 +10,7 @@ use super::Actors;
 use crate::actors::bots::HEALTHY_TTL_MS;
 use crate::futures::model::Model;
 use crate::futures::model::orders::Order;
-use crate::futures::step::{Amendment, Event, Origin, Position, Request};
+use crate::futures::step::{Amendment, Event, Extra, Origin, Position, Request};
 use crate::step::Canceler;
 use crate::terms::{LOT, Lease, Price, Side};
 
@@ -33,6 +33,10 @@ impl Actors {
             46..74 => self.reduction(model, position),
             _ => return self.amendment(model).map(Event::Amend),
         };
+
+        if self.profile.has_extras && self.rng.percent(35) {
+            request.extra = self.rng.among(Extra::ALL.into_iter().filter(|extra| extra.fits(&request)));
+        }
 
         // A few requests are mistakes: a stale token, or a position side, flag or side that may not fit the
         // account's mode.

@@ -16,7 +16,7 @@ use domain::trading::futures::income::IncomeKind;
 use super::Actors;
 use crate::futures::cluster::Cluster;
 use crate::futures::model::Model;
-use crate::futures::step::{Amendment, Event, Fact, Income, Origin, Position, Report, Request, Trade};
+use crate::futures::step::{Amendment, Event, Extra, Fact, Income, Origin, Position, Report, Request, Trade};
 use crate::terms::{Amount, LOT, Label, ONE, Price, Symbol};
 
 /// Range of the prices. It keeps losses near the limits, and all products within 64 bits.
@@ -168,11 +168,21 @@ impl Actors {
         Event::Mark(symbol, mark)
     }
 
-    /// Fills a resting order, triggers a stop, or forgets an order that was canceled by hand long after its
-    /// creation.
+    /// Fills or expires a resting order, triggers a stop, or forgets an order that was canceled by hand long
+    /// after its creation.
     pub(super) fn match_order(&mut self) {
         let Some(&resting) = self.rng.among(self.exchange.resting.values()) else { return };
         let label = resting.request.label;
+
+        // The date of an order comes at random.
+        let has_expired = match resting.request.extra {
+            Some(Extra::ExpiresWithPosition) => self.exchange.reducible(&resting.request) == 0,
+            Some(Extra::ExpiresAtDate) => self.rng.percent(20),
+            _ => false,
+        };
+        if has_expired {
+            return self.end(label, |filled| Fact::Expired { filled });
+        }
 
         // The leader gives an order up only after it has read all reports about it.
         if resting.filled == 0 && self.exchange.outbox.is_empty() && self.rng.percent(2) {

@@ -12,6 +12,7 @@ mod operator;
 use std::collections::VecDeque;
 
 use domain::trading::futures::settings::PositionMode;
+use domain::{FeatureLevel, level};
 
 use super::cluster::Cluster;
 use super::model::Model;
@@ -51,12 +52,17 @@ struct Profile {
     has_external_orders: bool,
     /// Whether trades get lost, and settings change at the exchange.
     has_differences: bool,
+    /// Whether orders can have the fields of feature level 7.
+    has_extras: bool,
+    /// Whether the strategies have `protect_positions`. The model knows only its effect on `position_max`, so
+    /// such a run has neither switches nor cancels for a lost lease.
+    protects_positions: bool,
 }
 
 impl Actors {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(super) fn new(seed: u64, level: FeatureLevel) -> Self {
         let mut rng = Rng(seed ^ FUTURES_SEED);
-        let profile = Profile {
+        let mut profile = Profile {
             mode: rng.pick(&[PositionMode::OneWay, PositionMode::Hedge]),
             favourite: rng.pick(&Symbol::TRADED),
             delays: rng.pick(&[0, 15, 50]),
@@ -64,7 +70,12 @@ impl Actors {
             has_switches: rng.percent(60),
             has_external_orders: rng.percent(50),
             has_differences: rng.percent(35),
+            has_extras: level >= level::FUTURES_ORDERS,
+            protects_positions: false,
         };
+        let can_protect =
+            level >= level::PROTECTION && profile.mode == PositionMode::OneWay && !profile.has_switches;
+        profile.protects_positions = can_protect && rng.percent(70);
 
         let mut actors = Self {
             rng,

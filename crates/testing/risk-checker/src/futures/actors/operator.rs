@@ -15,8 +15,13 @@ impl Actors {
     /// Queues the first steps of a run: the desk file, limits, mark prices, the opening state of the account,
     /// and the bots' leases.
     pub(super) fn open_desk(&mut self) {
-        let cancel_after_ms = self.rng.maybe(65, &[1_000, 2_000, 5_000]);
-        self.agenda.push_back(Event::Configure { mode: self.profile.mode, cancel_after_ms });
+        let protects_positions = self.profile.protects_positions;
+        let cancel_after_ms = self.rng.maybe(65, &[1_000, 2_000, 5_000]).filter(|_| !protects_positions);
+        self.agenda.push_back(Event::Configure {
+            mode: self.profile.mode,
+            cancel_after_ms,
+            protects_positions,
+        });
         for _ in 0..self.rng.between(0, 3) {
             let limits = self.new_limits();
             self.agenda.push_back(limits);

@@ -37,6 +37,8 @@ pub(super) struct Model {
     /// `None` before the first desk file.
     pub(super) mode: Option<PositionMode>,
     pub(super) desk: DeskFile,
+    /// Whether both strategies have `protect_positions`.
+    pub(super) protects_positions: bool,
     pub(super) leases: Leases,
     pub(super) is_reconciled: bool,
     pub(super) books: Books,
@@ -77,8 +79,14 @@ impl Model {
         self.mode.into_iter().flat_map(Position::all)
     }
 
-    pub(super) fn configure(&mut self, mode: PositionMode, cancel_after_ms: Option<i64>) {
+    pub(super) fn configure(
+        &mut self,
+        mode: PositionMode,
+        cancel_after_ms: Option<i64>,
+        protects_positions: bool,
+    ) {
         self.mode = Some(mode);
+        self.protects_positions = protects_positions;
         self.desk = first_desk_file(cancel_after_ms);
         self.leases.follow(&self.desk, self.now_ms);
     }

@@ -147,8 +147,9 @@ impl Model {
         let open: Amount = self.live_orders().filter(is_entry).map(Order::remaining).sum();
 
         // A reducing order can close an opposite position before the entries fill. So that position offsets
-        // at most the limit.
-        let held = (side.sign() * self.books.quantity(position)).max(-limit);
+        // at most the limit, and with `protect_positions` nothing.
+        let offset_max = if self.protects_positions { 0 } else { limit };
+        let held = (side.sign() * self.books.quantity(position)).max(-offset_max);
         held + open
     }
 }
