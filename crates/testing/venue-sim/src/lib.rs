@@ -61,6 +61,7 @@
 //! Futures are a separate market with accounts, prices and limits of their own, at the paths that begin with
 //! `/fapi/`. Market streams, and account streams by listen key, are at `ws` and `stream` below `/public`,
 //! `/market`, `/private` and `/fstream`, and below `/fstream` followed by one of the others.
+//! `?listenKey=KEY&events=A/B` selects events by their exact type. The WebSocket API is at `/ws-fapi/v1`.
 //! [`FuturesAccount`] has an account's first settings. [`FuturesRules`] has the points that Binance leaves
 //! open.
 //! * Margin: an order needs its notional divided by the leverage (20 by default), but only as far as it
@@ -71,8 +72,15 @@
 //!   refused with -2022 if that is nothing. A market order or a triggered one is cut only to the position.
 //!   When the position becomes smaller than its reduce-only orders, the newest of them expire. In hedge mode,
 //!   every order that closes is reduce-only.
-//! * Stops are algo orders ([`engine::AlgoOrder`]). `allOpenOrders` leaves them, and so does the closing of
-//!   their position.
+//! * Stops are algo orders ([`engine::AlgoOrder`]). `allOpenOrders` leaves them.
+//! * A stop with `closePosition` becomes `GTE_GTC`. Such a stop needs a position that it can close (-4509),
+//!   and expires when there is none. A position can have one closing stop-loss and one closing take-profit
+//!   (-4130). Other stops outlive their position.
+//! * A trailing stop takes a `callbackRate` with up to two decimal places, and shows a `triggerPrice` of 0.
+//! * An order or stop with `GTD` becomes `EXPIRED` at its date, also on a halted symbol.
+//! * With `feeBurn`, a fee is paid in BNB at a price of 500, less 10 %, if the wallet has enough for it.
+//! * In Credits Trading Mode all results are booked in BNFCR, which counts as USDT. Switching the
+//!   multi-assets mode off is refused with -1020.
 //! * The mark price follows the last price until the control API pins it. The index price is the mark price.
 //! * A position is liquidated at the mark price when its balance has fallen to the maintenance margin. The
 //!   fee is 1.25 % of the notional, at most the margin that is left. The insurance fund pays a loss beyond
@@ -93,8 +101,8 @@
 //!
 //! # Restarts
 //! With a [`Journal`], an exchange continues where it stopped, also after `kill -9`: every order, list,
-//! trade, balance, position, account setting, pinned mark price, countdown, and row of income or of the
-//! wallet's histories that a client has seen is still there. New ids are above all earlier ones, with a gap.
+//! trade, balance, position, account setting, pinned mark price, countdown, and row of income or of a history
+//! that a client has seen is still there. New ids are above all earlier ones, with a gap.
 //! A restart loses the market maker's orders, market trades, candles and funding rates, `requests` of the
 //! ledger, faults, settings, limits and bans, sessions, listen keys, and requests that a fault holds back
 //! from the engine.
@@ -106,7 +114,7 @@
 //! | request | body | answer |
 //! |---|---|---|
 //! | `GET /identity` | | `accounts`, each with `account`, `uid`, `api_key`, `secret`, `ed25519_api_key` and `ed25519_private_key`; the same fields of `sim` at the top; `symbols`, `futures_symbols` |
-//! | `GET /ledger` | | `now_ms`, `seed`, `requests` for orders in order of arrival (with `fault`, `executed_ms`, and the real `status` and `code`, whatever answer the caller got), all `orders`, all `trades`, the number of dropped rows of each as `…_forgotten`, `lists`, the rows of the `wallet`, `requests_while_banned`, `balances` of `sim`, `accounts` with the `balances` of each, `faults`; `futures` with its own `orders` and `trades`, `algo_orders`, `income`, `mark_prices`, and `accounts`, each with `wallet`, `hedge_mode`, `multi_assets` and `positions` by symbol, whose `sides` has `BOTH`, `LONG` and `SHORT`. Each request, order and trade names its `account` |
+//! | `GET /ledger` | | `now_ms`, `seed`, `requests` for orders in order of arrival (with `fault`, `executed_ms`, and the real `status` and `code`, whatever answer the caller got), all `orders`, all `trades`, the number of dropped rows of each as `…_forgotten`, `lists`, the rows of the `wallet`, `requests_while_banned`, `balances` of `sim`, `accounts` with the `balances` of each, `faults`; `futures` with its own `orders` and `trades`, `algo_orders`, `income`, `margin_changes`, `mark_prices`, and `accounts`, each with `wallet`, `balances`, `hedge_mode`, `multi_assets`, `credits_mode`, `fee_burn` and `positions` by symbol, whose `sides` has `BOTH`, `LONG` and `SHORT`. Each request, order and trade names its `account` |
 //! | `POST /faults` | `{"faults": [FAULT, …]}`, all or none | `{"ids": […]}` |
 //! | `GET /faults` | | `{"faults": […]}`, each with `seen` (matches) and `met` (matches that the fault affected) |
 //! | `DELETE /faults[?name=N]` | | `{"forgotten": n}`, the number of deleted faults |
@@ -120,14 +128,15 @@
 //! | `POST /firewall` | `{"address"?, "block"}`: `nothing`, `websockets` (403), `location` (451) or `connections` | `{"block"}` |
 //! | `GET /usage` | | the spot `weight` and the `futures_weight` of all addresses, and `requests` by endpoint, since the start |
 //! | `POST /orders` | `{"product"?, "account"?, …}` with the parameters of `POST /api/v3/order`, `/api/v3/orderList/oco`, `/fapi/v1/order` or `/fapi/v1/algoOrder`: places an order for the account without a client | as there |
-//! | `POST /deposit` | `{"product"?, "account"?, "asset", "amount"}`; a negative amount withdraws. It is a transfer between wallets: in no history of spot, and `TRANSFER` in the income of futures | `{"balances"}` |
+//! | `POST /deposit` | `{"product"?, "account"?, "asset", "amount"}`; a negative amount withdraws. It is in no history of spot, and `TRANSFER` in the income of futures, whose wallet also takes BNB | `{"balances"}` |
 //! | `POST /wallet` | `{"account"?, "events"?, "kind", …}`, see below | `{"balances", "id"?}` |
 //! | `POST /halt` | `{"product"?, "symbol"?, "status"?}`, by default all symbols and `HALT`; or `TRADING`, `BREAK`, `CANCEL_ONLY`, `DELISTED` | `{"symbols", "futures_symbols"}` |
 //! | `POST /maintenance` | `{"on", "expire_orders"?, "close_connections"?}`: answers only status requests; expires all orders; closes all WebSockets | `{"maintenance"}` |
-//! | `POST /settings` | any of `round_trip_ms`, `require_content_length`, `memory_lag_ms`, `database_lag_ms`, `clock_skew_ms`, `quoting`, `allow_self_trades`, `fee_asset`, `waive_fees`, `quote_rounding`, `test_network`, `delist_schedule`, `deviations`, `pong_timeout_ms`, `weight_per_minute`, `requests_per_5_minutes`, `orders_per_10_seconds`, `orders_per_day`, `futures_weight_per_minute`, `futures_orders_per_10_seconds`, `futures_orders_per_minute`; `futures` with fields of [`FuturesRules`] | all settings |
-//! | `POST /futures/account` | `{"account"?, "hedge_mode"?, "multi_assets"?, "symbol"?, "leverage"?, "margin_type"?}`, by default for all symbols; `CROSSED` or `ISOLATED` | the account as in the ledger |
+//! | `POST /settings` | any of `round_trip_ms`, `require_content_length`, `memory_lag_ms`, `database_lag_ms`, `clock_skew_ms`, `quoting`, `allow_self_trades`, `silent_subscriptions`, `fee_asset`, `waive_fees`, `quote_rounding`, `test_network`, `delist_schedule`, `deviations`, `pong_timeout_ms`, `weight_per_minute`, `requests_per_5_minutes`, `orders_per_10_seconds`, `orders_per_day`, `futures_weight_per_minute`, `futures_orders_per_10_seconds`, `futures_orders_per_minute`; `futures` with fields of [`FuturesRules`] | all settings |
+//! | `POST /futures/account` | `{"account"?, "hedge_mode"?, "multi_assets"?, "credits_mode"?, "fee_burn"?, "symbol"?, "leverage"?, "margin_type"?}`, by default for all symbols; `CROSSED` or `ISOLATED` | the account as in the ledger |
+//! | `POST /futures/margin` | `{"account"?, "symbol", "position_side"?, "amount"}`: adds margin to an isolated position; a negative amount takes some back | the account as in the ledger |
 //! | `POST /futures/mark` | `{"symbol", "price"?}`: pins the mark price, or releases it | `{"mark_price"}` |
-//! | `POST /futures/funding` | `{"symbol", "rate"}`: pays funding now | `{"mark_price"}` |
+//! | `POST /futures/funding` | `{"symbol", "rate", "special"?}`: pays funding now; with `special` as `SPECIAL_FUNDING_FEE` | `{"mark_price"}` |
 //! | `POST /futures/liquidate` | `{"account"?, "symbol", "position_side"?, "kind"?, "quantity"?, "price"?}`: closes a position by `liquidation` (the default), `adl` or `settlement` | the forced order |
 //! | `POST /futures/trigger` | `{"account"?, "symbol"?, "algo_id"?, "client_algo_id"?, "fail"?}`: triggers a stop at any price, or lets its trigger fail | the algo order |
 //! | `POST /futures/income` | `{"account"?, "type", "amount", "symbol"?, "tran_id"?, "events"?}`: books income of any type | `{"wallet"}` |
@@ -144,6 +153,9 @@
 //! | `dust` | `asset`, `amount`, `bnb`, `fee`? | exchanges the amount for `bnb`, which is net of the fee | no |
 //! | `earn` | `asset`, `amount` | moves the amount to `LD` + asset, or back if it is negative; in no history | no |
 //! | `reward` | `asset`, `amount` | credits the amount; in no history | no |
+//! | `dividend` | `asset`, `amount` | credits the amount as a reward that `assetDividend` lists | yes |
+//! | `transfer` | `type`, `asset`, `amount` | moves the amount between two wallets, such as `MAIN_UMFUTURE`; only those two have balances | yes |
+//! | `convert` | `asset`, `amount`, `to_asset`, `to_amount` | exchanges one amount for the other, as Convert does | yes |
 //!
 //! `deviations` lists the rules of Binance that the exchange breaks: `ignore_recv_window`,
 //! `replace_despite_failed_cancel`, `oco_cancel_leaves_leg`, `cancel_leaves_order` (once), `hidden_fee` and
@@ -215,7 +227,7 @@ mod view;
 mod wallet;
 mod wire_enum;
 
-pub use engine::FuturesRules;
+pub use engine::{FuturesRules, SilentStreams};
 pub use journal::{Journal, JournalError, Storage};
 pub use market_maker::Quoting;
 pub use network::Network;

@@ -71,6 +71,18 @@ pub const BATCH_MAX: usize = 5;
 /// Pending algo orders per account, over all symbols, as at Binance.
 pub const OPEN_ALGO_ORDERS_MAX: usize = 200;
 
+/// Minimum `callbackRate` of a futures trailing stop in basis points: 0.1 %, as at Binance.
+pub const CALLBACK_RATE_BPS_MIN: i64 = 10;
+
+/// Maximum `callbackRate` in basis points: 20 %, as at Binance since 2026-10-23.
+pub const CALLBACK_RATE_BPS_MAX: i64 = 2000;
+
+/// `goodTillDate` must be more than this far in the future, as at Binance.
+pub const GOOD_TILL_AHEAD_MS_MIN: i64 = 600_000;
+
+/// `goodTillDate` must be before this time, the last second of the year 9999, as at Binance.
+pub const GOOD_TILL_MS_MAX: i64 = 253_402_300_799_000;
+
 /// One day.
 const DAY_MS: i64 = 24 * 3600 * 1000;
 
@@ -87,6 +99,15 @@ pub const FUTURES_LISTED_MS_MAX: i64 = 7 * DAY_MS;
 
 /// Default number of rows of income, as at Binance.
 pub const INCOME_ROWS_DEFAULT: usize = 100;
+
+/// Default number of forced orders in a listing, as at Binance.
+pub const FORCED_ROWS_DEFAULT: usize = 50;
+
+/// Maximum number of forced orders in a listing, as at Binance.
+pub const FORCED_ROWS_MAX: usize = 100;
+
+/// Maximum age and time range of the history of isolated margin, as at Binance.
+pub const MARGIN_HISTORY_MS_MAX: i64 = 30 * DAY_MS;
 
 /// Default number of rows of the funding history, as at Binance.
 pub const FUNDING_ROWS_DEFAULT: usize = 200;
@@ -148,6 +169,33 @@ pub const WALLET_HISTORY_MS_MAX: i64 = 90 * 24 * 3600 * 1000;
 /// Maximum number of conversions in the dust log, as at Binance.
 pub const DUST_ROWS_MAX: usize = 100;
 
+/// Default time range of the history of transfers between wallets, as at Binance.
+pub const TRANSFERS_LISTED_MS_DEFAULT: i64 = 7 * DAY_MS;
+
+/// Age at which a transfer between wallets is no longer listed: six months, as at Binance.
+pub const TRANSFER_AGE_MS_MAX: i64 = 180 * DAY_MS;
+
+/// Default number of transfers on a page, as at Binance.
+pub const TRANSFER_ROWS_DEFAULT: usize = 10;
+
+/// Maximum number of transfers on a page, as at Binance.
+pub const TRANSFER_ROWS_MAX: usize = 100;
+
+/// Maximum time range of the history of Convert, as at Binance.
+pub const CONVERTS_LISTED_MS_MAX: i64 = 30 * DAY_MS;
+
+/// Default number of rows of the history of Convert, as at Binance. The maximum is [`ROWS_MAX`].
+pub const CONVERT_ROWS_DEFAULT: usize = 100;
+
+/// Maximum time range of the history of dividends, as at Binance.
+pub const DIVIDENDS_LISTED_MS_MAX: i64 = 180 * DAY_MS;
+
+/// Default number of dividends in a listing, as at Binance.
+pub const DIVIDEND_ROWS_DEFAULT: usize = 20;
+
+/// Maximum number of dividends in a listing, as at Binance.
+pub const DIVIDEND_ROWS_MAX: usize = 500;
+
 /// Maximum number of stored order requests, closed orders, lists, fills and wallet movements, each: seven
 /// hours at ten a second, in some hundred megabytes. Beyond it the oldest are dropped, and the ledger reports
 /// how many.
@@ -190,6 +238,9 @@ pub const CONNECTION_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Request weight of a connection to the WebSocket API.
 pub const CONNECTION_WEIGHT: u32 = 2;
+
+/// Request weight of a connection to the WebSocket API of futures, as at Binance.
+pub const FUTURES_CONNECTION_WEIGHT: u32 = 5;
 
 /// Interval of pings on a WebSocket connection, as at Binance.
 pub const PING_INTERVAL: Duration = Duration::from_secs(20);

@@ -129,7 +129,12 @@ impl Params {
 
     /// Returns the parameter `limit`, clamped to between 1 and `most`; `default` without it.
     pub(crate) fn limit(&self, default: usize, most: usize) -> Result<usize, Refusal> {
-        let wanted = self.id("limit")?.map_or(default as u64, |wanted| wanted.max(1));
+        self.row_count("limit", default, most)
+    }
+
+    /// Returns a number of rows or pages, clamped to between 1 and `most`; `default` without it.
+    pub(crate) fn row_count(&self, name: &str, default: usize, most: usize) -> Result<usize, Refusal> {
+        let wanted = self.id(name)?.map_or(default as u64, |wanted| wanted.max(1));
         Ok(usize::try_from(wanted).unwrap_or(most).min(most))
     }
 }

@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::engine::{AlgoOrder, Event, Execution, Fill, HOUSE, Holdings, Income, Order, OrderList};
+use crate::engine::{
+    AlgoOrder, Event, Execution, Fill, HOUSE, Holdings, Income, MarginChange, Order, OrderList,
+};
 use crate::limits::HISTORY_ROWS_MAX;
 
 /// Orders, fills and balances of all accounts except the market maker.
@@ -24,9 +26,11 @@ pub(crate) struct View {
     algo_orders: BTreeMap<u64, AlgoOrder>,
     /// Oldest first.
     income: VecDeque<Income>,
+    /// Oldest first.
+    margin_changes: VecDeque<MarginChange>,
     accounts: BTreeMap<String, Holdings>,
     open: BTreeSet<(String, u64)>,
-    /// Maximum number of closed orders, lists, algo orders, fills and rows of income, each.
+    /// Maximum number of closed orders, lists, algo orders, fills, margin changes and rows of income, each.
     rows_max: usize,
     /// Keys of closed orders and of fills, oldest first.
     closed: VecDeque<(String, u64)>,
@@ -70,7 +74,8 @@ impl View {
             Event::Modes { account, modes, .. } => {
                 self.accounts.entry(account.clone()).or_default().modes = *modes
             }
-            Event::Algo(algo) => self.record_algo(algo),
+            Event::Algo(algo) | Event::AlgoTrailed(algo) => self.record_algo(algo),
+            Event::Margin(change) => self.record_margin_change(change),
             Event::Income(income) => self.record_income(income),
             Event::Report(_) | Event::Transfer { .. } | Event::Trade(_) => {}
         }
@@ -136,6 +141,13 @@ impl View {
         }
     }
 
+    pub(crate) fn record_margin_change(&mut self, change: &MarginChange) {
+        self.margin_changes.push_back(change.clone());
+        if self.margin_changes.len() > self.rows_max {
+            self.margin_changes.pop_front();
+        }
+    }
+
     /// Stores a fill. Beyond the limit, drops the oldest one and counts it.
     pub(crate) fn record_fill(&mut self, fill: &Fill) {
         let key = (fill.symbol.clone(), fill.trade_id, fill.order_id);
@@ -161,12 +173,13 @@ impl View {
         self.filled.retain(|(symbol, ..)| stays(symbol));
     }
 
-    /// Makes all orders, algo orders, fills and income older.
+    /// Makes all orders, algo orders, fills, income and margin changes older.
     pub(crate) fn age(&mut self, ms: i64) {
         self.orders.values_mut().for_each(|order| order.age(ms));
         self.algo_orders.values_mut().for_each(|algo| algo.age(ms));
         self.fills.values_mut().for_each(|fill| fill.at_ms -= ms);
         self.income.iter_mut().for_each(|income| income.at_ms -= ms);
+        self.margin_changes.iter_mut().for_each(|change| change.at_ms -= ms);
     }
 
     /// Restores the accounts from before a restart, and the number of rows dropped until then.
@@ -236,6 +249,11 @@ impl View {
     /// Returns all income, oldest first.
     pub(crate) fn income(&self) -> impl DoubleEndedIterator<Item = &Income> {
         self.income.iter()
+    }
+
+    /// Returns all changes of isolated margin, oldest first.
+    pub(crate) fn margin_changes(&self) -> impl DoubleEndedIterator<Item = &MarginChange> {
+        self.margin_changes.iter()
     }
 
     pub(crate) fn fills(&self) -> impl Iterator<Item = &Fill> {

@@ -1,4 +1,4 @@
-//! The wallet's histories: deposits, withdrawals and dust conversions of spot accounts.
+//! The wallet's histories: deposits, withdrawals, dust, transfers between wallets, Convert and dividends.
 //!
 //! A history only describes a movement; the engine has the balances. Beyond [`HISTORY_ROWS_MAX`] the oldest
 //! rows are dropped.
@@ -11,6 +11,31 @@ use serde::{Deserialize, Serialize};
 use crate::amount::text;
 use crate::limits::HISTORY_ROWS_MAX;
 
+/// The wallets of an account, as the type of a transfer names them. Only the first two have balances here.
+const WALLETS: [&str; 10] = [
+    SPOT_WALLET,
+    FUTURES_WALLET,
+    "CMFUTURE",
+    "FUNDING",
+    "MARGIN",
+    "ISOLATEDMARGIN",
+    "ISOLATED_MARGIN",
+    "MINING",
+    "OPTION",
+    "PORTFOLIO_MARGIN",
+];
+pub(crate) const SPOT_WALLET: &str = "MAIN";
+pub(crate) const FUTURES_WALLET: &str = "UMFUTURE";
+
+/// Returns the source and the destination of a type of transfer, such as `MAIN_UMFUTURE`; `None` if it does
+/// not name two different wallets.
+pub(crate) fn wallets_of(transfer_type: &str) -> Option<[&str; 2]> {
+    WALLETS.into_iter().find_map(|from| {
+        let to = transfer_type.strip_prefix(from)?.strip_prefix('_')?;
+        (to != from && WALLETS.contains(&to)).then_some([from, to])
+    })
+}
+
 /// The history that a movement is in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -18,6 +43,9 @@ pub(crate) enum MovementKind {
     Deposit,
     Withdrawal,
     Dust,
+    Transfer,
+    Convert,
+    Dividend,
 }
 
 /// The progress of a movement. A pending deposit is not credited yet; a pending withdrawal is already
@@ -47,6 +75,14 @@ pub(crate) struct Movement {
     /// The proceeds of a dust conversion, after its fee.
     #[serde(with = "text")]
     pub(crate) bnb: Decimal,
+    /// The wallets of a transfer, such as `MAIN_UMFUTURE`; otherwise empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) transfer_type: String,
+    /// The asset that a Convert has bought; otherwise empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) to_asset: String,
+    #[serde(default, with = "text", skip_serializing_if = "Decimal::is_zero")]
+    pub(crate) to_amount: Decimal,
     pub(crate) created_ms: i64,
     pub(crate) updated_ms: i64,
 }

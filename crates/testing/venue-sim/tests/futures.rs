@@ -2,12 +2,18 @@
 
 mod algo_orders;
 mod amendments;
+mod closing_stops;
+mod fees;
 mod forced;
+mod good_till;
 mod history;
+mod isolated_margin;
 mod market_data;
 mod modes;
 mod properties;
 mod trader;
+mod trailing_stops;
+mod user_streams;
 
 use serde_json::{Value, json};
 use venue_sim::engine::Product;

@@ -201,6 +201,52 @@ fn futures_state_survives_a_kill() {
     assert!(next["algoId"].as_u64() > stops[1]["algoId"].as_u64());
 }
 
+/// The trailing stop has followed the price to 62,000, so it must trigger 1 % above that after the restart.
+/// The order must still expire at its date.
+#[test]
+fn trail_date_and_margin_survive_a_kill() {
+    let mut exchange = Journaled::open(&Memory::default(), without_market_maker(), START_MS);
+    let price = |price: &str| json!({"product": "futures", "symbol": "BTCUSDT", "price": price});
+    let order = json!({
+        "product": "futures", "symbol": "BTCUSDT", "side": "BUY", "type": "LIMIT", "quantity": "2",
+        "price": "60000", "timeInForce": "GTD", "goodTillDate": START_MS + 700_000,
+    });
+    let stop = json!({
+        "product": "futures", "symbol": "BTCUSDT", "side": "BUY", "algoType": "CONDITIONAL", "quantity": "1",
+        "type": "TRAILING_STOP_MARKET", "callbackRate": "1",
+    });
+
+    type Act = fn(&mut Venue, &str) -> Result<Value, String>;
+    let steps: [(Act, Value); 8] = [
+        (Venue::change_futures_account, json!({"margin_type": "ISOLATED", "fee_burn": true})),
+        (Venue::place_manual_order, order),
+        (Venue::fill, json!({"product": "futures", "symbol": "BTCUSDT", "order_id": 1, "quantity": "1"})),
+        (Venue::change_isolated_margin, json!({"symbol": "BTCUSDT", "amount": "5"})),
+        (
+            Venue::change_wallet,
+            json!({"kind": "transfer", "type": "FUNDING_UMFUTURE", "asset": "BNB", "amount": "1"}),
+        ),
+        (Venue::move_price, price("64000")),
+        (Venue::place_manual_order, stop),
+        (Venue::move_price, price("62000")),
+    ];
+    for (act, body) in steps {
+        exchange.act(|client| act(&mut client.venue, &body.to_string())).unwrap();
+    }
+    let before = exchange.client.venue.ledger();
+
+    let mut client = exchange.restart(without_market_maker()).restart(without_market_maker()).client;
+    let after = client.venue.ledger();
+    assert_eq!([&after["futures"], &after["wallet"]], [&before["futures"], &before["wallet"]]);
+    client.venue.move_price(&price("62620").to_string()).unwrap();
+    client.wait(700_000);
+    let futures = &client.venue.ledger()["futures"];
+    assert_eq!(
+        [&futures["algo_orders"][0]["algoStatus"], &futures["orders"][0]["status"]],
+        ["FINISHED", "EXPIRED"]
+    );
+}
+
 /// The restart sets a leverage for `sim` and adds the account `hedge`. The journal already has `sim`, which
 /// keeps the default of 20.
 #[test]

@@ -294,7 +294,11 @@ fn write_event(out: &mut String, event: &Event) -> Result<()> {
         Event::Leverage { account, symbol, leverage, .. } => {
             Ok(writeln!(out, "{account} trades {symbol} at {leverage}×")?)
         }
-        Event::Modes { .. } | Event::Algo(_) | Event::Income(_) => Ok(()),
+        Event::Modes { .. }
+        | Event::Algo(_)
+        | Event::AlgoTrailed(_)
+        | Event::Margin(_)
+        | Event::Income(_) => Ok(()),
         Event::Transfer { account, asset, change, .. } => Ok(writeln!(out, "{account} {change:+} {asset}")?),
     }
 }

@@ -1,6 +1,7 @@
 //! Tests the WebSocket API: envelopes, sessions, and account events.
 
 use serde_json::{Value, json};
+use venue_sim::Call;
 use venue_sim::engine::Product;
 use venue_sim::identity::{API_KEY, ED25519_API_KEY};
 
@@ -224,6 +225,38 @@ fn banned_address_loses_its_sessions() {
     while client.ws(session, "ping", json!({}))["status"] == json!(429) {}
     // The server closes the connection of the request itself after the answer.
     assert_eq!(client.unread_events(), ["\"closed\""]);
+}
+
+#[test]
+fn silent_subscription_loses_its_events() {
+    let mut client = Client::subscribed(without_market_maker());
+    for (is_silent, events) in [(true, 0), (false, 2)] {
+        client.set(&json!({"silent_subscriptions": is_silent}));
+        client.venue.deposit(r#"{"asset": "BTC", "amount": "1"}"#).unwrap();
+        assert_eq!(client.unread_events().len(), events);
+    }
+}
+
+/// After its logon, a session of futures needs no key, not even for a listen key.
+#[test]
+fn futures_session_can_log_on() {
+    let mut client = Client::new(without_market_maker());
+    let session = client.venue.connect_to(Product::Futures, START_MS, "local", false);
+    assert_eq!(client.venue.usage()["futures_weight"], venue_sim::limits::FUTURES_CONNECTION_WEIGHT);
+    for (method, params, status) in [
+        ("session.logon", logon(), 200),
+        ("v2/account.balance", json!({"timestamp": START_MS}), 200),
+        ("userDataStream.start", json!({}), 200),
+        ("userDataStream.subscribe", json!({}), 400),
+    ] {
+        let call = Call::ws_of(Product::Futures, "local", session, method, Some(&params));
+        let arrival = client.arrive(&call);
+        assert_eq!(
+            client.venue.execute_ws(START_MS, &arrival, &call, &json!(1))["status"],
+            status,
+            "{method}"
+        );
+    }
 }
 
 #[test]

@@ -231,3 +231,41 @@ async fn futures_stream_is_pinged_every_three_minutes() {
     assert!(socket.next().await.unwrap().unwrap().is_ping());
     assert_eq!((running.now_ms() - opened_ms) / 1000, 180);
 }
+
+#[tokio::test(start_paused = true)]
+async fn futures_socket_places_and_cancels_stops() {
+    let running = run();
+    let mut socket = Socket::open(&running, "/ws-fapi/v1").await;
+    let stop = json!({
+        "algoType": "CONDITIONAL", "symbol": "BTCUSDT", "side": "SELL", "type": "STOP_MARKET", "quantity": "1",
+        "triggerPrice": "59000", "clientAlgoId": "a", "newOrderRespType": "RESULT", "returnRateLimits": false,
+    });
+    let placed = socket.ask(&running, "algoOrder.place", stop).await.unwrap();
+    assert_eq!(placed["result"]["algoStatus"], "NEW", "{placed}");
+    let canceled = socket.ask(&running, "algoOrder.cancel", json!({"clientAlgoId": "a"})).await.unwrap();
+    assert_eq!(canceled["result"]["algoId"], placed["result"]["algoId"]);
+}
+
+/// The stream is silent at the first deposit, and its filter holds back the change of leverage. So its first
+/// event is that of the second deposit.
+#[tokio::test(start_paused = true)]
+async fn query_url_has_filter_and_silence() {
+    let running = run();
+    let head = format!("host: sim\r\nx-mbx-apikey: {API_KEY}\r\nconnection: close\r\ncontent-length: 0");
+    let (answer, _) = running.request(format!("POST /fapi/v1/listenKey HTTP/1.1\r\n{head}\r\n\r\n")).await;
+    let started: Value = serde_json::from_str(answer.split_once("\r\n\r\n").unwrap().1).unwrap();
+    let key = started["listenKey"].as_str().unwrap();
+
+    running.operate("POST", "/settings", r#"{"futures": {"silent_streams": "query"}}"#).await;
+    let url = format!("/private/ws?listenKey={key}&events=TRADE_LITE%2FACCOUNT_UPDATE");
+    let mut socket = Socket::open(&running, &url).await;
+    socket.send(json!({"method": "LIST_SUBSCRIPTIONS", "id": 1})).await;
+    assert_eq!(socket.next().await.unwrap()["result"], json!([key]));
+
+    let deposit = |amount| json!({"product": "futures", "asset": "USDT", "amount": amount}).to_string();
+    running.operate("POST", "/deposit", &deposit("1")).await;
+    running.operate("POST", "/settings", r#"{"futures": {"silent_streams": "path"}}"#).await;
+    running.operate("POST", "/futures/account", r#"{"leverage": 5}"#).await;
+    running.operate("POST", "/deposit", &deposit("2")).await;
+    assert_eq!(socket.next().await.unwrap()["a"]["B"][0]["bc"], "2.00000000");
+}

@@ -12,12 +12,16 @@ use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
 
 pub(crate) fn candles(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
-    rows(venue, request, venue.candles(request.product))
+    rows(venue, request, &symbol(venue, request)?, venue.candles(request.product))
 }
 
-/// Returns the candles that a request selects by symbol, interval, time range and limit, oldest first.
-pub(super) fn rows(venue: &Venue, request: &RequestContext<'_>, candles: &Candles) -> Result<Value, Refusal> {
-    let symbol = symbol(venue, request)?;
+/// Returns the candles of a symbol that a request selects by interval, time range and limit, oldest first.
+pub(super) fn rows(
+    venue: &Venue,
+    request: &RequestContext<'_>,
+    symbol: &str,
+    candles: &Candles,
+) -> Result<Value, Refusal> {
     let interval = Interval::parse(request.params.need("interval")?).ok_or_else(Refusal::bad_interval)?;
     let limit = request.params.limit(ROWS_DEFAULT, ROWS_MAX)?;
 
@@ -40,11 +44,11 @@ pub(super) fn rows(venue: &Venue, request: &RequestContext<'_>, candles: &Candle
     };
 
     let opening =
-        venue.engine(request.product).symbol(&symbol).map(|symbol| symbol.opening_price).unwrap_or_default();
+        venue.engine(request.product).symbol(symbol).map(|symbol| symbol.opening_price).unwrap_or_default();
     let begins =
         (0..).map(|index| first_ms + index * interval.length_ms).take_while(|at_ms| *at_ms <= last_ms);
     Ok(begins
-        .map(|begin_ms| row(begin_ms, interval, &candles.at(&symbol, begin_ms, interval, opening)))
+        .map(|begin_ms| row(begin_ms, interval, &candles.at(symbol, begin_ms, interval, opening)))
         .collect())
 }
 

@@ -1,4 +1,4 @@
-//! The wallet's histories: deposits, withdrawals and the dust log, newest first.
+//! The wallet's histories, newest first: deposits, withdrawals, dust, transfers, Convert and dividends.
 //!
 //! The fields are those of Binance's wallet documentation. A row is found by the time of its creation, also
 //! if it has completed later. No request changes anything here.
@@ -6,10 +6,15 @@
 use rust_decimal::Decimal;
 use serde_json::{Value, json};
 
-use crate::limits::{DUST_ROWS_MAX, ROWS_MAX, WALLET_HISTORY_MS_MAX};
+use crate::amount::{PLACES, div};
+use crate::limits::{
+    CONVERT_ROWS_DEFAULT, CONVERTS_LISTED_MS_MAX, DIVIDEND_ROWS_DEFAULT, DIVIDEND_ROWS_MAX,
+    DIVIDENDS_LISTED_MS_MAX, DUST_ROWS_MAX, ROWS_MAX, TRANSFER_AGE_MS_MAX, TRANSFER_ROWS_DEFAULT,
+    TRANSFER_ROWS_MAX, TRANSFERS_LISTED_MS_DEFAULT, WALLET_HISTORY_MS_MAX,
+};
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
-use crate::wallet::{Movement, MovementKind, MovementStatus};
+use crate::wallet::{Movement, MovementKind, MovementStatus, wallets_of};
 
 /// The address of every deposit and withdrawal.
 const ADDRESS: &str = "simulated";
@@ -91,6 +96,109 @@ pub(crate) fn dust_log(venue: &Venue, request: &RequestContext<'_>) -> Result<Va
         .filter(|movement| (from_ms..=to_ms).contains(&movement.created_ms));
     let rows: Vec<Value> = in_range.take(DUST_ROWS_MAX).map(conversion).collect();
     Ok(json!({"total": rows.len(), "userAssetDribblets": rows}))
+}
+
+/// Lists one page of the account's transfers of one type. `current` counts the pages from 1.
+pub(crate) fn transfers(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let params = request.params;
+    let of_type = params.need("type")?;
+    wallets_of(of_type).ok_or_else(|| Refusal::invalid("type"))?;
+    let to_ms = params.time_ms("endTime")?.unwrap_or(venue.now_ms());
+    let from_ms = params.time_ms("startTime")?.unwrap_or(to_ms - TRANSFERS_LISTED_MS_DEFAULT);
+    let times_ms = from_ms.max(venue.now_ms() - TRANSFER_AGE_MS_MAX)..=to_ms;
+
+    let selected: Vec<&Movement> = newest_first(venue, request.account(), MovementKind::Transfer)
+        .filter(|movement| movement.transfer_type == of_type && times_ms.contains(&movement.created_ms))
+        .collect();
+    let size = params.row_count("size", TRANSFER_ROWS_DEFAULT, TRANSFER_ROWS_MAX)?;
+    let current = params.row_count("current", 1, usize::MAX)?;
+
+    let transfer = |movement: &&Movement| {
+        json!({
+            "asset": movement.asset,
+            "amount": plain(movement.amount),
+            "type": movement.transfer_type,
+            "status": "CONFIRMED",
+            "tranId": movement.id,
+            "timestamp": movement.created_ms,
+        })
+    };
+    // An empty page has no field `rows`.
+    let mut answer = json!({"total": selected.len()});
+    if let Some(page) = selected.chunks(size).nth(current - 1) {
+        answer["rows"] = page.iter().map(transfer).collect();
+    }
+    Ok(answer)
+}
+
+/// Lists the account's trades by Convert. Both ends of the time range are required.
+pub(crate) fn converts(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let params = request.params;
+    let from_ms = params.time_ms("startTime")?.ok_or_else(|| Refusal::missing("startTime"))?;
+    let to_ms = params.time_ms("endTime")?.ok_or_else(|| Refusal::missing("endTime"))?;
+    check_range(from_ms, to_ms, CONVERTS_LISTED_MS_MAX)?;
+    let limit = params.limit(CONVERT_ROWS_DEFAULT, ROWS_MAX)?;
+
+    let convert = |movement: &Movement| {
+        json!({
+            "quoteId": format!("{:032x}", movement.id),
+            "orderId": movement.id,
+            "orderStatus": "SUCCESS",
+            "fromAsset": movement.asset,
+            "fromAmount": plain(movement.amount),
+            "toAsset": movement.to_asset,
+            "toAmount": plain(movement.to_amount),
+            "ratio": plain(div(movement.to_amount, movement.amount).round_dp(PLACES)),
+            "inverseRatio": plain(div(movement.amount, movement.to_amount).round_dp(PLACES)),
+            "createTime": movement.created_ms,
+        })
+    };
+    let mut selected = newest_first(venue, request.account(), MovementKind::Convert)
+        .filter(|movement| (from_ms..=to_ms).contains(&movement.created_ms));
+    let rows: Vec<Value> = selected.by_ref().take(limit).map(convert).collect();
+    let has_more = selected.next().is_some();
+    Ok(json!({"list": rows, "startTime": from_ms, "endTime": to_ms, "limit": limit, "moreData": has_more}))
+}
+
+/// Lists the rewards that Binance has distributed to the account. `total` counts only the returned rows.
+pub(crate) fn dividends(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let params = request.params;
+    let to_ms = params.time_ms("endTime")?.unwrap_or(venue.now_ms());
+    let from_ms = params.time_ms("startTime")?.unwrap_or(to_ms - DIVIDENDS_LISTED_MS_MAX);
+    check_range(from_ms, to_ms, DIVIDENDS_LISTED_MS_MAX)?;
+    let asset = params.text("asset")?;
+    let limit = params.limit(DIVIDEND_ROWS_DEFAULT, DIVIDEND_ROWS_MAX)?;
+
+    let dividend = |movement: &Movement| {
+        json!({
+            "id": movement.id,
+            "amount": plain(movement.amount),
+            "asset": movement.asset,
+            "divTime": movement.created_ms,
+            "enInfo": format!("{} distribution", movement.asset),
+            "tranId": movement.id,
+            // A credit.
+            "direction": 1,
+        })
+    };
+    let selected = newest_first(venue, request.account(), MovementKind::Dividend).filter(|movement| {
+        (from_ms..=to_ms).contains(&movement.created_ms) && asset.is_none_or(|asset| asset == movement.asset)
+    });
+    let rows: Vec<Value> = selected.take(limit).map(dividend).collect();
+    Ok(json!({"total": rows.len(), "rows": rows}))
+}
+
+/// Refuses a time range that is longer than `range_ms_max`.
+fn check_range(from_ms: i64, to_ms: i64, range_ms_max: i64) -> Result<(), Refusal> {
+    if to_ms - from_ms > range_ms_max {
+        let hours = range_ms_max / 3_600_000;
+        return Err(Refusal::new(
+            400,
+            -1127,
+            format!("More than {hours} hours between startTime and endTime."),
+        ));
+    }
+    Ok(())
 }
 
 /// Returns the deposits or withdrawals that a request selects, newest first. The time range is at most 90

@@ -102,6 +102,9 @@ pub(crate) fn run(
         Operation::Deposits => history::deposits(venue, request),
         Operation::Withdrawals => history::withdrawals(venue, request),
         Operation::DustLog => history::dust_log(venue, request),
+        Operation::Transfers => history::transfers(venue, request),
+        Operation::Converts => history::converts(venue, request),
+        Operation::Dividends => history::dividends(venue, request),
         Operation::NoMarginPairs => Ok(json!([])),
         Operation::NoCoinFutures => Ok(
             json!({"timezone": "UTC", "serverTime": venue.now_ms(), "rateLimits": [], "exchangeFilters": [], "symbols": []}),

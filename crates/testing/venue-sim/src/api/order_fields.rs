@@ -191,7 +191,9 @@ fn time_in_force(params: &Params, name: &str, order_type: OrderType) -> Result<T
         };
     }
     let known = TimeInForce::parse(params.need(name)?);
-    known.filter(|known| *known != TimeInForce::Gtx).ok_or_else(Refusal::bad_time_in_force)
+    let is_of_spot =
+        |known: &TimeInForce| matches!(known, TimeInForce::Gtc | TimeInForce::Ioc | TimeInForce::Fok);
+    known.filter(is_of_spot).ok_or_else(Refusal::bad_time_in_force)
 }
 
 /// Returns the stop price and the trailing delta. A stop needs at least one of them; other types have

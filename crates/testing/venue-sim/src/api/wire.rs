@@ -238,6 +238,8 @@ pub(crate) fn event(event: &Event, at_ms: i64) -> Option<Value> {
         | Event::Leverage { .. }
         | Event::Modes { .. }
         | Event::Algo(_)
+        | Event::AlgoTrailed(_)
+        | Event::Margin(_)
         | Event::Income(_)
         | Event::Trade(_) => None,
     }

@@ -11,6 +11,7 @@ use rust_decimal::Decimal;
 use super::event::Balance;
 use super::position::Modes;
 use super::resume::Holdings;
+use super::symbol::CREDIT_ASSET;
 use crate::amount::{add, sub};
 
 /// The market maker's account. Its balances may be negative, because they are the other side of all trades.
@@ -66,6 +67,11 @@ impl Account {
     /// Returns the balance of an asset; zero if the account has never held it.
     pub(crate) fn of(&self, asset: &str) -> Balance {
         self.balances.get(asset).copied().unwrap_or_default()
+    }
+
+    /// Returns the money that covers futures positions: the margin asset, and credits at par.
+    pub(crate) fn wallet(&self, margin_asset: &str) -> Decimal {
+        add(self.of(margin_asset).free, self.of(CREDIT_ASSET).free)
     }
 
     /// Returns whether the account has `amount` free to lock.

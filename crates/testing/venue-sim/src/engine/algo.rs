@@ -2,7 +2,8 @@
 //!
 //! An algo order locks no margin, so its trigger can fail. It goes from `NEW` over `TRIGGERING` to
 //! `TRIGGERED`, and is `FINISHED` when the triggered order has closed, filled or not. That order has an id of
-//! the ordinary series, and the same client id.
+//! the ordinary series, and the same client id. A trailing stop is reported as `NEW` a second time when the
+//! price reaches its activation price.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
@@ -10,9 +11,10 @@ use serde::{Deserialize, Serialize};
 use super::event::Event;
 use super::market::Market;
 use super::market_executor::MarketExecutor;
-use super::order::{NewOrder, Order, OrderType};
+use super::order::{NewOrder, Order, OrderType, TimeInForce};
 use super::plan::Plan;
 use super::rejection::{Breach, Rejection};
+use super::stop::is_reached;
 use super::symbol::SymbolStatus;
 use super::{OrderSelector, filter};
 use crate::amount::{mul, sub};
@@ -21,10 +23,6 @@ use crate::wire_enum::words;
 
 /// The number above which algo ids begin, so that none is also an order id.
 pub(super) const ALGO_IDS_BASE: u64 = 1_000_000_000_000;
-
-/// The largest distance of the last price from the mark price at which a stop with `priceProtect` triggers:
-/// 5 %.
-const TRIGGER_PROTECT: Decimal = Decimal::from_parts(5, 0, 0, false, 2);
 
 words! {
     /// The status of an algo order.
@@ -65,6 +63,11 @@ impl AlgoOrder {
         self.status == AlgoStatus::New
     }
 
+    /// Returns whether it is a trailing stop that has begun to follow the price.
+    pub fn is_activated(&self) -> bool {
+        self.stop.trailing_ms.is_some()
+    }
+
     /// Moves all its times into the past.
     pub(crate) fn age(&mut self, ms: i64) {
         self.stop.age(ms);
@@ -93,7 +96,7 @@ impl Market {
         }
 
         let mark = self.mark_price();
-        let prices_diverge = sub(self.last_price, mark).abs() > mul(mark, TRIGGER_PROTECT);
+        let prices_diverge = sub(self.last_price, mark).abs() > mul(mark, self.symbol.trigger_protect);
         for algo in self.algos.values().filter(|algo| algo.is_pending()) {
             let stop = &algo.stop;
             let is_held_back = stop.terms.price_protect && prices_diverge;
@@ -107,7 +110,7 @@ impl Market {
 
 impl MarketExecutor<'_> {
     /// Accepts a new algo order.
-    pub(super) fn place_algo(&mut self, id: u64, new: NewOrder) -> Result<(), Rejection> {
+    pub(super) fn place_algo(&mut self, id: u64, mut new: NewOrder) -> Result<(), Rejection> {
         self.check_market_and_mode(&new)?;
         filter::check_amounts(&new, self.market, self.at_ms)?;
 
@@ -122,10 +125,19 @@ impl MarketExecutor<'_> {
             return Err(Rejection::Filter("MAX_NUM_ALGO_ORDERS", Breach::Above(OPEN_ALGO_ORDERS_MAX.into())));
         }
 
-        let stop = Order::new(id, new, self.at_ms);
-        if stop.triggers_at(self.market.working_price(&stop.terms)) {
+        // A trailing stop without an activation price gets the current one. Any other price must lie ahead.
+        let price = self.market.working_price(&new.terms);
+        if !new.has_stop_price() {
+            new.stop_price = price;
+        } else if is_reached(new.order_type, new.side, new.stop_price, price) {
             return Err(Rejection::WouldTriggerImmediately);
         }
+
+        if new.terms.close_position && !self.rules.lenient_closing_stops {
+            new.time_in_force = TimeInForce::GteGtc;
+        }
+        let stop = Order::new(id, new, self.at_ms);
+        self.market.check_position_of(&stop)?;
 
         let algo = AlgoOrder {
             stop,
@@ -137,7 +149,32 @@ impl MarketExecutor<'_> {
         self.market.algos.insert(id, algo);
         // The status is `New` already. This call reports it.
         self.set_algo_status(id, AlgoStatus::New);
+        self.trail_algos();
         Ok(())
+    }
+
+    /// Lets each pending trailing stop follow the price of its working type.
+    pub(super) fn trail_algos(&mut self) {
+        let pending = self.market.algos.values().filter(|algo| algo.is_pending());
+        let trailing = pending.map(|algo| &algo.stop).filter(|stop| stop.terms.trailing_delta.is_some());
+        let prices: Vec<(u64, Decimal)> =
+            trailing.map(|stop| (stop.id, self.market.working_price(&stop.terms))).collect();
+
+        let at_ms = self.at_ms;
+        for (id, price) in prices {
+            let algo = self.algo_mut(id);
+            let was_activated = algo.is_activated();
+            if !algo.stop.trail(price, at_ms) {
+                continue;
+            }
+
+            if was_activated {
+                let event = Event::AlgoTrailed(Box::new(algo.clone()));
+                self.events.push(event);
+            } else {
+                self.set_algo_status(id, AlgoStatus::New);
+            }
+        }
     }
 
     /// Cancels or expires all pending algo orders of an account.
@@ -188,6 +225,13 @@ impl MarketExecutor<'_> {
         let order_type = if stop.order_type.has_price() { OrderType::Limit } else { OrderType::Market };
         let mut new = NewOrder { order_type, stop_price: Decimal::ZERO, ..stop };
         new.terms.reduce_only |= new.terms.close_position;
+        new.terms.trailing_delta = None;
+        // Only an algo order depends on a position, and only an order that can rest has a time in force.
+        if new.time_in_force == TimeInForce::GteGtc || order_type == OrderType::Market {
+            new.time_in_force = TimeInForce::Gtc;
+            new.terms.good_till_ms = None;
+        }
+
         let mut order = Order::new(self.market.next_order_id(), new, self.at_ms);
         order.algo_id = Some(algo_id);
         // A reduce-only order shrinks to the position, and one with `closePosition` gets its quantity here.

@@ -93,8 +93,8 @@ pub enum Command {
         symbol: String,
         until_ms: Option<i64>,
     },
-    /// Advances the time and fires countdowns that are due. A halted market accepts no cancels, so its
-    /// countdowns fire later.
+    /// Advances the time: expires orders at their `goodTillDate`, and fires countdowns that are due. A halted
+    /// market accepts no cancels, so its countdowns fire later.
     Elapse,
     /// Sets the leverage of an account on a symbol.
     SetLeverage {

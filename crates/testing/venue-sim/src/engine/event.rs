@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::algo::AlgoOrder;
 use super::income::Income;
+use super::isolated::MarginChange;
 use super::list::OrderList;
 use super::order::{Order, Side};
 use super::position::{Modes, PositionSide, Positions};
@@ -60,8 +61,12 @@ pub enum Event {
         before: Modes,
         modes: Modes,
     },
-    /// An algo order has a new status.
+    /// An algo order has a new status, or a trailing one has become active.
     Algo(Box<AlgoOrder>),
+    /// An active trailing algo order has followed the price. No stream reports it.
+    AlgoTrailed(Box<AlgoOrder>),
+    /// Margin was added to an isolated position, or taken from it.
+    Margin(Box<MarginChange>),
     Income(Box<Income>),
     /// A deposit into an account or a withdrawal from it.
     Transfer {
@@ -81,7 +86,8 @@ impl Event {
             Event::Report(report) => Some(&report.order.account),
             Event::List(list) => Some(&list.account),
             Event::Trailed(order) => Some(&order.account),
-            Event::Algo(algo) => Some(&algo.stop.account),
+            Event::Algo(algo) | Event::AlgoTrailed(algo) => Some(&algo.stop.account),
+            Event::Margin(change) => Some(&change.account),
             Event::Income(income) => Some(&income.account),
             Event::Account { account, .. }
             | Event::Modes { account, .. }
@@ -104,6 +110,8 @@ pub enum Cause {
     /// Income of any other type.
     Adjustment(Decimal),
     MarginType,
+    /// A move of margin between the cross wallet and an isolated position.
+    MarginTransfer,
 }
 
 /// A report about one order.

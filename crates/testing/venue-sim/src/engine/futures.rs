@@ -12,6 +12,7 @@ use super::algo::{ALGO_IDS_BASE, AlgoStatus};
 use super::event::{Cause, Event};
 use super::forced::ForcedClose;
 use super::income::NewIncome;
+use super::isolated::MarginChange;
 use super::market::Market;
 use super::position::{MarginType, Modes, Positions};
 use super::{Engine, NewOrder, OrderSelector, Product, Rejection, Side};
@@ -49,6 +50,7 @@ pub enum FuturesCommand {
         symbol: String,
         margin_type: MarginType,
     },
+    ChangeMargin(MarginChange),
     /// Fixes the mark price. With `None` it follows the last price again.
     SetMark {
         symbol: String,
@@ -57,6 +59,8 @@ pub enum FuturesCommand {
     PayFunding {
         symbol: String,
         rate: Decimal,
+        /// Whether it is the dividend of a contract on a stock, which is `SPECIAL_FUNDING_FEE`.
+        is_special: bool,
     },
     PayIncome(NewIncome),
     Force(ForcedClose),
@@ -130,11 +134,14 @@ impl Engine {
                 self.positions_mut(&account, &symbol)?.margin_type = margin_type;
                 self.emit_account_events(at_ms, Cause::MarginType);
             }
+            FuturesCommand::ChangeMargin(change) => self.change_margin(change)?,
             FuturesCommand::SetMark { symbol, price } => self.execute_on(&symbol, at_ms, |executor| {
                 executor.market.pinned_mark = price;
                 executor.trigger();
             })?,
-            FuturesCommand::PayFunding { symbol, rate } => self.pay_funding(at_ms, &symbol, rate)?,
+            FuturesCommand::PayFunding { symbol, rate, is_special } => {
+                self.pay_funding(at_ms, &symbol, rate, is_special)?
+            }
             FuturesCommand::PayIncome(income) => self.pay_income(at_ms, income)?,
             FuturesCommand::Force(close) => return Ok(vec![self.force(at_ms, &close)?]),
             FuturesCommand::LiquidateUncovered => self.liquidate_uncovered(at_ms),
@@ -149,12 +156,15 @@ impl Engine {
         Ok((algo.stop.symbol.clone(), algo.stop.id))
     }
 
-    /// Sets the position mode and the asset mode of an account. The position mode can change only while the
-    /// account has no order and no position on any symbol.
+    /// Sets the modes of an account. The position mode can change only while the account has no order and no
+    /// position on any symbol.
     fn set_modes(&mut self, at_ms: i64, account: String, modes: Modes) -> Result<(), Rejection> {
         let before = self.modes(&account);
         if modes == before {
             return Err(Rejection::NoChange);
+        }
+        if modes.credits_mode && !modes.multi_assets {
+            return Err(Rejection::CreditsMode);
         }
 
         if modes.hedge_mode != before.hedge_mode {
@@ -219,12 +229,14 @@ impl Engine {
         Ok(market.positions.entry(account.into()).or_default())
     }
 
-    /// Cancels the orders of every account whose countdown has expired, and returns their ids.
+    /// Expires outdated orders. Then cancels the orders of every account whose countdown has expired, and
+    /// returns their ids.
     pub(super) fn elapse(&mut self, at_ms: i64) -> Vec<u64> {
         // Spot has no countdowns, so its commands cost the same with any number of symbols.
         if self.product == Product::Spot {
             return Vec::new();
         }
+        self.expire_outdated(at_ms);
 
         let mut ended = Vec::new();
         for (symbol, market) in &self.markets {

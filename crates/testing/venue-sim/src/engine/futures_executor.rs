@@ -10,12 +10,15 @@ use rust_decimal::Decimal;
 use super::event::{Event, Execution, Fill, Trade};
 use super::income::{COMMISSION, Income, REALIZED_PNL};
 use super::margin::Margin;
-use super::market_executor::MarketExecutor;
+use super::market_executor::{FEE_ASSET_PER_QUOTE, MarketExecutor};
 use super::order::{ExpiryReason, Order, OrderType};
 use super::plan::Plan;
 use super::rejection::Rejection;
-use super::{Amendment, HOUSE, Product, filter};
-use crate::amount::{mul, share, sub};
+use super::{Amendment, FEE_ASSET, HOUSE, Product, filter};
+use crate::amount::{mul, share};
+
+/// The part of a fee that an account pays if it pays in BNB: 90 %, as at Binance.
+const DISCOUNTED_PART: Decimal = Decimal::from_parts(9, 0, 0, false, 1);
 
 impl MarketExecutor<'_> {
     /// Returns whether the account has enough margin for the order. An order that does not increase the used
@@ -32,7 +35,7 @@ impl MarketExecutor<'_> {
         let before = elsewhere.and(&self.market.margin(&order.account, None));
         let after = elsewhere.and(&self.market.margin(&order.account, Some((order, worth))));
 
-        let wallet = self.accounts[&order.account].of(&self.market.symbol.quote).free;
+        let wallet = self.accounts[&order.account].wallet(&self.market.symbol.quote);
         after.initial() <= before.initial() || after.available(wallet) >= Decimal::ZERO
     }
 
@@ -53,7 +56,7 @@ impl MarketExecutor<'_> {
         !order.quantity.is_zero()
     }
 
-    /// Expires reduce-only orders that exceed the position.
+    /// Expires reduce-only orders that exceed the position, and the stops that depend on a closed one.
     pub(super) fn expire_excess_reductions(&mut self) {
         if self.market.product == Product::Spot {
             return;
@@ -61,31 +64,47 @@ impl MarketExecutor<'_> {
         for id in self.market.beyond_position() {
             self.expire(id, ExpiryReason::NothingToReduce);
         }
+        self.expire_stops_without_position();
     }
 
     /// Applies a futures trade to the account's position, and books realized profit and commission.
     pub(super) fn settle_futures(&mut self, order: &Order, trade: &Trade, is_maker: bool) -> Fill {
-        let rate = self.commission.rate(&order.account, is_maker);
-        let commission = if order.forced.is_some() { Decimal::ZERO } else { share(trade.quote, rate) };
         let positions = self.market.positions.entry(order.account.clone()).or_default();
         let realized = positions.trade(order, trade.price, trade.quantity);
 
-        let asset = self.market.symbol.quote.clone();
         let account = self.accounts.get_mut(&order.account).expect("an order has an account");
-        account.receive(&asset, sub(realized, commission));
+        let profit_asset = account.modes.settlement_asset(&self.market.symbol.quote).to_owned();
+        account.receive(&profit_asset, realized);
         account.note_position(&order.symbol);
-        self.collect_fee(asset.clone(), commission);
 
-        let fill = Fill { commission, commission_asset: asset, realized, ..Fill::of(order, trade, is_maker) };
-        self.report_income(&fill);
+        // A fee is paid in BNB only if the account has enough of it, and it does not round to zero there.
+        let rate = if order.forced.is_some() {
+            Decimal::ZERO
+        } else {
+            self.commission.rate(&order.account, is_maker)
+        };
+        let in_bnb = share(trade.quote, rate * DISCOUNTED_PART * FEE_ASSET_PER_QUOTE);
+        let burns = account.modes.fee_burn && !in_bnb.is_zero() && account.of(FEE_ASSET).free >= in_bnb;
+        let (commission_asset, commission) = if burns {
+            (FEE_ASSET.to_owned(), in_bnb)
+        } else {
+            (profit_asset.clone(), share(trade.quote, rate))
+        };
+        account.withdraw(&commission_asset, commission);
+        self.collect_fee(commission_asset.clone(), commission);
+
+        let fill = Fill { commission, commission_asset, realized, ..Fill::of(order, trade, is_maker) };
+        self.report_income(&fill, &profit_asset);
         fill
     }
 
     /// Reports the income of a fill. Both rows have the same transaction id, which is unique only within a
     /// type.
-    fn report_income(&mut self, fill: &Fill) {
+    fn report_income(&mut self, fill: &Fill, profit_asset: &str) {
         *self.report_ids += 1;
-        for (kind, amount) in [(REALIZED_PNL, fill.realized), (COMMISSION, -fill.commission)] {
+        let profit = (REALIZED_PNL, fill.realized, profit_asset);
+        let commission = (COMMISSION, -fill.commission, fill.commission_asset.as_str());
+        for (kind, amount, asset) in [profit, commission] {
             if amount.is_zero() {
                 continue;
             }
@@ -95,6 +114,7 @@ impl MarketExecutor<'_> {
                 symbol: Some(fill.symbol.clone()),
                 kind: kind.into(),
                 amount,
+                asset: asset.into(),
                 trade_id: Some(fill.trade_id),
                 at_ms: self.at_ms,
             })));

@@ -17,6 +17,7 @@ pub(super) const REALIZED_PNL: &str = "REALIZED_PNL";
 pub(super) const COMMISSION: &str = "COMMISSION";
 pub(super) const TRANSFER: &str = "TRANSFER";
 pub(super) const FUNDING_FEE: &str = "FUNDING_FEE";
+const SPECIAL_FUNDING_FEE: &str = "SPECIAL_FUNDING_FEE";
 pub(super) const INSURANCE_CLEAR: &str = "INSURANCE_CLEAR";
 
 /// One change of a futures wallet. Stored in journals: a new field needs `#[serde(default)]`, and no field
@@ -32,8 +33,14 @@ pub struct Income {
     /// Negative if the account pays.
     #[serde(with = "text")]
     pub amount: Decimal,
+    #[serde(default = "margin_asset")]
+    pub asset: String,
     pub trade_id: Option<u64>,
     pub at_ms: i64,
+}
+
+fn margin_asset() -> String {
+    MARGIN_ASSET.into()
 }
 
 /// Income that no fill causes.
@@ -58,33 +65,42 @@ impl Engine {
     /// Pays income from the exchange's own money, and reports it with an account event of its own.
     pub(super) fn pay_income(&mut self, at_ms: i64, new: NewIncome) -> Result<(), Rejection> {
         let account = self.accounts.get_mut(&new.account).ok_or(Rejection::InsufficientBalance)?;
-        account.receive(MARGIN_ASSET, new.amount);
-        let fees = self.fees.entry(MARGIN_ASSET.into()).or_default();
+        let asset =
+            if new.kind == TRANSFER { MARGIN_ASSET } else { account.modes.settlement_asset(MARGIN_ASSET) };
+        account.receive(asset, new.amount);
+        let fees = self.fees.entry(asset.into()).or_default();
         *fees = sub(*fees, new.amount);
 
         let cause = match new.kind.as_str() {
             TRANSFER => Cause::Transfer(new.amount),
-            FUNDING_FEE => Cause::Funding(new.amount),
+            FUNDING_FEE | SPECIAL_FUNDING_FEE => Cause::Funding(new.amount),
             INSURANCE_CLEAR => Cause::InsuranceClear(new.amount),
             _ => Cause::Adjustment(new.amount),
         };
-        self.report_income(at_ms, new);
+        self.report_income(at_ms, new, asset);
         self.emit_account_events(at_ms, cause);
         Ok(())
     }
 
     /// Emits the row of income. The caller changes the wallet.
-    pub(super) fn report_income(&mut self, at_ms: i64, new: NewIncome) {
+    pub(super) fn report_income(&mut self, at_ms: i64, new: NewIncome, asset: &str) {
         self.report_ids += 1;
         let NewIncome { id, account, symbol, kind, amount } = new;
         let id = id.unwrap_or(self.report_ids);
-        let income = Income { id, account, symbol, kind, amount, trade_id: None, at_ms };
+        let income = Income { id, account, symbol, kind, amount, asset: asset.into(), trade_id: None, at_ms };
         self.events.push(Event::Income(Box::new(income)));
     }
 
     /// Lets each position in a contract pay its value at the mark price times `rate`. A short position has a
     /// negative value.
-    pub(super) fn pay_funding(&mut self, at_ms: i64, symbol: &str, rate: Decimal) -> Result<(), Rejection> {
+    pub(super) fn pay_funding(
+        &mut self,
+        at_ms: i64,
+        symbol: &str,
+        rate: Decimal,
+        is_special: bool,
+    ) -> Result<(), Rejection> {
+        let kind = if is_special { SPECIAL_FUNDING_FEE } else { FUNDING_FEE };
         let market = self.market_mut(symbol)?;
         let mark = market.mark_price();
 
@@ -102,7 +118,7 @@ impl Engine {
                 let position = self.positions_mut(&account, symbol)?.of_mut(side);
                 position.isolated_wallet = add(position.isolated_wallet, amount);
             }
-            self.pay_income(at_ms, NewIncome::new(&account, Some(symbol), FUNDING_FEE, amount))?;
+            self.pay_income(at_ms, NewIncome::new(&account, Some(symbol), kind, amount))?;
         }
         Ok(())
     }

@@ -38,6 +38,8 @@ pub(crate) struct Market {
     pub(crate) book: Book,
     /// Orders that have not reached their stop price yet.
     pub(crate) stops: BTreeSet<u64>,
+    /// The open orders that have a `goodTillDate`: that time and the id, earliest first.
+    pub(crate) deadlines: BTreeSet<(i64, u64)>,
     /// Ids of open orders by account and client order id, which is unique among open orders.
     by_client_id: BTreeMap<(String, String), u64>,
     pub(crate) last_price: Decimal,
@@ -68,6 +70,7 @@ impl Market {
             lists: BTreeMap::new(),
             book: Book::default(),
             stops: BTreeSet::new(),
+            deadlines: BTreeSet::new(),
             by_client_id: BTreeMap::new(),
             last_price: symbol.opening_price,
             trades: VecDeque::new(),
@@ -119,6 +122,7 @@ impl Market {
     /// Stores an order as open, or replaces the one with its id. It does not enter the book.
     pub(crate) fn admit(&mut self, order: Order) {
         self.by_client_id.insert((order.account.clone(), order.client_order_id.clone()), order.id);
+        self.deadlines.extend(order.terms.good_till_ms.map(|until_ms| (until_ms, order.id)));
         self.open.insert(order.id, order);
     }
 
@@ -135,6 +139,9 @@ impl Market {
         let order = self.open.remove(&id).expect("only an open order is closed");
         self.by_client_id.remove(&(order.account.clone(), order.client_order_id.clone()));
         self.stops.remove(&id);
+        if let Some(until_ms) = order.terms.good_till_ms {
+            self.deadlines.remove(&(until_ms, id));
+        }
         if order.order_type.has_price() {
             self.book.remove(&order);
         }

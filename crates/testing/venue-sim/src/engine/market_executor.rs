@@ -26,7 +26,7 @@ use crate::amount::{Rounding, add, mul, share, sub};
 use crate::deviation::HIDDEN_FEE_RATE;
 
 /// Units of the fee asset that one unit of any quote asset buys: its price is 500.
-const FEE_ASSET_PER_QUOTE: Decimal = Decimal::from_parts(2, 0, 0, false, 3);
+pub(super) const FEE_ASSET_PER_QUOTE: Decimal = Decimal::from_parts(2, 0, 0, false, 3);
 
 /// One market, with the parts of the engine that its orders need.
 pub(crate) struct MarketExecutor<'a> {
@@ -186,7 +186,7 @@ impl MarketExecutor<'_> {
         let Some(order) = self.market.open.get(&id) else { return };
         match (has_price, time_in_force) {
             (false, _) => self.expire(id, ExpiryReason::InsufficientLiquidity),
-            (true, TimeInForce::Gtc | TimeInForce::Gtx) => self.market.book.insert(order),
+            (true, TimeInForce::Gtc | TimeInForce::Gtx | TimeInForce::Gtd) => self.market.book.insert(order),
             (true, _) => self.expire(id, ExpiryReason::UnfilledIoc),
         }
     }
@@ -450,6 +450,7 @@ impl MarketExecutor<'_> {
     /// Triggers every stop and algo order whose price is reached. One can trigger the next.
     pub(crate) fn trigger(&mut self) {
         loop {
+            self.trail_algos();
             if let Some(id) = self.market.reached() {
                 self.trigger_stop(id);
             } else if let Some(id) = self.market.reached_algo() {

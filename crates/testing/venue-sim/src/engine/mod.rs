@@ -17,6 +17,8 @@ mod forced;
 mod futures;
 mod futures_executor;
 mod income;
+mod isolated;
+mod lifetime;
 mod list;
 mod margin;
 mod market;
@@ -43,6 +45,7 @@ pub use event::{Balance, Cause, Event, Execution, Fill, Prevention, Report, Trad
 pub use forced::{Forced, ForcedClose, LIQUIDATION_FEE_RATE};
 pub use futures::{Amendment, FuturesCommand};
 pub use income::{Income, NewIncome};
+pub use isolated::MarginChange;
 pub use list::{Leg, ListSelector, NewList, OrderList};
 pub use margin::Margin;
 pub use order::{
@@ -54,8 +57,10 @@ pub use queries::Depth;
 pub use rejection::{Breach, Rejection};
 pub use resume::UnknownSymbol;
 pub(crate) use resume::{EngineMarks, Holdings, MarketMarks};
-pub use rules::FuturesRules;
-pub use symbol::{MARGIN_ASSET, PercentBySide, Product, Range, Symbol, SymbolStatus};
+pub use rules::{FuturesRules, SilentStreams};
+pub use symbol::{
+    CREDIT_ASSET, FEE_ASSET, MARGIN_ASSET, PercentBySide, Product, Range, Symbol, SymbolStatus,
+};
 
 use crate::deviation::Deviation;
 use account::Account;
@@ -104,7 +109,7 @@ pub(crate) struct Charges {
 /// All markets and accounts of one product.
 ///
 /// Invariant: for each asset, all balances and fees add up to the deposits; for futures, minus the cost of
-/// open positions.
+/// open positions, and with the margin asset and its credits counted together.
 #[derive(Clone, Debug)]
 pub struct Engine {
     product: Product,
@@ -340,9 +345,12 @@ impl Engine {
         let name = account.to_owned();
 
         // A futures account may owe, so `can_lock` always passes for it. Its limit is the balance that no
-        // margin uses.
+        // margin uses, and the fee asset is no margin.
         let is_available = match self.product {
             Product::Spot => true,
+            Product::Futures if asset == FEE_ASSET => {
+                self.accounts.get(account).is_some_and(|account| account.of(asset).free >= -change)
+            }
             Product::Futures => change.is_sign_positive() || self.available(account) >= -change,
         };
         let account = self.accounts.get_mut(account).ok_or(Rejection::InsufficientBalance)?;
@@ -357,7 +365,7 @@ impl Engine {
         }
 
         if self.product == Product::Futures {
-            self.report_income(at_ms, NewIncome::new(&name, None, income::TRANSFER, change));
+            self.report_income(at_ms, NewIncome::new(&name, None, income::TRANSFER, change), asset);
         }
         self.events.push(Event::Transfer { account: name, at_ms, asset: asset.into(), change });
         Ok(())

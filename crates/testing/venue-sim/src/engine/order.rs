@@ -69,6 +69,10 @@ words! {
         Fok = "FOK",
         /// Post-only, for futures: the order never takes liquidity.
         Gtx = "GTX",
+        /// Futures: the order expires at [`Terms::good_till_ms`].
+        Gtd = "GTD",
+        /// Futures: the algo order needs a position, and expires with it.
+        GteGtc = "GTE_GTC",
     }
 }
 
@@ -119,6 +123,8 @@ words! {
         NothingToReduce = "NOTHING_TO_REDUCE",
         /// Futures: a position of the account was liquidated.
         Liquidation = "LIQUIDATION",
+        /// Futures: its `goodTillDate` has come.
+        GoodTillDate = "GOOD_TILL_DATE",
     }
 }
 
@@ -141,9 +147,13 @@ pub struct Terms {
     pub working_type: WorkingType,
     /// An algo order does not trigger while the last price is far from the mark price.
     pub price_protect: bool,
-    /// Makes a spot stop trail the price at this distance, in basis points.
+    /// Makes a stop trail the price at this distance, in basis points. A futures trailing stop is a
+    /// take-profit whose stop price is its activation price.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trailing_delta: Option<i64>,
+    /// The time at which the order expires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub good_till_ms: Option<i64>,
     #[serde(default, skip_serializing_if = "PositionSide::is_both")]
     pub position_side: PositionSide,
 }
@@ -156,6 +166,7 @@ impl Default for Terms {
             working_type: WorkingType::ContractPrice,
             price_protect: false,
             trailing_delta: None,
+            good_till_ms: None,
             position_side: PositionSide::Both,
         }
     }

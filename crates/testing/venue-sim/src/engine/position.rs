@@ -13,6 +13,7 @@ use super::account::HOUSE;
 use super::margin::initial_margin;
 use super::market::Market;
 use super::order::{Order, Side};
+use super::symbol::CREDIT_ASSET;
 use crate::amount::{Rounding, add, div, mul, sub, text};
 use crate::wire_enum::words;
 
@@ -59,14 +60,26 @@ words! {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Modes {
     pub hedge_mode: bool,
-    /// Only reported: the margin is always in one asset.
+    /// Only reported: no further asset counts as margin.
     pub multi_assets: bool,
+    /// Credits Trading Mode, which European accounts have: `multi_assets` cannot be switched off, and profit,
+    /// fees and funding are booked in [`CREDIT_ASSET`].
+    #[serde(default)]
+    pub credits_mode: bool,
+    /// Whether fees are paid in BNB, with a discount, while the account has enough of it.
+    #[serde(default)]
+    pub fee_burn: bool,
 }
 
 impl Modes {
     /// Returns the position sides that the account's orders can have.
     pub fn sides(self) -> &'static [PositionSide] {
         if self.hedge_mode { &[PositionSide::Long, PositionSide::Short] } else { &[PositionSide::Both] }
+    }
+
+    /// Returns the asset in which the account books the results of a contract with this margin asset.
+    pub(super) fn settlement_asset(self, margin_asset: &str) -> &str {
+        if self.credits_mode { CREDIT_ASSET } else { margin_asset }
     }
 
     pub(crate) fn are_default(&self) -> bool {

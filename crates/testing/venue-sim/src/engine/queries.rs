@@ -93,7 +93,7 @@ impl Engine {
 
     /// Returns the futures wallet of an account, with the parts that are set aside for isolated positions.
     pub fn wallet(&self, account: &str) -> Decimal {
-        self.accounts.get(account).map(|account| account.of(MARGIN_ASSET).free).unwrap_or_default()
+        self.accounts.get(account).map(|account| account.wallet(MARGIN_ASSET)).unwrap_or_default()
     }
 
     /// Returns the margin of an account's positions and orders on a symbol.
@@ -109,6 +109,13 @@ impl Engine {
 
     pub fn mark_price(&self, symbol: &str) -> Option<Decimal> {
         self.markets.get(symbol).map(|market| market.mark_price())
+    }
+
+    /// Returns the sum of all long positions in a contract, with that of the market maker.
+    pub fn open_interest(&self, symbol: &str) -> Decimal {
+        let accounts = self.markets.get(symbol).into_iter().flat_map(|market| market.positions.values());
+        let positions = accounts.flat_map(|positions| positions.open());
+        positions.map(|(_, position)| position.quantity.max(Decimal::ZERO)).fold(Decimal::ZERO, add)
     }
 
     pub fn last_price(&self, symbol: &str) -> Option<Decimal> {

@@ -60,4 +60,21 @@ pub enum Rejection {
     OpenOrders,
     #[error("The account has an open position.")]
     OpenPosition,
+    #[error(
+        "Time in Force (TIF) GTE can only be used with open positions. Please ensure that positions are \
+         available."
+    )]
+    NoPositionForStop,
+    #[error("An open stop or take profit order with GTE and closePosition in the direction is existing.")]
+    SecondClosingStop,
+    #[error("Add margin only support for isolated position.")]
+    NotIsolated,
+    #[error("Cannot add position margin: position is 0.")]
+    NoPositionForMargin,
+    #[error("Cross balance insufficient.")]
+    InsufficientCrossBalance,
+    #[error("Isolated balance insufficient.")]
+    InsufficientIsolatedBalance,
+    #[error("Credits Trading Mode supports only the multi-assets mode.")]
+    CreditsMode,
 }

@@ -7,6 +7,19 @@ use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
 
 use crate::amount::text;
+use crate::wire_enum::words;
+
+words! {
+    /// The forms of the URL at which a user data stream connects and answers pings, but delivers nothing.
+    SilentStreams {
+        None = "none",
+        /// `/private/ws/KEY`, and every other subscription to a listen key as to a stream.
+        Path = "path",
+        /// `/private/ws?listenKey=KEY`.
+        Query = "query",
+        Both = "both",
+    }
+}
 
 /// The settings of futures.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -25,6 +38,15 @@ pub struct FuturesRules {
     pub forced_trades_listed: bool,
     /// Whether `income` reads the parameter `page`, which Binance no longer documents. Default: no.
     pub income_pages: bool,
+    /// Whether `/fapi/v3/balance` gives all accounts the same `accountAlias`. Default: no.
+    pub shared_v3_alias: bool,
+    /// The user data streams that lose all events, also on open connections. Default: none.
+    pub silent_streams: SilentStreams,
+    /// Whether `TRADE_LITE` precedes the event of each fill. Default: no.
+    pub trade_lite: bool,
+    /// Whether a stop with `closePosition` stays `GTC`: it then needs no position, outlives it, and can exist
+    /// twice. Default: no.
+    pub lenient_closing_stops: bool,
     /// Whether a countdown also cancels algo orders. Default: no.
     pub countdown_cancels_stops: bool,
     /// Whether every algo order is rejected at its trigger. Default: no.
@@ -49,6 +71,10 @@ impl Default for FuturesRules {
             negative_fees: false,
             forced_trades_listed: true,
             income_pages: false,
+            shared_v3_alias: false,
+            silent_streams: SilentStreams::None,
+            trade_lite: false,
+            lenient_closing_stops: false,
             countdown_cancels_stops: false,
             reject_triggers: false,
             fill_before_trigger_event: false,

@@ -10,6 +10,12 @@ use crate::wire_enum::words;
 /// The margin asset of all contracts.
 pub const MARGIN_ASSET: &str = "USDT";
 
+/// The asset in which an account in Credits Trading Mode books its results. It counts as the margin asset.
+pub const CREDIT_ASSET: &str = "BNFCR";
+
+/// The asset in which a futures account with `feeBurn` pays its fees.
+pub const FEE_ASSET: &str = "BNB";
+
 words! {
     /// The trading status of a symbol.
     SymbolStatus {
@@ -56,6 +62,9 @@ pub struct Symbol {
     pub orders_max: usize,
     /// MAX_NUM_ALGO_ORDERS: pending stops of an account.
     pub algo_orders_max: usize,
+    /// The largest distance of the last price from the mark price, as a part of the latter, at which a stop
+    /// with `priceProtect` triggers.
+    pub trigger_protect: Decimal,
     /// The delivery time of a dated contract. It is only reported: nothing happens then.
     pub delivery_ms: Option<i64>,
 }
@@ -181,6 +190,7 @@ impl Symbol {
             },
             orders_max: 200,
             algo_orders_max: 5,
+            trigger_protect: Decimal::new(5, 2),
             delivery_ms: None,
         }
     }

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::engine::{
-    AlgoOrder, Engine, EngineMarks, Event, Execution, Fill, Holdings, Income, Order, OrderList,
+    AlgoOrder, Engine, EngineMarks, Event, Execution, Fill, Holdings, Income, MarginChange, Order, OrderList,
 };
 use crate::limits::{IDS_RESERVED, JOURNAL_ROWS_PER_LINE};
 use crate::view::{DroppedRows, View};
@@ -33,6 +33,8 @@ pub(crate) struct Change {
     pub(crate) algo_orders: Vec<AlgoOrder>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) income: Vec<Income>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) margin_changes: Vec<MarginChange>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) accounts: BTreeMap<String, Holdings>,
     /// The number of orders and trades that were already dropped when the journal was rewritten.
@@ -48,6 +50,7 @@ pub(crate) struct Recorder {
     lists: Vec<OrderList>,
     algo_orders: Vec<AlgoOrder>,
     income: Vec<Income>,
+    margin_changes: Vec<MarginChange>,
     accounts: BTreeSet<String>,
     /// The last written marks. `ids` is ahead of the engine: the market maker's orders are not written, and
     /// without the reserve each of their ids would need a line.
@@ -65,9 +68,10 @@ impl Recorder {
             Event::Trailed(order) => self.record_order(order),
             // A report of a leg comes with each event of a list.
             Event::List(list) => self.lists.push(OrderList::clone(list)),
-            Event::Algo(algo) => self.algo_orders.push(AlgoOrder::clone(algo)),
+            Event::Algo(algo) | Event::AlgoTrailed(algo) => self.algo_orders.push(AlgoOrder::clone(algo)),
             // An account event follows each row.
             Event::Income(income) => self.income.push(Income::clone(income)),
+            Event::Margin(change) => self.margin_changes.push(MarginChange::clone(change)),
             Event::Account { account, .. }
             | Event::Leverage { account, .. }
             | Event::Modes { account, .. } => {
@@ -88,7 +92,7 @@ impl Recorder {
     /// which supplies the balances and positions of the changed accounts.
     pub(crate) fn take(&mut self, engine: &Engine, truth: &View) -> Option<Change> {
         let marks = engine.marks();
-        // Lists and income need no check: they never change without an order or an account.
+        // Lists, income and margin changes need no check: they never change without an order or an account.
         let is_idle = self.orders.is_empty()
             && self.trades.is_empty()
             && self.algo_orders.is_empty()
@@ -107,6 +111,7 @@ impl Recorder {
             lists: std::mem::take(&mut self.lists),
             algo_orders: std::mem::take(&mut self.algo_orders),
             income: std::mem::take(&mut self.income),
+            margin_changes: std::mem::take(&mut self.margin_changes),
             accounts: truth.all_holdings().filter(|(name, _)| accounts.contains(name)).collect(),
             forgotten: None,
         })
@@ -127,6 +132,9 @@ impl Recorder {
         in_lines(truth.algo_orders(), |algo_orders| write(Change { algo_orders, ..Change::default() }));
         in_lines(truth.fills_as_filled(), |trades| write(Change { trades, ..Change::default() }));
         in_lines(truth.income(), |income| write(Change { income, ..Change::default() }));
+        in_lines(truth.margin_changes(), |margin_changes| {
+            write(Change { margin_changes, ..Change::default() })
+        });
     }
 
     /// Returns the marks to write, and stores them as written. Their `ids` is the end of the reserved ids,

@@ -137,6 +137,9 @@ impl RestoredMarket {
         for income in &change.income {
             self.view.record_income(income);
         }
+        for margin_change in &change.margin_changes {
+            self.view.record_margin_change(margin_change);
+        }
         self.view.resume(change.accounts, change.forgotten);
         Ok(())
     }

@@ -42,6 +42,7 @@ pub(super) fn router(hub: Arc<Hub>) -> Router {
         .route("/maintenance", act(Venue::set_maintenance))
         .route("/settings", act(Venue::change_settings))
         .route("/futures/account", act(Venue::change_futures_account))
+        .route("/futures/margin", act(Venue::change_isolated_margin))
         .route("/futures/mark", act(Venue::set_mark_price))
         .route("/futures/funding", act(Venue::pay_funding))
         .route("/futures/liquidate", act(Venue::liquidate))

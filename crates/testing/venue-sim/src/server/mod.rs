@@ -85,7 +85,8 @@ pub async fn serve_venue(
 ) -> io::Result<()> {
     let hub = Arc::new(Hub::new(venue, journal, clock));
 
-    let mut exchange_router = Router::new().route("/ws-api/v3", get(socket::api));
+    let mut exchange_router =
+        Router::new().route("/ws-api/v3", get(socket::api)).route(socket::FUTURES_API, get(socket::api));
     for prefix in socket::PREFIXES {
         exchange_router = exchange_router
             .route(&format!("{prefix}/ws"), get(socket::raw))

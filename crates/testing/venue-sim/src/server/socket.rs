@@ -9,11 +9,12 @@ use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
-use axum::extract::{Path, RawQuery, State};
+use axum::extract::{Path, State};
 use axum::http::Uri;
 use axum::response::Response;
 use futures_util::StreamExt;
 use futures_util::stream::{BoxStream, FuturesUnordered};
+use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -27,19 +28,24 @@ use crate::limits::{BODY_BYTES_MAX, CONNECTION_AGE_MAX, REQUESTS_IN_FLIGHT_MAX};
 use crate::network::Block;
 use crate::venue::{BANNED, Call, Frame};
 
-/// Serves the WebSocket API.
+/// The path of the WebSocket API of futures.
+pub(super) const FUTURES_API: &str = "/ws-fapi/v1";
+
+/// Serves the WebSocket API of spot or of futures.
 pub(super) async fn api(
     State(hub): State<Arc<Hub>>,
     Extension(Address(address)): Extension<Address>,
-    RawQuery(query): RawQuery,
+    uri: Uri,
     upgrade: WebSocketUpgrade,
 ) -> Response {
-    let returns_rate_limits = !query.unwrap_or_default().contains("returnRateLimits=false");
+    let product = if uri.path() == FUTURES_API { Product::Futures } else { Product::Spot };
+    let returns_rate_limits = !uri.query().unwrap_or_default().contains("returnRateLimits=false");
     upgrade.max_message_size(BODY_BYTES_MAX).on_upgrade(move |socket| async move {
-        let linked = hub.link(|venue, now_ms| venue.connect(now_ms, &address, returns_rate_limits));
+        let linked =
+            hub.link(|venue, now_ms| venue.connect_to(product, now_ms, &address, returns_rate_limits));
         let Some((id, frames)) = linked else { return };
-        let api = Api { hub: hub.clone(), address, id };
-        run_connection(&hub, &api.address, Product::Spot, socket, frames, |text| {
+        let api = Api { hub: hub.clone(), product, address, id };
+        run_connection(&hub, &api.address, product, socket, frames, |text| {
             tokio::spawn(api.clone().carry(text))
         })
         .await;
@@ -75,10 +81,9 @@ pub(super) async fn raw(
     streams: Option<Path<String>>,
     upgrade: WebSocketUpgrade,
 ) -> Response {
-    let by_query = uri.query().and_then(|query| query_value(query, "listenKey=")).map(str::to_owned);
-    let streams = streams.map(|Path(streams)| streams).or(by_query).unwrap_or_default();
+    let wanted = streams.map_or_else(|| Wanted::of_query(&uri), |Path(streams)| Wanted::Streams(streams));
     // `false`: the messages have no envelope with the name of their stream.
-    listen(hub, address, product(&uri), false, streams, upgrade)
+    listen(hub, address, product(&uri), false, wanted, upgrade)
 }
 
 /// Serves market streams in an envelope with the name of the stream:
@@ -87,32 +92,56 @@ pub(super) async fn combined(
     State(hub): State<Arc<Hub>>,
     Extension(Address(address)): Extension<Address>,
     uri: Uri,
-    RawQuery(query): RawQuery,
     upgrade: WebSocketUpgrade,
 ) -> Response {
-    let query = query.unwrap_or_default();
-    let streams = query_value(&query, "streams=").or(query_value(&query, "listenKey="));
-    listen(hub, address, product(&uri), true, streams.unwrap_or_default().to_owned(), upgrade)
+    listen(hub, address, product(&uri), true, Wanted::of_query(&uri), upgrade)
 }
 
-/// Returns the value of a query parameter. `name` includes the `=`.
-fn query_value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
-    query.split('&').find_map(|pair| pair.strip_prefix(name))
+/// The first subscriptions of a connection, which its URL names.
+enum Wanted {
+    /// Names of streams, separated by slashes.
+    Streams(String),
+    /// A futures user data stream, with the types of its events if the URL selects some.
+    Account { listen_key: String, events: Option<String> },
 }
 
-/// Upgrades the connection and serves market streams on it until it closes. `streams` has the names of the
-/// first subscriptions, separated by slashes.
+impl Wanted {
+    /// Reads `streams`, or else `listenKey` and `events`.
+    fn of_query(uri: &Uri) -> Wanted {
+        match (query_value(uri, "streams="), query_value(uri, "listenKey=")) {
+            (None, Some(listen_key)) if product(uri) == Product::Futures => {
+                Wanted::Account { listen_key, events: query_value(uri, "events=") }
+            }
+            (streams, _) => Wanted::Streams(streams.unwrap_or_default()),
+        }
+    }
+}
+
+/// Returns the decoded value of a query parameter. `name` includes the `=`.
+fn query_value(uri: &Uri, name: &str) -> Option<String> {
+    let value = uri.query()?.split('&').find_map(|pair| pair.strip_prefix(name))?;
+    Some(percent_decode_str(value).decode_utf8_lossy().into_owned())
+}
+
+/// Upgrades the connection and serves streams on it until it closes.
 fn listen(
     hub: Arc<Hub>,
     address: String,
     product: Product,
     is_combined: bool,
-    streams: String,
+    wanted: Wanted,
     upgrade: WebSocketUpgrade,
 ) -> Response {
     upgrade.max_message_size(BODY_BYTES_MAX).on_upgrade(move |socket| async move {
-        let names: Vec<&str> = streams.split('/').filter(|name| !name.is_empty()).collect();
-        let linked = hub.link(|venue, now_ms| venue.listen(now_ms, product, is_combined, &names));
+        let linked = hub.link(|venue, now_ms| match &wanted {
+            Wanted::Streams(streams) => {
+                let names: Vec<&str> = streams.split('/').filter(|name| !name.is_empty()).collect();
+                venue.listen(now_ms, product, is_combined, &names)
+            }
+            Wanted::Account { listen_key, events } => {
+                venue.listen_by_query(now_ms, is_combined, listen_key, events.as_deref())
+            }
+        });
         let Some((id, frames)) = linked else { return };
 
         let shared_hub = hub.clone();
@@ -204,6 +233,7 @@ async fn run_connection(
 #[derive(Clone)]
 struct Api {
     hub: Arc<Hub>,
+    product: Product,
     address: String,
     id: u64,
 }
@@ -229,7 +259,7 @@ impl Api {
             let msg = "Mandatory parameter 'method' was not sent, was empty/null, or malformed.";
             return SocketAnswer::Text(refused(&id, 400, -1102, msg));
         };
-        let call = Call::ws(&self.address, self.id, method, request.get("params"));
+        let call = Call::ws_of(self.product, &self.address, self.id, method, request.get("params"));
         self.handle(&id, &call).await
     }
 

@@ -97,18 +97,29 @@ impl Call {
         }
     }
 
-    /// Creates a request of the WebSocket API.
+    /// Creates a request of the WebSocket API of spot.
     pub fn ws(address: &str, session: u64, method: &str, params: Option<&Value>) -> Call {
+        Call::ws_of(Product::Spot, address, session, method, params)
+    }
+
+    /// Creates a request of a product's WebSocket API.
+    pub fn ws_of(
+        product: Product,
+        address: &str,
+        session: u64,
+        method: &str,
+        params: Option<&Value>,
+    ) -> Call {
         let params = Params::from_json(params);
         let sent = params.as_ref().ok();
         Call {
-            product: Product::Spot,
+            product,
             address: address.into(),
             name: method.into(),
             method: None,
             path: None,
             ws_method: Some(method.into()),
-            endpoint: by_method(method),
+            endpoint: by_method(product, method),
             api_key: sent.and_then(|params| params.raw("apiKey")).map(str::to_owned),
             payload: sent.map(Params::payload).unwrap_or_default(),
             leg_client_order_ids: sent.map(leg_client_order_ids).unwrap_or_default(),

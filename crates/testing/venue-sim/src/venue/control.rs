@@ -15,7 +15,7 @@ use super::segment::Segment;
 use super::{PRODUCTS, Venue};
 use crate::amount;
 use crate::deviation::Deviation;
-use crate::engine::{Command, Product, Rounding, SymbolStatus};
+use crate::engine::{Command, FEE_ASSET, Product, Rounding, SymbolStatus};
 use crate::fault::Fault;
 use crate::limits::{DEPOSIT_MAX, PONG_TIMEOUT_MS_MIN};
 use crate::market_maker::Quoting;
@@ -90,6 +90,7 @@ struct Settings {
     clock_skew_ms: Option<i32>,
     quoting: Option<bool>,
     allow_self_trades: Option<bool>,
+    silent_subscriptions: Option<bool>,
     /// Empty: fees are paid in the asset that a trade receives.
     fee_asset: Option<String>,
     waive_fees: Option<bool>,
@@ -183,11 +184,12 @@ impl Venue {
         let account = self.key_of_account(account.as_deref())?.account;
         let change = signed_amount(&amount)?;
 
-        // A futures account holds only the quote asset of the contracts.
+        // A futures account holds only the quote asset of the contracts, and the asset for its fees.
         let is_spot = product == Product::Spot;
         let holds_asset =
             |symbol: &crate::engine::Symbol| (is_spot && symbol.base == asset) || symbol.quote == asset;
-        if !self.engine(product).symbols().any(|(symbol, _)| holds_asset(symbol)) {
+        let is_for_fees = !is_spot && asset == FEE_ASSET;
+        if !is_for_fees && !self.engine(product).symbols().any(|(symbol, _)| holds_asset(symbol)) {
             return Err(format!("unknown asset {asset:?}: no symbol trades it"));
         }
 
@@ -296,6 +298,7 @@ impl Venue {
         }
 
         self.allows_self_trades = settings.allow_self_trades.unwrap_or(self.allows_self_trades);
+        self.sessions.are_silent = settings.silent_subscriptions.unwrap_or(self.sessions.are_silent);
         match settings.quoting {
             // `house` is the market maker. One that already runs keeps its prices and parameters.
             Some(true) if self.spot.house.is_none() => self.quote(Quoting::default()),
@@ -357,6 +360,7 @@ impl Venue {
             "clock_skew_ms": self.skew_ms,
             "quoting": self.spot.house.is_some(),
             "allow_self_trades": self.allows_self_trades,
+            "silent_subscriptions": self.sessions.are_silent,
             "waive_fees": self.spot.engine.charges.are_waived,
             "quote_rounding": self.spot.engine.rounding(),
             "test_network": self.is_test_network,

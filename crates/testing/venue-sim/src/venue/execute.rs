@@ -202,7 +202,7 @@ impl Venue {
 
         let key = match endpoint.security {
             Security::Public | Security::Session => None,
-            Security::Keyed => Some(self.key_of(call)?),
+            Security::Keyed => Some(self.logged_on(call, params).map_or_else(|| self.key_of(call), Ok)?),
             Security::Signed => Some(self.authenticate(arrival.arrived_ms, call, endpoint, params)?),
         };
         if let Some(key) = key {

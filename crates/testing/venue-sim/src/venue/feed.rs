@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{Frame, PRODUCTS, Venue};
 use crate::api::{futures, wire};
-use crate::engine::{Depth, Engine, Product, Trade};
+use crate::engine::{Depth, Engine, Product, SilentStreams, Trade};
 
 /// Interval between two messages of a depth stream, as at Binance by default.
 const DEPTH_INTERVAL_MS: i64 = 1000;
@@ -24,6 +24,23 @@ pub(crate) struct Listener {
     /// Whether messages are in an envelope with the name of their stream.
     pub(crate) is_combined: bool,
     pub(crate) streams: BTreeSet<String>,
+    /// Whether the URL has the listen key in its query, as `?listenKey=KEY`.
+    is_by_query: bool,
+    /// The types of account events that the URL asks for; all by default.
+    events: Option<BTreeSet<String>>,
+}
+
+impl Listener {
+    /// Returns whether the connection gets an account event of this type.
+    fn receives(&self, kind: &str, silent: SilentStreams) -> bool {
+        let is_silent = match silent {
+            SilentStreams::None => false,
+            SilentStreams::Path => !self.is_by_query,
+            SilentStreams::Query => self.is_by_query,
+            SilentStreams::Both => true,
+        };
+        !is_silent && self.events.as_ref().is_none_or(|events| events.contains(kind))
+    }
 }
 
 /// All subscribers of one product, with the state that was last sent.
@@ -129,7 +146,20 @@ impl Feed {
 
     /// Sends a message to all subscribers of a stream.
     pub(crate) fn send(&mut self, stream: &str, message: &Value) {
-        let listening = self.listeners.iter().filter(|(_, listener)| listener.streams.contains(stream));
+        self.send_if(stream, message, |_| true);
+    }
+
+    /// Sends an event to the subscribers of a listen key that want its type, unless their stream is silent.
+    pub(crate) fn send_account_event(&mut self, listen_key: &str, event: &Value, silent: SilentStreams) {
+        let kind = event["e"].as_str().unwrap_or_default();
+        self.send_if(listen_key, event, |listener| listener.receives(kind, silent));
+    }
+
+    fn send_if(&mut self, stream: &str, message: &Value, receives: impl Fn(&Listener) -> bool) {
+        let listening = self
+            .listeners
+            .iter()
+            .filter(|(_, listener)| listener.streams.contains(stream) && receives(listener));
         self.frames.extend(listening.map(|(id, listener)| {
             let text = if listener.is_combined {
                 json!({"stream": stream, "data": message}).to_string()
@@ -178,10 +208,36 @@ impl Venue {
     /// Opens a connection to the market streams and returns its id. `streams` are names such as
     /// `btcusdt@trade`, and for futures also listen keys. An unknown stream sends nothing, as at Binance.
     pub fn listen(&mut self, now_ms: i64, product: Product, is_combined: bool, streams: &[&str]) -> u64 {
+        let streams = streams.iter().map(|stream| (*stream).to_owned()).collect();
+        self.add_listener(
+            now_ms,
+            product,
+            Listener { is_combined, streams, is_by_query: false, events: None },
+        )
+    }
+
+    /// Opens a connection to a futures user data stream as `?listenKey=KEY&events=A/B` does, and returns its
+    /// id. `events` has the wanted values of `e`, separated by slashes. An unknown one selects nothing.
+    pub fn listen_by_query(
+        &mut self,
+        now_ms: i64,
+        is_combined: bool,
+        listen_key: &str,
+        events: Option<&str>,
+    ) -> u64 {
+        let streams = [listen_key.to_owned()].into();
+        let events = events.map(|events| events.split('/').map(str::to_owned).collect());
+        self.add_listener(
+            now_ms,
+            Product::Futures,
+            Listener { is_combined, streams, is_by_query: true, events },
+        )
+    }
+
+    fn add_listener(&mut self, now_ms: i64, product: Product, listener: Listener) -> u64 {
         self.advance(now_ms);
         let id = self.new_connection();
-        let streams = streams.iter().map(|stream| (*stream).to_owned()).collect();
-        self.segment_mut(product).feed.listeners.insert(id, Listener { is_combined, streams });
+        self.segment_mut(product).feed.listeners.insert(id, listener);
         id
     }
 

@@ -63,6 +63,8 @@ pub(crate) struct Funding {
     pub(crate) at_ms: i64,
     pub(crate) rate: Decimal,
     pub(crate) mark: Decimal,
+    /// Whether it is the dividend of a contract on a stock.
+    pub(crate) is_special: bool,
 }
 
 /// The state of the recurring work.
@@ -116,18 +118,19 @@ impl Venue {
         let rate = self.futures_rules().funding_rate;
         let perpetuals = self.futures.symbols().into_iter().filter(|symbol| symbol.delivery_ms.is_none());
         for symbol in perpetuals.filter(|_| !rate.is_zero()) {
-            self.pay_funding_at(due_ms, symbol.name, rate);
+            let is_special = false;
+            self.pay_funding_at(due_ms, symbol.name, rate, is_special);
         }
     }
 
     /// Pays funding on a listed symbol, and records it with the time `at_ms`.
-    pub(super) fn pay_funding_at(&mut self, at_ms: i64, symbol: String, rate: Decimal) {
+    pub(super) fn pay_funding_at(&mut self, at_ms: i64, symbol: String, rate: Decimal, is_special: bool) {
         let mark = self.futures.engine.mark_price(&symbol).unwrap_or_default();
-        let command = FuturesCommand::PayFunding { symbol: symbol.clone(), rate };
+        let command = FuturesCommand::PayFunding { symbol: symbol.clone(), rate, is_special };
         self.futures_command(command).expect("the caller has checked the symbol");
 
         let fundings = &mut self.schedule.fundings;
-        fundings.push_back(Funding { symbol, at_ms, rate, mark });
+        fundings.push_back(Funding { symbol, at_ms, rate, mark, is_special });
         if fundings.len() > HISTORY_ROWS_MAX {
             fundings.pop_front();
         }

@@ -15,8 +15,8 @@ use super::segment::Audience;
 use crate::amount::{self, show};
 use crate::api::futures;
 use crate::engine::{
-    Command, Forced, ForcedClose, FuturesCommand, FuturesRules, LEVERAGE_MAX, MarginType, Modes, NewIncome,
-    OrderSelector, Outcome, PositionSide, Product, Range, Rejection, Symbol,
+    Command, Forced, ForcedClose, FuturesCommand, FuturesRules, LEVERAGE_MAX, MarginChange, MarginType,
+    Modes, NewIncome, OrderSelector, Outcome, PositionSide, Product, Range, Rejection, Symbol,
 };
 use crate::limits::AGEING_MS_MAX;
 
@@ -27,6 +27,9 @@ struct AccountChange {
     account: Option<String>,
     hedge_mode: Option<bool>,
     multi_assets: Option<bool>,
+    /// Also switches `multi_assets` on.
+    credits_mode: Option<bool>,
+    fee_burn: Option<bool>,
     /// The symbol of leverage and margin type; all by default.
     symbol: Option<String>,
     leverage: Option<u32>,
@@ -48,6 +51,21 @@ struct Mark {
 struct FundingRate {
     symbol: String,
     rate: String,
+    /// Pays it as `SPECIAL_FUNDING_FEE`.
+    #[serde(default)]
+    special: bool,
+}
+
+/// The body of `POST /futures/margin`.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct IsolatedMargin {
+    account: Option<String>,
+    symbol: String,
+    #[serde(default)]
+    position_side: PositionSide,
+    /// A negative amount takes margin back.
+    amount: String,
 }
 
 /// The body of `POST /futures/liquidate`.
@@ -112,7 +130,16 @@ impl Venue {
     /// Changes the settings of a futures account, as a person does on Binance's website. Only a leverage that
     /// the margin does not cover can be refused after other settings have changed.
     pub fn change_futures_account(&mut self, body: &str) -> Result<Value, String> {
-        let AccountChange { account, hedge_mode, multi_assets, symbol, leverage, margin_type } = read(body)?;
+        let AccountChange {
+            account,
+            hedge_mode,
+            multi_assets,
+            credits_mode,
+            fee_burn,
+            symbol,
+            leverage,
+            margin_type,
+        } = read(body)?;
         let account = self.key_of_account(account.as_deref())?.account;
         let symbols = self.symbols_named(Product::Futures, symbol.as_deref())?;
         if let Some(leverage) = leverage.filter(|leverage| !(1..=LEVERAGE_MAX).contains(leverage)) {
@@ -121,9 +148,12 @@ impl Venue {
 
         let engine = &self.futures.engine;
         let before = engine.modes(account);
+        let credits_mode = credits_mode.unwrap_or(before.credits_mode);
         let modes = Modes {
             hedge_mode: hedge_mode.unwrap_or(before.hedge_mode),
-            multi_assets: multi_assets.unwrap_or(before.multi_assets),
+            multi_assets: multi_assets.unwrap_or(before.multi_assets || credits_mode),
+            credits_mode,
+            fee_burn: fee_burn.unwrap_or(before.fee_burn),
         };
 
         // Every margin type is checked before the first command runs, so that its refusal changes nothing.
@@ -148,6 +178,22 @@ impl Venue {
         Ok(shown_futures_account(&self.futures.engine, account))
     }
 
+    /// Adds margin to an isolated position or takes some back, as a person does on Binance's website.
+    pub fn change_isolated_margin(&mut self, body: &str) -> Result<Value, String> {
+        let IsolatedMargin { account, symbol, position_side, amount } = read(body)?;
+        let account = self.key_of_account(account.as_deref())?.account;
+        self.contract(&symbol)?;
+        let amount = signed_amount(&amount)?;
+        if amount.is_zero() {
+            return Err("amount must not be 0".into());
+        }
+
+        let change =
+            MarginChange { account: account.into(), symbol, position_side, amount, at_ms: self.now_ms };
+        self.intervene(FuturesCommand::ChangeMargin(change))?;
+        Ok(shown_futures_account(&self.futures.engine, account))
+    }
+
     /// Pins the mark price of a contract, or releases it. Stops trigger, and positions are liquidated.
     pub fn set_mark_price(&mut self, body: &str) -> Result<Value, String> {
         let Mark { symbol, price } = read(body)?;
@@ -161,10 +207,10 @@ impl Venue {
 
     /// Pays funding in a contract now.
     pub fn pay_funding(&mut self, body: &str) -> Result<Value, String> {
-        let FundingRate { symbol, rate } = read(body)?;
+        let FundingRate { symbol, rate, special } = read(body)?;
         self.contract(&symbol)?;
         let rate = funding_rate(signed_amount(&rate)?)?;
-        self.pay_funding_at(self.now_ms, symbol.clone(), rate);
+        self.pay_funding_at(self.now_ms, symbol.clone(), rate, special);
         self.liquidate_uncovered();
         Ok(json!({"mark_price": self.futures.engine.mark_price(&symbol).map(show)}))
     }

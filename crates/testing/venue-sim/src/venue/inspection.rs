@@ -14,7 +14,7 @@ use super::segment::Segment;
 use crate::amount::show;
 use crate::api::{extend, futures, shown_fill, shown_order, wire};
 use crate::engine::{
-    AlgoOrder, Balance, Engine, Fill, Income, Order, Position, PositionSide, Positions, Product,
+    AlgoOrder, Balance, Engine, Fill, Income, MarginChange, Order, Position, PositionSide, Positions, Product,
 };
 use crate::identity::{ACCOUNT, ACCOUNTS, Identity};
 
@@ -59,17 +59,19 @@ impl Venue {
         ledger
     }
 
-    /// Returns the part `futures` of the ledger: orders, trades, algo orders, income, mark prices and
-    /// accounts.
+    /// Returns the part `futures` of the ledger: orders, trades, algo orders, income, margin changes, mark
+    /// prices and accounts.
     fn futures_ledger(&self) -> Value {
         let Segment { truth, engine, .. } = &self.futures;
         let algo_order = |algo: &AlgoOrder| with_account(futures::algo_order(algo), &algo.stop.account);
         let income = |income: &Income| with_account(futures::income(income), &income.account);
+        let margin = |change: &MarginChange| with_account(futures::margin_change(change), &change.account);
         let mark = |name: &String| (name.clone(), json!(engine.mark_price(name).map(show)));
 
         let mut ledger = self.product_ledger(Product::Futures);
         ledger["algo_orders"] = truth.algo_orders().map(algo_order).collect();
         ledger["income"] = truth.income().map(income).collect();
+        ledger["margin_changes"] = truth.margin_changes().map(margin).collect();
         ledger["mark_prices"] = engine.symbols().map(|(symbol, _)| mark(&symbol.name)).collect();
         for Identity { account, .. } in &self.accounts {
             extend(&mut ledger["accounts"][account], shown_futures_account(engine, account));
@@ -131,6 +133,8 @@ pub(super) fn shown_futures_account(engine: &Engine, account: &str) -> Value {
         "wallet": show(engine.wallet(account)),
         "hedge_mode": modes.hedge_mode,
         "multi_assets": modes.multi_assets,
+        "credits_mode": modes.credits_mode,
+        "fee_burn": modes.fee_burn,
         "positions": positions.collect::<Value>(),
     })
 }

@@ -142,7 +142,7 @@ impl Venue {
     }
 
     /// Returns the key of the session's logon, if the request itself has no key and no signature.
-    fn logged_on(&self, call: &Call, params: &Params) -> Option<Key> {
+    pub(super) fn logged_on(&self, call: &Call, params: &Params) -> Option<Key> {
         if params.raw("apiKey").is_some() || params.raw("signature").is_some() {
             return None;
         }

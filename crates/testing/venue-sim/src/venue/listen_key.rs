@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::feed::Feed;
 use super::stream::Listeners;
+use crate::engine::SilentStreams;
 use crate::limits::LISTEN_KEY_MS_MAX;
 use crate::random::Random;
 
@@ -66,8 +67,8 @@ impl ListenKeys {
 
     /// Returns the receiver of account events that sends each one on `feed`, to the subscribers of the
     /// account's listen key.
-    pub(crate) fn listeners<'a>(&'a self, feed: &'a mut Feed) -> KeyHolders<'a> {
-        KeyHolders { keys: &self.keys, feed }
+    pub(crate) fn listeners<'a>(&'a self, feed: &'a mut Feed, silent: SilentStreams) -> KeyHolders<'a> {
+        KeyHolders { keys: &self.keys, feed, silent }
     }
 }
 
@@ -75,12 +76,13 @@ impl ListenKeys {
 pub(crate) struct KeyHolders<'a> {
     keys: &'a BTreeMap<String, ListenKey>,
     feed: &'a mut Feed,
+    silent: SilentStreams,
 }
 
 impl Listeners for KeyHolders<'_> {
     fn send(&mut self, account: &str, event: &Value) {
         if let Some(key) = self.keys.get(account) {
-            self.feed.send(&key.key, event);
+            self.feed.send_account_event(&key.key, event, self.silent);
         }
     }
 

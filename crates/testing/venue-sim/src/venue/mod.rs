@@ -279,7 +279,8 @@ impl Venue {
     /// Sends `listenKeyExpired` to the subscribers of a listen key.
     fn announce_expiry(&mut self, listen_key: &str) {
         let event = json!({"e": "listenKeyExpired", "E": self.now_ms, "listenKey": listen_key});
-        self.futures.feed.send(listen_key, &event);
+        let silent = self.futures_rules().silent_streams;
+        self.futures.feed.send_account_event(listen_key, &event, silent);
     }
 
     /// Returns the network in front of the exchange, which the control API can change.

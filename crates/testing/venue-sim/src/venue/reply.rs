@@ -95,9 +95,8 @@ impl Venue {
     /// Closes the WebSocket API connections of a banned client. The server closes the connection of the
     /// request itself after the answer.
     fn close_if_banned(&mut self, status: u16, call: &Call) {
-        // Each product has its own bans, and the WebSocket API belongs to spot.
-        if status == BANNED && call.product == Product::Spot {
-            self.sessions.close_address(&call.address, call.session);
+        if status == BANNED {
+            self.sessions.close_address(call.product, &call.address, call.session);
         }
     }
 

@@ -290,7 +290,8 @@ impl Segment {
             match &mut audience {
                 Audience::Sessions(sessions) => stream.send(now_ms, &event, engine, faults, *sessions),
                 Audience::KeyHolders(keys) => {
-                    stream.send(now_ms, &event, engine, faults, &mut keys.listeners(feed));
+                    let mut listeners = keys.listeners(feed, engine.rules.silent_streams);
+                    stream.send(now_ms, &event, engine, faults, &mut listeners);
                 }
                 Audience::Nobody => {}
             }
@@ -303,7 +304,8 @@ impl Segment {
         match audience {
             Audience::Sessions(sessions) => self.stream.send_due(now_ms, sessions),
             Audience::KeyHolders(keys) => {
-                self.stream.send_due(now_ms, &mut keys.listeners(&mut self.feed));
+                let mut listeners = keys.listeners(&mut self.feed, self.engine.rules.silent_streams);
+                self.stream.send_due(now_ms, &mut listeners);
             }
             Audience::Nobody => {}
         }

@@ -1,7 +1,7 @@
 //! Sessions of the WebSocket API: logon, subscriptions and outgoing messages.
 //!
 //! Each connection has a session. A session ends with its connection. A ban closes all sessions of its
-//! address.
+//! address and product.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use super::stream::Listeners;
 use super::{RequestContext, Venue};
 use crate::api::EventFilter;
-use crate::limits::CONNECTION_WEIGHT;
+use crate::engine::Product;
+use crate::limits::{CONNECTION_WEIGHT, FUTURES_CONNECTION_WEIGHT};
 use crate::refusal::Refusal;
 
 /// An outgoing message, or the end of a connection.
@@ -24,6 +25,7 @@ pub enum Frame {
 /// One connection to the WebSocket API.
 #[derive(Clone, Debug)]
 pub(crate) struct Session {
+    product: Product,
     pub(crate) address: String,
     pub(crate) connected_ms: i64,
     /// Whether answers contain the rate limits, unless the request says otherwise.
@@ -58,6 +60,8 @@ pub(crate) struct Sessions {
     open: BTreeMap<u64, Session>,
     opened: u64,
     frames: Vec<(u64, Frame)>,
+    /// Whether subscriptions succeed, but lose all events.
+    pub(super) are_silent: bool,
 }
 
 impl Sessions {
@@ -65,9 +69,11 @@ impl Sessions {
         self.open.get(&id)
     }
 
-    /// Closes all connections of an address except one.
-    pub(crate) fn close_address(&mut self, address: &str, but: Option<u64>) {
-        self.close_those(|id, session| session.address == address && Some(id) != but);
+    /// Closes all connections of an address to a product, except one.
+    pub(crate) fn close_address(&mut self, product: Product, address: &str, but: Option<u64>) {
+        self.close_those(|id, session| {
+            session.product == product && session.address == address && Some(id) != but
+        });
     }
 
     /// Closes the sessions for which `which` returns true, given their id and their state.
@@ -88,6 +94,9 @@ impl Sessions {
 impl Listeners for Sessions {
     /// Sends an event to each subscription to the account whose filter it passes.
     fn send(&mut self, account: &str, event: &Value) {
+        if self.are_silent {
+            return;
+        }
         for (id, session) in &self.open {
             for (subscription, wanted) in &session.subscriptions {
                 if wanted.account == account && wanted.filter.passes(event) {
@@ -104,17 +113,31 @@ impl Listeners for Sessions {
 }
 
 impl Venue {
-    /// Opens a connection to the WebSocket API and returns its id.
+    /// Opens a connection to the WebSocket API of spot and returns its id.
     pub fn connect(&mut self, now_ms: i64, address: &str, returns_rate_limits: bool) -> u64 {
+        self.connect_to(Product::Spot, now_ms, address, returns_rate_limits)
+    }
+
+    /// Opens a connection to a product's WebSocket API and returns its id.
+    pub fn connect_to(
+        &mut self,
+        product: Product,
+        now_ms: i64,
+        address: &str,
+        returns_rate_limits: bool,
+    ) -> u64 {
         self.advance(now_ms);
-        let is_banned = self.spot.usage.is_banned(address, self.now_ms);
+        let own_ms = self.now_ms;
+        let is_banned = self.segment(product).usage.is_banned(address, own_ms);
         self.ledger.requests_while_banned += u64::from(is_banned);
         // The connection opens even beyond the rate limit. The client gets the refusal as the answer to its
         // first request.
-        let _too_much = self.spot.usage.charge(address, self.now_ms, CONNECTION_WEIGHT);
+        let weight = if product == Product::Spot { CONNECTION_WEIGHT } else { FUTURES_CONNECTION_WEIGHT };
+        let _too_much = self.segment_mut(product).usage.charge(address, own_ms, weight);
 
         let id = self.new_connection();
         let session = Session {
+            product,
             address: address.into(),
             connected_ms: self.now_ms,
             returns_rate_limits,

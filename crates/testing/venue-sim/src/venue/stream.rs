@@ -36,8 +36,8 @@ impl UserStream {
         UserStream { product, held: Vec::new(), delayed: BTreeMap::new(), numbers: 0 }
     }
 
-    /// Formats an event and sends it to the subscribers of its account, unless a fault drops, repeats, delays
-    /// or changes it. An event that Binance's stream does not have is skipped.
+    /// Formats an event and sends it to the subscribers of its account. An event that Binance's stream does
+    /// not have is skipped.
     pub(crate) fn send(
         &mut self,
         now_ms: i64,
@@ -46,12 +46,28 @@ impl UserStream {
         faults: &mut Faults,
         listeners: &mut dyn Listeners,
     ) {
-        let value = match self.product {
-            Product::Spot => wire::event(event, now_ms),
-            Product::Futures => futures::event(event, now_ms, engine),
+        let messages = match self.product {
+            Product::Spot => [wire::event(event, now_ms), None],
+            Product::Futures => {
+                let lite = if engine.rules.trade_lite { futures::trade_lite(event, now_ms) } else { None };
+                [lite, futures::event(event, now_ms, engine)]
+            }
         };
-        let (Some(account), Some(mut value)) = (event.account(), value) else { return };
-        let account = account.to_owned();
+        for value in messages.into_iter().flatten() {
+            self.deliver(now_ms, event, value, faults, listeners);
+        }
+    }
+
+    /// Sends one message of an event, unless a fault drops, repeats, delays or changes it.
+    fn deliver(
+        &mut self,
+        now_ms: i64,
+        event: &Event,
+        mut value: Value,
+        faults: &mut Faults,
+        listeners: &mut dyn Listeners,
+    ) {
+        let Some(account) = event.account().map(str::to_owned) else { return };
 
         match faults.effect_on_event(&facts(event, &value)) {
             None => self.send_now(listeners, &account, &value),

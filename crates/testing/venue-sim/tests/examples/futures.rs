@@ -7,7 +7,7 @@ use venue_sim::engine::Product;
 use super::Examples;
 use crate::client::{Client, without_market_maker};
 
-/// Fields of trailing stops, which the exchange does not support.
+/// Fields of trailing stops, which exist only as algo orders.
 const NO_SUCH_ORDERS: [&str; 2] = ["activatePrice", "priceRate"];
 
 fn examples() -> Examples {

@@ -136,3 +136,20 @@ fn fault_matches_a_stop_by_client_id() {
     let requests = &trader.venue.ledger()["requests"];
     assert_eq!((&requests[1]["client_order_id"], &requests[1]["executed_ms"]), (&json!("b"), &json!(null)));
 }
+
+/// 0.001 ETH at 3,100 is below the minimum notional of 5.
+#[test]
+fn reducing_amendment_waives_minimum_notional() {
+    let mut trader = Trader::new();
+    trader.ok("POST", ORDER, "symbol=ETHUSDT&side=BUY&type=MARKET&quantity=0.01");
+    let exit = "symbol=ETHUSDT&side=SELL&price=3100";
+    trader.ok(
+        "POST",
+        ORDER,
+        &format!("{exit}&type=LIMIT&timeInForce=GTC&quantity=0.01&reduceOnly=true&newClientOrderId=a"),
+    );
+
+    let smaller = format!("{exit}&origClientOrderId=a&quantity=0.001");
+    assert_eq!(trader.error_code("PUT", ORDER, &smaller), -4164);
+    assert_eq!(trader.ok("PUT", ORDER, &format!("{smaller}&reduceOnly=true"))["origQty"], "0.001");
+}

@@ -5,7 +5,7 @@
 
 use serde_json::{Value, json};
 use venue_sim::engine::MarginType;
-use venue_sim::limits::FUNDING_INTERVAL_MS;
+use venue_sim::limits::{FORCED_ROWS_DEFAULT, FORCED_ROWS_MAX, FUNDING_INTERVAL_MS};
 use venue_sim::{FuturesAccount, Venue};
 
 use super::trader::Trader;
@@ -96,6 +96,44 @@ fn forced_order_has_client_id_of_its_kind() {
         assert!(order["clientOrderId"].as_str().unwrap().starts_with(prefix), "{order}");
         assert_eq!(trader.position("BOTH")["quantity"], "2.00000000");
         assert_eq!(income(&mut trader, "INSURANCE_CLEAR"), fees);
+    }
+}
+
+#[test]
+fn dividend_is_special_funding() {
+    let mut trader = Trader::new();
+    trader.trade_at_60000("side=SELL&quantity=1");
+    trader.events();
+    trader.control(Venue::pay_funding, json!({"symbol": "BTCUSDT", "rate": "-0.001", "special": true}));
+    assert_eq!(trader.events(), ["FUNDING_FEE"]);
+    assert_eq!(income(&mut trader, "SPECIAL_FUNDING_FEE"), json!(["-60.00000000"]));
+    let kinds = trader.column("/fapi/v1/fundingRate", "symbol=BTCUSDT&limit=2", "rateType");
+    assert_eq!(kinds, json!(["Regular", "Special"]));
+}
+
+#[test]
+fn forced_orders_are_listed_by_kind() {
+    let mut trader = Trader::new();
+    trader.trade_at_60000("side=BUY&quantity=6");
+    for (kind, quantity) in [("liquidation", "1"), ("adl", "2"), ("settlement", "3")] {
+        trader.control(Venue::liquidate, json!({"symbol": "BTCUSDT", "kind": kind, "quantity": quantity}));
+    }
+    for (query, quantities) in
+        [("", json!(["1", "2"])), ("autoCloseType=ADL", json!(["2"])), ("symbol=ETHUSDT", json!([]))]
+    {
+        assert_eq!(trader.column("/fapi/v1/forceOrders", query, "origQty"), quantities, "{query}");
+    }
+}
+
+#[test]
+fn listing_of_forced_orders_is_limited() {
+    let mut trader = Trader::new();
+    trader.trade_at_60000("side=BUY&quantity=1");
+    for _ in 0..=FORCED_ROWS_MAX {
+        trader.control(Venue::liquidate, json!({"symbol": "BTCUSDT", "kind": "adl", "quantity": "0.001"}));
+    }
+    for (query, rows) in [("", FORCED_ROWS_DEFAULT), ("limit=1000", FORCED_ROWS_MAX)] {
+        assert_eq!(trader.ok("GET", "/fapi/v1/forceOrders", query).as_array().map(Vec::len), Some(rows));
     }
 }
 

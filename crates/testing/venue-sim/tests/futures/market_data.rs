@@ -43,6 +43,7 @@ fn streams_repeat_the_state_each_second() {
         ("btcusdt@miniTicker", "/e", json!("24hrMiniTicker")),
         ("btcusdt@depth5@100ms", "/b/0/0", json!("59400.00000000")),
         ("btcusdt@kline_1m", "/k/x", json!(false)),
+        ("btcusdt_perpetual@continuousKline_1m", "/ps", json!("BTCUSDT")),
     ] {
         let mut trader = Trader::new();
         let now_ms = trader.now_ms;
@@ -62,4 +63,41 @@ fn candle_stream_closes_each_candle() {
     let closed: Vec<Value> =
         std::iter::from_fn(|| trader.next_message()).map(|message| message["k"]["x"].clone()).collect();
     assert_eq!(closed, [true, false]);
+}
+
+#[test]
+fn pair_has_index_and_continuous_candles() {
+    let mut trader = Trader::new();
+    trader.pin_mark_price("61000");
+    for (path, terms, close) in [
+        ("/fapi/v1/indexPriceKlines", "pair=BTCUSDT", "61000.00000000"),
+        ("/fapi/v1/continuousKlines", "pair=BTCUSDT&contractType=PERPETUAL", "60000.00000000"),
+    ] {
+        assert_eq!(trader.unsigned("GET", path, &format!("{terms}&interval=1m&limit=1")).1[0][4], close);
+    }
+}
+
+#[test]
+fn open_interest_counts_one_side() {
+    let mut trader = Trader::new();
+    trader.trade_at_60000("side=SELL&quantity=2");
+    assert_eq!(trader.unsigned("GET", "/fapi/v1/openInterest", "symbol=BTCUSDT").1["openInterest"], "2");
+}
+
+/// The last price is 6.7 % from the mark price: too far by default, but not for this contract.
+#[test]
+fn trigger_protect_belongs_to_the_symbol() {
+    let mut options = without_market_maker();
+    options.futures.symbols[0].trigger_protect = "0.1".parse().unwrap();
+    let mut client = Client::new(options);
+    assert_eq!(
+        client.unsigned("GET", "/fapi/v1/exchangeInfo", "").1["symbols"][0]["triggerProtect"],
+        "0.1000"
+    );
+
+    client.venue.set_mark_price(r#"{"symbol": "BTCUSDT", "price": "60000"}"#).unwrap();
+    let stop = "symbol=BTCUSDT&side=SELL&type=STOP_MARKET&triggerPrice=59000&quantity=1&priceProtect=true";
+    client.ok("POST", "/fapi/v1/algoOrder", &format!("algoType=CONDITIONAL&{stop}"));
+    client.venue.move_price(r#"{"product": "futures", "symbol": "BTCUSDT", "price": "56000"}"#).unwrap();
+    assert_eq!(client.ok("GET", "/fapi/v1/openAlgoOrders", ""), json!([]));
 }

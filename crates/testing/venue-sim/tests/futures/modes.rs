@@ -123,3 +123,13 @@ fn hedge_account_has_own_mode_and_alias() {
     let (_, balances) = client.signed_by(&HEDGE, "GET", "/fapi/v3/balance", "");
     assert_ne!(balances[0]["accountAlias"], client.ok("GET", "/fapi/v3/balance", "")[0]["accountAlias"]);
 }
+
+#[test]
+fn shared_alias_affects_only_v3() {
+    let mut client = Client::new(without_market_maker().with_hedge_account());
+    client.set(&json!({"futures": {"shared_v3_alias": true}}));
+    for (path, is_shared) in [("/fapi/v2/balance", false), ("/fapi/v3/balance", true)] {
+        let (_, other) = client.signed_by(&HEDGE, "GET", path, "");
+        assert_eq!(other[0]["accountAlias"] == client.ok("GET", path, "")[0]["accountAlias"], is_shared);
+    }
+}

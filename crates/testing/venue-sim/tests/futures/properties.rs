@@ -13,7 +13,7 @@ use super::trader::{ALGO, ORDER, Trader};
 /// The values from which one step takes its request.
 #[derive(Clone, Debug)]
 struct Step {
-    /// Selects the request: below 8 one of the client, otherwise one of the control API.
+    /// Selects the request: below 8 and at 14 one of the client, otherwise one of the control API.
     kind: u8,
     side: &'static str,
     /// Selects LONG in hedge mode, and `reduceOnly` otherwise.
@@ -33,7 +33,7 @@ fn steps() -> impl Strategy<Value = Step> {
         select(vec!["a", "b", "c"]),
         select(vec!["GTC", "GTC", "IOC", "FOK", "GTX"]),
     );
-    (0..14_u8, any::<bool>(), amounts, words).prop_map(
+    (0..15_u8, any::<bool>(), amounts, words).prop_map(
         |(kind, is_marked, (price, quantity), (side, id, time_in_force))| Step {
             kind,
             side,
@@ -68,6 +68,10 @@ fn play(trader: &mut Trader, step: &Step, hedge_mode: bool) {
         5 => ("POST", ALGO, format!("{stop}&type=STOP_MARKET&closePosition=true")),
         6 => ("PUT", ORDER, format!("{named}&side={side}&quantity={quantity}&price={price}")),
         7 => ("DELETE", ORDER, named),
+        14 => {
+            let trailing = format!("type=TRAILING_STOP_MARKET&callbackRate=1&quantity={quantity}");
+            ("POST", ALGO, format!("{order}&algoType=CONDITIONAL&clientAlgoId={id}&{trailing}"))
+        }
         _ => return intervene(&mut trader.venue, step, position_side),
     };
     let (status, answer) = trader.signed(method, path, &query);

@@ -108,6 +108,11 @@ impl Trader {
         self.ok("POST", ALGO, &format!("algoType=CONDITIONAL&symbol=BTCUSDT&clientAlgoId=stop&{terms}"))
     }
 
+    /// Sends an algo order on BTCUSDT that must be refused, and returns Binance's error code.
+    pub(super) fn refused_stop(&mut self, terms: &str) -> i64 {
+        self.error_code("POST", ALGO, &format!("algoType=CONDITIONAL&symbol=BTCUSDT&{terms}"))
+    }
+
     /// Queries the newest algo order with the client id `stop`.
     pub(super) fn queried_stop(&mut self) -> Value {
         self.ok("GET", ALGO, "clientAlgoId=stop")

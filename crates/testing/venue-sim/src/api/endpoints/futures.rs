@@ -74,8 +74,35 @@ const LISTED: &[&str] = &["symbol", "limit"];
 const TRADES: &[&str] = &["symbol", "fromId", "startTime", "endTime", "limit"];
 const CANDLES: &[&str] = &["symbol", "interval", "startTime", "endTime", "limit"];
 const ROWS: &[&str] = &["symbol", "orderId", "startTime", "endTime", "fromId", "limit"];
+const OF_PAIR: &[&str] = &["pair", "interval", "startTime", "endTime", "limit"];
+const OF_CONTRACT: &[&str] = &["pair", "contractType", "interval", "startTime", "endTime", "limit"];
+const FORCED: &[&str] = &["symbol", "autoCloseType", "startTime", "endTime", "limit"];
+const MARGIN: &[&str] = &["symbol", "positionSide", "amount", "type"];
+const MARGIN_ROWS: &[&str] = &["symbol", "type", "startTime", "endTime", "limit"];
 
-/// Creates the row of a futures endpoint. Futures have no WebSocket API here.
+/// The methods of the WebSocket API, each with the HTTP method and the path of the endpoint that it calls.
+pub(super) const METHODS: &[(&str, &str, &str)] = &[
+    ("depth", "GET", "/fapi/v1/depth"),
+    ("ticker.price", "GET", "/fapi/v2/ticker/price"),
+    ("ticker.book", "GET", "/fapi/v1/ticker/bookTicker"),
+    ("order.place", "POST", "/fapi/v1/order"),
+    ("order.modify", "PUT", "/fapi/v1/order"),
+    ("order.cancel", "DELETE", "/fapi/v1/order"),
+    ("order.status", "GET", "/fapi/v1/order"),
+    ("algoOrder.place", "POST", "/fapi/v1/algoOrder"),
+    ("algoOrder.cancel", "DELETE", "/fapi/v1/algoOrder"),
+    ("account.status", "GET", "/fapi/v2/account"),
+    ("v2/account.status", "GET", "/fapi/v3/account"),
+    ("account.balance", "GET", "/fapi/v2/balance"),
+    ("v2/account.balance", "GET", "/fapi/v3/balance"),
+    ("account.position", "GET", "/fapi/v2/positionRisk"),
+    ("v2/account.position", "GET", "/fapi/v3/positionRisk"),
+    ("userDataStream.start", "POST", "/fapi/v1/listenKey"),
+    ("userDataStream.ping", "PUT", "/fapi/v1/listenKey"),
+    ("userDataStream.stop", "DELETE", "/fapi/v1/listenKey"),
+];
+
+/// Creates the row of a futures endpoint.
 const fn rest(
     act: Act,
     method: &'static str,
@@ -102,6 +129,9 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
     rest(Act::TickerDay, "GET", "/fapi/v1/ticker/24hr", Public, 1, SYMBOL),
     rest(Act::MarkPrice, "GET", "/fapi/v1/premiumIndex", Public, 1, SYMBOL),
     rest(Act::MarkCandles, "GET", "/fapi/v1/markPriceKlines", Public, 5, CANDLES),
+    rest(Act::IndexCandles, "GET", "/fapi/v1/indexPriceKlines", Public, 5, OF_PAIR),
+    rest(Act::ContinuousCandles, "GET", "/fapi/v1/continuousKlines", Public, 5, OF_CONTRACT),
+    rest(Act::OpenInterest, "GET", "/fapi/v1/openInterest", Public, 1, SYMBOL),
     rest(Act::FundingRates, "GET", "/fapi/v1/fundingRate", Public, 1, FUNDINGS),
     rest(Act::FundingInfo, "GET", "/fapi/v1/fundingInfo", Public, 0, &[]),
     // These three count towards the order limits and have no request weight.
@@ -118,6 +148,7 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
     rest(Act::QueryOpenOrder, "GET", "/fapi/v1/openOrder", Signed, 1, WHICH),
     rest(Act::OpenOrders, "GET", "/fapi/v1/openOrders", Signed, 1, SYMBOL),
     rest(Act::AllOrders, "GET", "/fapi/v1/allOrders", Signed, 5, ROWS),
+    rest(Act::ForcedOrders, "GET", "/fapi/v1/forceOrders", Signed, 20, FORCED),
     rest(Act::UserTrades, "GET", "/fapi/v1/userTrades", Signed, 5, ROWS),
     rest(Act::CancelAlgoOrder, "DELETE", "/fapi/v1/algoOrder", Signed, 1, WHICH_ALGO),
     rest(Act::CancelAlgoOrders, "DELETE", "/fapi/v1/algoOpenOrders", Signed, 1, SYMBOL),
@@ -133,6 +164,10 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
     rest(Act::PositionRiskV3, "GET", "/fapi/v3/positionRisk", Signed, 5, SYMBOL),
     rest(Act::SetLeverage, "POST", "/fapi/v1/leverage", Signed, 1, &["symbol", "leverage"]),
     rest(Act::SetMarginType, "POST", "/fapi/v1/marginType", Signed, 1, &["symbol", "marginType"]),
+    rest(Act::ChangeMargin, "POST", "/fapi/v1/positionMargin", Signed, 1, MARGIN),
+    rest(Act::MarginHistory, "GET", "/fapi/v1/positionMargin/history", Signed, 1, MARGIN_ROWS),
+    rest(Act::FeeBurn, "GET", "/fapi/v1/feeBurn", Signed, 30, &[]),
+    rest(Act::SetFeeBurn, "POST", "/fapi/v1/feeBurn", Signed, 1, &["feeBurn"]),
     rest(Act::PositionMode, "GET", "/fapi/v1/positionSide/dual", Signed, 30, &[]),
     rest(Act::SetPositionMode, "POST", "/fapi/v1/positionSide/dual", Signed, 1, &["dualSidePosition"]),
     rest(Act::AssetsMode, "GET", "/fapi/v1/multiAssetsMargin", Signed, 30, &[]),

@@ -7,6 +7,7 @@ mod spot;
 
 use super::futures::Act;
 use super::order_fields::{ABOVE, BELOW, LIMIT, STOP};
+use crate::engine::Product;
 use crate::params::Params;
 
 /// Prefix of all futures paths.
@@ -58,6 +59,9 @@ pub(crate) enum Operation {
     Deposits,
     Withdrawals,
     DustLog,
+    Transfers,
+    Converts,
+    Dividends,
     NoMarginPairs,
     NoCoinFutures,
     Logon,
@@ -86,7 +90,15 @@ impl Operation {
 
     /// Returns whether the operation reads one of the wallet's histories.
     pub(crate) fn reads_history(self) -> bool {
-        matches!(self, Operation::Deposits | Operation::Withdrawals | Operation::DustLog)
+        matches!(
+            self,
+            Operation::Deposits
+                | Operation::Withdrawals
+                | Operation::DustLog
+                | Operation::Transfers
+                | Operation::Converts
+                | Operation::Dividends
+        )
     }
 
     /// Returns whether only a refused request has weight (change log of Binance Spot, 2026-03-27).
@@ -193,8 +205,16 @@ pub(crate) fn is_path(path: &str) -> bool {
     all_endpoints().any(|endpoint| endpoint.rest.is_some_and(|(_, known_path)| known_path == path))
 }
 
-/// Returns the endpoint for a method of the WebSocket API, with or without the version prefix.
-pub(crate) fn by_method(method: &str) -> Option<&'static Endpoint> {
+/// Returns the endpoint for a method of a product's WebSocket API, with or without the version prefix.
+pub(crate) fn by_method(product: Product, method: &str) -> Option<&'static Endpoint> {
+    // Futures share the methods of a session with spot.
+    if product == Product::Futures && !matches!(method, "session.logon" | "session.logout" | "session.status")
+    {
+        let method = method.strip_prefix("v1/").unwrap_or(method);
+        let (_, http_method, path) = futures::METHODS.iter().find(|(name, ..)| *name == method)?;
+        return by_path(http_method, path);
+    }
+
     let method = method.strip_prefix("v3/").unwrap_or(method);
     all_endpoints().find(|endpoint| endpoint.ws == Some(method))
 }

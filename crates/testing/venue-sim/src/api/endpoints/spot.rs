@@ -208,6 +208,31 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
         1,
         &["accountType", "startTime", "endTime"],
     ),
+    row(
+        Operation::Transfers,
+        get("/sapi/v1/asset/transfer"),
+        None,
+        Signed,
+        1,
+        &["type", "startTime", "endTime", "current", "size", "fromSymbol", "toSymbol"],
+    ),
+    // Binance charges this request to a limit of the account too.
+    row(
+        Operation::Converts,
+        get("/sapi/v1/convert/tradeFlow"),
+        None,
+        Signed,
+        1,
+        &["startTime", "endTime", "limit"],
+    ),
+    row(
+        Operation::Dividends,
+        get("/sapi/v1/asset/assetDividend"),
+        None,
+        Signed,
+        10,
+        &["asset", "startTime", "endTime", "limit"],
+    ),
     row(Operation::NoMarginPairs, get("/sapi/v1/margin/allPairs"), None, Public, 1, &["symbol"]),
     row(Operation::NoMarginPairs, get("/sapi/v1/margin/isolated/allPairs"), None, Public, 10, &["symbol"]),
     // ccxt loads the markets of all products.

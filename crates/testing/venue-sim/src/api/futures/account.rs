@@ -6,6 +6,8 @@
 //! A *cross* position is covered by the whole wallet, an *isolated* one only by the part that is set aside
 //! for it.
 
+use std::collections::BTreeMap;
+
 use rust_decimal::Decimal;
 use serde_json::{Value, json};
 
@@ -13,17 +15,30 @@ use super::super::symbols::requested_symbols;
 use super::settings::NOTIONAL_MAX;
 use super::wire::{margin_word, plain};
 use crate::amount::{PLACES, add, mul, show, sub};
-use crate::engine::{MARGIN_ASSET, Margin, Modes, Order, Position, PositionSide, Positions};
+use crate::engine::{
+    Balance, CREDIT_ASSET, FEE_ASSET, MARGIN_ASSET, Margin, Modes, Order, Position, PositionSide, Positions,
+};
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
+
+/// The alias of every account in `/fapi/v3/balance` under the setting `shared_v3_alias`.
+const SHARED_ALIAS: &str = "SimShared";
 
 /// The balances, positions and margin of an account at one moment.
 struct Statement {
     updated_ms: i64,
-    wallet: Decimal,
+    balances: BTreeMap<String, Balance>,
     modes: Modes,
     holdings: Vec<Holding>,
     total: Margin,
+}
+
+/// One asset of an account, with the margin that it bears.
+struct Asset {
+    name: &'static str,
+    wallet: Decimal,
+    margin: Margin,
+    available: Decimal,
 }
 
 /// One position of an account, with its open orders.
@@ -62,26 +77,34 @@ impl Statement {
         }
 
         let total = holdings.iter().map(|holding| holding.margin).sum();
-        let wallet = held.balances.get(MARGIN_ASSET).map(|balance| balance.free).unwrap_or_default();
-        Statement { updated_ms: held.updated_ms, wallet, modes: held.modes, holdings, total }
+        Statement { updated_ms: held.updated_ms, balances: held.balances, modes: held.modes, holdings, total }
+    }
+
+    fn balance(&self, asset: &str) -> Decimal {
+        self.balances.get(asset).map(|balance| balance.free).unwrap_or_default()
+    }
+
+    /// Returns the money that covers the positions: the margin asset, and credits at par.
+    fn wallet(&self) -> Decimal {
+        add(self.balance(MARGIN_ASSET), self.balance(CREDIT_ASSET))
     }
 
     /// Formats the mark price at which a holding is liquidated; zero if there is none.
     fn liquidation_price(&self, holding: &Holding) -> String {
-        let cross_surplus = sub(self.total.cross_balance(self.wallet), self.total.cross_maintenance);
+        let cross_surplus = sub(self.total.cross_balance(self.wallet()), self.total.cross_maintenance);
         plain(holding.positions.liquidation_price(holding.side, holding.mark, cross_surplus).round_dp(PLACES))
     }
 
     fn cross_wallet(&self) -> Decimal {
-        self.total.cross_wallet(self.wallet)
+        self.total.cross_wallet(self.wallet())
     }
 
     fn margin_balance(&self) -> Decimal {
-        add(self.wallet, self.total.unrealized)
+        add(self.wallet(), self.total.unrealized)
     }
 
     fn available(&self) -> Decimal {
-        self.total.available(self.wallet).max(Decimal::ZERO)
+        self.total.available(self.wallet()).max(Decimal::ZERO)
     }
 
     /// Returns the fields that both versions of the endpoint have in common.
@@ -89,7 +112,7 @@ impl Statement {
         json!({
             "totalInitialMargin": show(self.total.initial()),
             "totalMaintMargin": show(self.total.maintenance),
-            "totalWalletBalance": show(self.wallet),
+            "totalWalletBalance": show(self.wallet()),
             "totalUnrealizedProfit": show(self.total.unrealized),
             "totalMarginBalance": show(self.margin_balance()),
             "totalPositionInitialMargin": show(self.total.of_positions),
@@ -101,21 +124,40 @@ impl Statement {
         })
     }
 
-    /// Formats the row of `assets` for the margin asset, the only asset of an account.
-    fn asset(&self) -> Value {
+    /// Returns the margin asset, which bears all margin, and then credits and BNB if the account has them.
+    fn assets(&self) -> Vec<Asset> {
+        let asset = |name: &'static str, margin, available| Asset {
+            name,
+            wallet: self.balance(name),
+            margin,
+            available,
+        };
+        let mut assets = vec![asset(MARGIN_ASSET, self.total, self.available())];
+        if self.modes.credits_mode || self.balances.contains_key(CREDIT_ASSET) {
+            assets.push(asset(CREDIT_ASSET, Margin::default(), self.available()));
+        }
+        if self.balances.contains_key(FEE_ASSET) {
+            assets.push(asset(FEE_ASSET, Margin::default(), self.balance(FEE_ASSET)));
+        }
+        assets
+    }
+
+    /// Formats a row of `assets`.
+    fn asset_row(&self, asset: &Asset) -> Value {
+        let Asset { name, wallet, margin, available } = *asset;
         json!({
-            "asset": MARGIN_ASSET,
-            "walletBalance": show(self.wallet),
-            "unrealizedProfit": show(self.total.unrealized),
-            "marginBalance": show(self.margin_balance()),
-            "maintMargin": show(self.total.maintenance),
-            "initialMargin": show(self.total.initial()),
-            "positionInitialMargin": show(self.total.of_positions),
-            "openOrderInitialMargin": show(self.total.of_orders),
-            "crossWalletBalance": show(self.cross_wallet()),
-            "crossUnPnl": show(self.total.cross_unrealized),
-            "availableBalance": show(self.available()),
-            "maxWithdrawAmount": show(self.available()),
+            "asset": name,
+            "walletBalance": show(wallet),
+            "unrealizedProfit": show(margin.unrealized),
+            "marginBalance": show(add(wallet, margin.unrealized)),
+            "maintMargin": show(margin.maintenance),
+            "initialMargin": show(margin.initial()),
+            "positionInitialMargin": show(margin.of_positions),
+            "openOrderInitialMargin": show(margin.of_orders),
+            "crossWalletBalance": show(margin.cross_wallet(wallet)),
+            "crossUnPnl": show(margin.cross_unrealized),
+            "availableBalance": show(available),
+            "maxWithdrawAmount": show(available),
             "updateTime": self.updated_ms,
         })
     }
@@ -172,7 +214,7 @@ pub(super) fn account_v2(venue: &mut Venue, request: &RequestContext<'_>) -> Val
     let statement = Statement::of(venue, request);
     let mut value = json!({
         "feeTier": 0,
-        "feeBurn": false,
+        "feeBurn": statement.modes.fee_burn,
         "canTrade": true,
         "canDeposit": true,
         "canWithdraw": true,
@@ -181,9 +223,12 @@ pub(super) fn account_v2(venue: &mut Venue, request: &RequestContext<'_>) -> Val
         "tradeGroupId": -1,
     });
     super::super::extend(&mut value, statement.totals());
-    let mut asset = statement.asset();
-    asset["marginAvailable"] = json!(true);
-    value["assets"] = json!([asset]);
+    let asset_of_v2 = |asset: &Asset| {
+        let mut row = statement.asset_row(asset);
+        row["marginAvailable"] = json!(true);
+        row
+    };
+    value["assets"] = statement.assets().iter().map(asset_of_v2).collect();
     value["positions"] = statement.holdings.iter().map(position_of_account_v2).collect();
     value
 }
@@ -213,7 +258,7 @@ fn position_of_account_v2(holding: &Holding) -> Value {
 pub(super) fn account_v3(venue: &mut Venue, request: &RequestContext<'_>) -> Value {
     let statement = Statement::of(venue, request);
     let mut value = statement.totals();
-    value["assets"] = json!([statement.asset()]);
+    value["assets"] = statement.assets().iter().map(|asset| statement.asset_row(asset)).collect();
     let in_use = statement.holdings.iter().filter(|holding| holding.is_in_use());
     value["positions"] = in_use.map(position_of_account_v3).collect();
     value
@@ -235,20 +280,35 @@ fn position_of_account_v3(holding: &Holding) -> Value {
     })
 }
 
-/// Handles both versions of `balance`: returns one row, for the margin asset.
-pub(super) fn balance(venue: &mut Venue, request: &RequestContext<'_>) -> Value {
-    let statement = Statement::of(venue, request);
-    json!([{
-        "accountAlias": format!("SimU{}", request.uid()),
-        "asset": MARGIN_ASSET,
-        "balance": show(statement.wallet),
-        "crossWalletBalance": show(statement.cross_wallet()),
-        "crossUnPnl": show(statement.total.cross_unrealized),
-        "availableBalance": show(statement.available()),
-        "maxWithdrawAmount": show(statement.available()),
-        "marginAvailable": true,
-        "updateTime": statement.updated_ms,
-    }])
+/// Handles `/fapi/v2/balance`, in which each account has an alias of its own.
+pub(super) fn balance_v2(venue: &mut Venue, request: &RequestContext<'_>) -> Value {
+    balances(&Statement::of(venue, request), &format!("SimU{}", request.uid()))
+}
+
+/// Handles `/fapi/v3/balance`, which differs only under the setting `shared_v3_alias`.
+pub(super) fn balance_v3(venue: &mut Venue, request: &RequestContext<'_>) -> Value {
+    if venue.futures_rules().shared_v3_alias {
+        return balances(&Statement::of(venue, request), SHARED_ALIAS);
+    }
+    balance_v2(venue, request)
+}
+
+/// Formats a row for each asset.
+fn balances(statement: &Statement, alias: &str) -> Value {
+    let row = |asset: &Asset| {
+        json!({
+            "accountAlias": alias,
+            "asset": asset.name,
+            "balance": show(asset.wallet),
+            "crossWalletBalance": show(asset.margin.cross_wallet(asset.wallet)),
+            "crossUnPnl": show(asset.margin.cross_unrealized),
+            "availableBalance": show(asset.available),
+            "maxWithdrawAmount": show(asset.available),
+            "marginAvailable": true,
+            "updateTime": statement.updated_ms,
+        })
+    };
+    statement.assets().iter().map(row).collect()
 }
 
 /// Returns the positions on all contracts, or on the requested one.

@@ -7,6 +7,7 @@
 //! read one of two views that lag behind the engine: *memory* for open orders, *database* for listings. A
 //! single order is searched in both.
 
+use rust_decimal::Decimal;
 use serde_json::{Value, json};
 
 use super::super::symbols::requested_symbols;
@@ -16,8 +17,8 @@ use super::history::{Listing, is_retained};
 use super::order_fields::{self, OF_ALGO_ORDER};
 use super::refusal::of_order;
 use super::trading::{cancelled_all, count_order};
-use super::wire::{average, plain, word};
-use crate::engine::{AlgoOrder, FuturesCommand, Product};
+use super::wire::{TRAILING_STOP, average, plain, word};
+use crate::engine::{AlgoOrder, FuturesCommand, Order, Product};
 use crate::limits::ROWS_DEFAULT;
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
@@ -116,18 +117,18 @@ fn is_algo_retained(algo: &AlgoOrder, now_ms: i64) -> bool {
 /// Formats the answer to a new algo order.
 fn terms(algo: &AlgoOrder) -> Value {
     let stop = &algo.stop;
-    json!({
+    let mut value = json!({
         "algoId": stop.id,
         "clientAlgoId": stop.client_order_id,
         "algoType": CONDITIONAL,
-        "orderType": word(stop.order_type),
+        "orderType": type_of(stop),
         "symbol": stop.symbol,
         "side": stop.side.as_str(),
         "positionSide": stop.terms.position_side.as_str(),
         "timeInForce": stop.time_in_force.as_str(),
         "quantity": plain(stop.quantity),
         "algoStatus": algo.status.as_str(),
-        "triggerPrice": plain(stop.stop_price),
+        "triggerPrice": trigger_price(stop),
         "price": plain(stop.price),
         "icebergQuantity": null,
         "selfTradePreventionMode": stop.self_trade_prevention.as_str(),
@@ -139,8 +140,22 @@ fn terms(algo: &AlgoOrder) -> Value {
         "createTime": stop.created_ms,
         "updateTime": stop.updated_ms,
         "triggerTime": algo.triggered_ms.unwrap_or(0),
-        "goodTillDate": 0,
-    })
+        "goodTillDate": stop.terms.good_till_ms.unwrap_or(0),
+    });
+    if let Some(bps) = stop.terms.trailing_delta {
+        let percent = Decimal::new(bps, 2);
+        extend(&mut value, json!({"activatePrice": plain(stop.stop_price), "callbackRate": plain(percent)}));
+    }
+    value
+}
+
+fn type_of(stop: &Order) -> &'static str {
+    if stop.terms.trailing_delta.is_some() { TRAILING_STOP } else { word(stop.order_type) }
+}
+
+/// Formats the trigger price; zero for a trailing stop, for which Binance does not document it.
+fn trigger_price(stop: &Order) -> String {
+    plain(if stop.terms.trailing_delta.is_some() { Decimal::ZERO } else { stop.stop_price })
 }
 
 /// Formats an algo order as a query returns it.
@@ -166,7 +181,7 @@ pub(super) fn update(algo: &AlgoOrder) -> Value {
         "caid": stop.client_order_id,
         "aid": stop.id,
         "at": CONDITIONAL,
-        "o": word(stop.order_type),
+        "o": type_of(stop),
         "s": stop.symbol,
         "S": stop.side.as_str(),
         "ps": stop.terms.position_side.as_str(),
@@ -174,7 +189,7 @@ pub(super) fn update(algo: &AlgoOrder) -> Value {
         "q": plain(stop.quantity),
         "X": algo.status.as_str(),
         "ai": algo.triggered.as_ref().map(|order| order.id.to_string()).unwrap_or_default(),
-        "tp": plain(stop.stop_price),
+        "tp": trigger_price(stop),
         "p": plain(stop.price),
         "V": stop.self_trade_prevention.as_str(),
         "wt": stop.terms.working_type.as_str(),
@@ -183,7 +198,8 @@ pub(super) fn update(algo: &AlgoOrder) -> Value {
         "pP": stop.terms.price_protect,
         "R": stop.terms.reduce_only,
         "tt": algo.triggered_ms.unwrap_or(0),
-        "gtd": 0,
+        "gtd": stop.terms.good_till_ms.unwrap_or(0),
+        "ia": algo.is_activated(),
     });
     if let Some(order) = &algo.triggered {
         extend(

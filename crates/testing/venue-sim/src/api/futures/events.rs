@@ -10,8 +10,8 @@ use super::algo;
 use super::wire::{average, margin_word, plain, present_type, word};
 use crate::amount::{add, show, sub};
 use crate::engine::{
-    Balance, Cause, Engine, Event, Execution, ExpiryReason, Fill, Forced, Order, OrderStatus, PositionSide,
-    Positions, Report,
+    Balance, Cause, Engine, Event, Execution, ExpiryReason, Fill, Forced, MARGIN_ASSET, Order, OrderStatus,
+    PositionSide, Positions, Report,
 };
 
 /// Formats an event; `None` if the stream does not report it.
@@ -36,6 +36,27 @@ pub(crate) fn event(event: &Event, now_ms: i64, engine: &Engine) -> Option<Value
     Some(json!({"e": kind, "E": now_ms, "T": at_ms, field: content}))
 }
 
+/// Formats `TRADE_LITE`, the short form of a fill; `None` for any other event.
+pub(crate) fn trade_lite(event: &Event, now_ms: i64) -> Option<Value> {
+    let Event::Report(report) = event else { return None };
+    let (order, fill) = (&report.order, report.fill.as_ref()?);
+    Some(json!({
+        "e": "TRADE_LITE",
+        "E": now_ms,
+        "T": report.at_ms,
+        "s": order.symbol,
+        "q": plain(order.quantity),
+        "p": plain(order.price),
+        "m": fill.is_maker,
+        "c": order.client_order_id,
+        "S": order.side.as_str(),
+        "L": plain(fill.price),
+        "l": plain(fill.quantity),
+        "t": fill.trade_id,
+        "i": order.id,
+    }))
+}
+
 /// Formats the field `a` of `ACCOUNT_UPDATE`: the reason `m`, the changed balances `B` and the changed
 /// positions `P`.
 fn account_update(
@@ -53,13 +74,17 @@ fn account_update(
         Cause::InsuranceClear(change) => ("INSURANCE_CLEAR", change),
         Cause::Adjustment(change) => ("ADJUSTMENT", change),
         Cause::MarginType => ("MARGIN_TYPE_CHANGE", Decimal::ZERO),
+        Cause::MarginTransfer => ("MARGIN_TRANSFER", Decimal::ZERO),
     };
 
     // `wb` is the whole wallet, `cw` the part that is not set aside for isolated positions, and `bc` the
     // change apart from trading.
     let isolated = engine.positions(account).map(|(_, positions)| positions.net().isolated_wallet);
     let isolated = isolated.fold(Decimal::ZERO, add);
-    let balance = |(asset, balance): &(String, Balance)| json!({"a": asset, "wb": show(balance.free), "cw": show(sub(balance.free, isolated)), "bc": show(change)});
+    let balance = |(asset, balance): &(String, Balance)| {
+        let cross = if asset == MARGIN_ASSET { sub(balance.free, isolated) } else { balance.free };
+        json!({"a": asset, "wb": show(balance.free), "cw": show(cross), "bc": show(change)})
+    };
 
     let sides = engine.modes(account).sides();
     let positions = positions.iter().flat_map(|(symbol, positions)| {
@@ -130,7 +155,7 @@ fn order_update(report: &Report) -> Value {
         "ss": 0,
         "V": order.self_trade_prevention.as_str(),
         "pm": "NONE",
-        "gtd": 0,
+        "gtd": order.terms.good_till_ms.unwrap_or(0),
         "er": expiry(order),
     });
     if let Some(fill) = fill {

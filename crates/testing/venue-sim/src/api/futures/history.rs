@@ -16,10 +16,10 @@ use super::super::symbols::requested_symbols;
 use super::super::trading::{symbol, which};
 use super::wire;
 use crate::amount::show;
-use crate::engine::{Fill, Income, MARGIN_ASSET, Order, Product};
+use crate::engine::{Fill, Forced, Income, Order, Product};
 use crate::limits::{
-    FUTURES_HISTORY_MS_MAX, FUTURES_LISTED_MS_MAX, INCOME_ROWS_DEFAULT, ROWS_DEFAULT, ROWS_MAX,
-    UNFILLED_ORDER_AGE_MS_MAX,
+    FORCED_ROWS_DEFAULT, FORCED_ROWS_MAX, FUTURES_HISTORY_MS_MAX, FUTURES_LISTED_MS_MAX, INCOME_ROWS_DEFAULT,
+    ROWS_DEFAULT, ROWS_MAX, UNFILLED_ORDER_AGE_MS_MAX,
 };
 use crate::params::Params;
 use crate::refusal::Refusal;
@@ -53,6 +53,30 @@ pub(super) fn all_orders(venue: &mut Venue, request: &RequestContext<'_>) -> Res
             && is_order_retained(order, now_ms)
     });
     Ok(listing.rows(listed).into_iter().map(wire::order_of_listing).collect())
+}
+
+/// Lists the account's liquidations and auto-deleveragings, optionally by symbol and kind.
+pub(super) fn forced_orders(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbols = requested_symbols(venue, request)?;
+    let kinds: &[Forced] = match request.params.text("autoCloseType")? {
+        None => &[Forced::Liquidation, Forced::Adl],
+        Some("LIQUIDATION") => &[Forced::Liquidation],
+        Some("ADL") => &[Forced::Adl],
+        Some(_) => return Err(Refusal::invalid("autoCloseType")),
+    };
+    let now_ms = venue.now_ms();
+    let mut listing = Listing::of(request.params, now_ms, false, FORCED_ROWS_DEFAULT)?;
+    listing.limit = listing.limit.min(FORCED_ROWS_MAX);
+
+    let listed = venue.database(Product::Futures).orders().filter(|order| {
+        let is_named = order.forced.is_some_and(|kind| kinds.contains(&kind))
+            && symbols.as_ref().is_none_or(|symbols| symbols.contains(&order.symbol));
+        let is_in_time = listing.contains(order.created_ms) && is_order_retained(order, now_ms);
+        order.account == request.account() && is_named && is_in_time
+    });
+    let mut listed: Vec<&Order> = listed.collect();
+    listed.sort_by_key(|order| order.created_ms);
+    Ok(listing.rows(listed.into_iter()).into_iter().map(wire::forced_order).collect())
 }
 
 /// Lists the account's fills on a symbol, from the trade `fromId` on or in a time range, but not both.
@@ -122,7 +146,7 @@ pub(crate) fn income(income: &Income) -> Value {
         "symbol": income.symbol.as_deref().unwrap_or_default(),
         "incomeType": income.kind,
         "income": show(income.amount),
-        "asset": MARGIN_ASSET,
+        "asset": income.asset,
         "info": trade_id.as_ref().unwrap_or(&income.kind),
         "time": income.at_ms,
         "tranId": income.id,

@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 
 use super::super::query::limited;
 use super::super::symbols::requested_symbols;
+use super::super::trading::symbol;
 use super::super::{candles, market};
+use super::wire::plain;
 use crate::amount::show;
 use crate::candle::Interval;
 use crate::engine::{Product, Symbol};
@@ -83,7 +85,32 @@ pub(crate) fn next_funding_ms(now_ms: i64) -> i64 {
 }
 
 pub(super) fn mark_candles(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
-    candles::rows(venue, request, &venue.segment(Product::Futures).mark_candles)
+    candles::rows(venue, request, &symbol(venue, request)?, &venue.segment(Product::Futures).mark_candles)
+}
+
+/// Returns the candles of a pair's index price, which is the mark price of its perpetual contract.
+pub(super) fn index_candles(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    candles::rows(venue, request, perpetual(venue, request)?, &venue.segment(Product::Futures).mark_candles)
+}
+
+/// Returns the candles of a pair's perpetual contract. Other types of contract are refused.
+pub(super) fn continuous_candles(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    if request.params.need("contractType")? != "PERPETUAL" {
+        return Err(Refusal::invalid("contractType"));
+    }
+    candles::rows(venue, request, perpetual(venue, request)?, venue.candles(Product::Futures))
+}
+
+/// Returns the perpetual contract of the parameter `pair`, which has the same name.
+fn perpetual<'a>(venue: &'a Venue, request: &RequestContext<'_>) -> Result<&'a str, Refusal> {
+    let listed = venue.engine(Product::Futures).symbol(request.params.need("pair")?);
+    listed.map(|contract| contract.name.as_str()).ok_or_else(|| Refusal::invalid("pair"))
+}
+
+pub(super) fn open_interest(venue: &Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, request)?;
+    let quantity = venue.engine(Product::Futures).open_interest(&symbol);
+    Ok(json!({"openInterest": plain(quantity), "symbol": symbol, "time": venue.now_ms()}))
 }
 
 /// Returns the history of funding, from 30 days before the start of the exchange on.
@@ -105,6 +132,7 @@ pub(super) fn funding_rates(venue: &Venue, request: &RequestContext<'_>) -> Resu
             "fundingTime": funding.at_ms,
             "fundingRate": show(funding.rate),
             "markPrice": show(funding.mark),
+            "rateType": if funding.is_special { "Special" } else { "Regular" },
         })
     };
     Ok(limited(fundings.into_iter(), limit, from_ms.is_some()).into_iter().map(row).collect())
@@ -118,9 +146,15 @@ fn fundings(venue: &Venue, symbol: &Symbol) -> Vec<Funding> {
     let marks = &venue.segment(Product::Futures).mark_candles;
     let mut at_ms = next_funding_ms(venue.begun_ms() - CANDLES_BEFORE_START_MS);
     while at_ms <= venue.now_ms() {
-        if fundings.iter().all(|paid| paid.at_ms != at_ms) {
+        if fundings.iter().all(|paid| paid.is_special || paid.at_ms != at_ms) {
             let mark = marks.at(&symbol.name, at_ms, Interval::MINUTE, symbol.opening_price).open;
-            fundings.push(Funding { symbol: symbol.name.clone(), at_ms, rate: Decimal::ZERO, mark });
+            fundings.push(Funding {
+                symbol: symbol.name.clone(),
+                at_ms,
+                rate: Decimal::ZERO,
+                mark,
+                is_special: false,
+            });
         }
         at_ms += FUNDING_INTERVAL_MS;
     }

@@ -6,6 +6,7 @@ mod account;
 mod algo;
 mod events;
 mod history;
+mod margin;
 mod market;
 mod order_fields;
 mod refusal;
@@ -16,8 +17,9 @@ mod trading;
 mod wire;
 
 pub(crate) use algo::algo_order;
-pub(crate) use events::event;
+pub(crate) use events::{event, trade_lite};
 pub(crate) use history::income;
+pub(crate) use margin::margin_change;
 pub(crate) use market::next_funding_ms;
 pub(crate) use streams::{aggregate_message, depth_message, quote_message, snapshots, trade_message};
 pub(crate) use wire::{fill, order};
@@ -45,6 +47,9 @@ pub(crate) enum Act {
     TickerDay,
     MarkPrice,
     MarkCandles,
+    IndexCandles,
+    ContinuousCandles,
+    OpenInterest,
     FundingRates,
     FundingInfo,
     PlaceOrder,
@@ -59,6 +64,7 @@ pub(crate) enum Act {
     QueryOpenOrder,
     OpenOrders,
     AllOrders,
+    ForcedOrders,
     UserTrades,
     PlaceAlgoOrder,
     CancelAlgoOrder,
@@ -75,6 +81,10 @@ pub(crate) enum Act {
     PositionRiskV3,
     SetLeverage,
     SetMarginType,
+    ChangeMargin,
+    MarginHistory,
+    FeeBurn,
+    SetFeeBurn,
     PositionMode,
     SetPositionMode,
     AssetsMode,
@@ -116,6 +126,8 @@ impl Act {
             Act::TestOrder
                 | Act::SetLeverage
                 | Act::SetMarginType
+                | Act::ChangeMargin
+                | Act::SetFeeBurn
                 | Act::SetPositionMode
                 | Act::SetAssetsMode
         )
@@ -127,6 +139,7 @@ impl Act {
         let has_symbol = params.raw("symbol").is_some();
         match self {
             Act::OpenOrders | Act::OpenAlgoOrders | Act::TickerDay if !has_symbol => Some(40),
+            Act::ForcedOrders if !has_symbol => Some(50),
             Act::TickerPrice if !has_symbol => Some(2),
             Act::TickerBook if !has_symbol => Some(5),
             Act::MarkPrice if !has_symbol => Some(10),
@@ -136,13 +149,14 @@ impl Act {
                 None | Some(101..=500) => Some(10),
                 Some(_) => Some(20),
             },
-            Act::Candles | Act::MarkCandles => match params.raw("limit").and_then(|limit| limit.parse().ok())
-            {
-                Some(0..=99_u64) => Some(1),
-                Some(100..=499) => Some(2),
-                None | Some(500..=1000) => Some(5),
-                Some(_) => Some(10),
-            },
+            Act::Candles | Act::MarkCandles | Act::IndexCandles | Act::ContinuousCandles => {
+                match params.raw("limit").and_then(|limit| limit.parse().ok()) {
+                    Some(0..=99_u64) => Some(1),
+                    Some(100..=499) => Some(2),
+                    None | Some(500..=1000) => Some(5),
+                    Some(_) => Some(10),
+                }
+            }
             _ => None,
         }
     }
@@ -165,6 +179,9 @@ pub(super) fn run(venue: &mut Venue, act: Act, request: &RequestContext<'_>) -> 
         Act::TickerDay => market::ticker_day(venue, request),
         Act::MarkPrice => market::mark_price(venue, request),
         Act::MarkCandles => market::mark_candles(venue, request),
+        Act::IndexCandles => market::index_candles(venue, request),
+        Act::ContinuousCandles => market::continuous_candles(venue, request),
+        Act::OpenInterest => market::open_interest(venue, request),
         Act::FundingRates => market::funding_rates(venue, request),
         // It lists only contracts whose interval or limits differ from the default.
         Act::FundingInfo => Ok(json!([])),
@@ -180,6 +197,7 @@ pub(super) fn run(venue: &mut Venue, act: Act, request: &RequestContext<'_>) -> 
         Act::QueryOpenOrder => trading::open_order(venue, request),
         Act::OpenOrders => query::open_orders(venue, request, order),
         Act::AllOrders => history::all_orders(venue, request),
+        Act::ForcedOrders => history::forced_orders(venue, request),
         Act::UserTrades => history::trades(venue, request),
         Act::PlaceAlgoOrder => return algo::place(venue, request).map(Handled::ForEngine),
         Act::CancelAlgoOrder => return algo::cancel(request).map(Handled::ForEngine),
@@ -190,12 +208,16 @@ pub(super) fn run(venue: &mut Venue, act: Act, request: &RequestContext<'_>) -> 
         Act::Income => history::incomes(venue, request),
         Act::AccountV2 => Ok(account::account_v2(venue, request)),
         Act::AccountV3 => Ok(account::account_v3(venue, request)),
-        Act::BalanceV2 => Ok(account::balance(venue, request)),
-        Act::BalanceV3 => Ok(account::balance(venue, request)),
+        Act::BalanceV2 => Ok(account::balance_v2(venue, request)),
+        Act::BalanceV3 => Ok(account::balance_v3(venue, request)),
         Act::PositionRiskV2 => account::position_risk_v2(venue, request),
         Act::PositionRiskV3 => account::position_risk_v3(venue, request),
         Act::SetLeverage => settings::set_leverage(venue, request),
         Act::SetMarginType => settings::set_margin_type(venue, request),
+        Act::ChangeMargin => margin::change(venue, request),
+        Act::MarginHistory => margin::history(venue, request),
+        Act::FeeBurn => Ok(json!({"feeBurn": settings::modes(venue, request).fee_burn})),
+        Act::SetFeeBurn => settings::set_fee_burn(venue, request),
         Act::PositionMode => Ok(json!({"dualSidePosition": settings::modes(venue, request).hedge_mode})),
         Act::SetPositionMode => settings::set_position_mode(venue, request),
         Act::AssetsMode => Ok(json!({"multiAssetsMargin": settings::modes(venue, request).multi_assets})),

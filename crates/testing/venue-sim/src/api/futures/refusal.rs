@@ -29,6 +29,14 @@ pub(super) fn of_order(rejection: Rejection) -> Refusal {
         Rejection::WrongPositionSide => (-4061, rejection.to_string()),
         Rejection::NotReduceOnly => (-5047, rejection.to_string()),
         Rejection::NotAmendable => (-1116, rejection.to_string()),
+        Rejection::NoPositionForStop => (-4509, rejection.to_string()),
+        Rejection::SecondClosingStop => (-4130, rejection.to_string()),
+        Rejection::NotIsolated => (-4049, rejection.to_string()),
+        Rejection::InsufficientCrossBalance => (-4050, rejection.to_string()),
+        Rejection::InsufficientIsolatedBalance => (-4051, rejection.to_string()),
+        Rejection::NoPositionForMargin => (-4054, rejection.to_string()),
+        // Binance documents no answer for this, so it has the code of any unsupported operation.
+        Rejection::CreditsMode => (-1020, rejection.to_string()),
         Rejection::LiquidityTooLow
         | Rejection::BadListPrices
         | Rejection::UnknownList
@@ -84,6 +92,15 @@ pub(super) fn of_position_mode(rejection: Rejection) -> Refusal {
         _ => return of_order(rejection),
     };
     Refusal::new(400, code, msg)
+}
+
+/// Returns the answer to a rejected change between single-asset and multi-assets mode.
+pub(super) fn of_assets_mode(rejection: Rejection) -> Refusal {
+    let msg = "Adjusted asset mode is currently set and does not need to be adjusted repeatedly.";
+    match rejection {
+        Rejection::NoChange => Refusal::new(400, -4171, msg),
+        _ => of_order(rejection),
+    }
 }
 
 /// Returns the code and the message for a broken filter. The engine names filters as spot does, but futures

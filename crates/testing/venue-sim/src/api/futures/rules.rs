@@ -4,7 +4,7 @@ use rust_decimal::Decimal;
 use serde_json::{Value, json};
 
 use super::super::symbols::rate_limits;
-use super::wire::plain;
+use super::wire::{TRAILING_STOP, plain};
 use crate::engine::{LIQUIDATION_FEE_RATE, MARGIN_ASSET, Product, Range, Symbol, SymbolStatus};
 use crate::venue::Venue;
 
@@ -48,10 +48,10 @@ fn rules(symbol: &Symbol, status: SymbolStatus, begun_ms: i64) -> Value {
         "underlyingType": "COIN",
         "underlyingSubType": ["PoW"],
         "settlePlan": 0,
-        "triggerProtect": "0.0500",
+        "triggerProtect": format!("{:.4}", symbol.trigger_protect),
         "filters": filters(symbol),
-        "orderTypes": ["LIMIT", "MARKET", "STOP", "STOP_MARKET", "TAKE_PROFIT", "TAKE_PROFIT_MARKET"],
-        "timeInForce": ["GTC", "IOC", "FOK", "GTX"],
+        "orderTypes": ["LIMIT", "MARKET", "STOP", "STOP_MARKET", "TAKE_PROFIT", "TAKE_PROFIT_MARKET", TRAILING_STOP],
+        "timeInForce": ["GTC", "IOC", "FOK", "GTX", "GTD"],
         "liquidationFee": format!("{LIQUIDATION_FEE_RATE:.6}"),
         "marketTakeBound": "0.05",
     })

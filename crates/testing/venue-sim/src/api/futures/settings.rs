@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use super::super::symbols::requested_symbols;
 use super::super::trading::symbol;
-use super::refusal::{of_leverage, of_margin_type, of_position_mode};
+use super::refusal::{of_assets_mode, of_leverage, of_margin_type, of_order, of_position_mode};
 use crate::amount::show;
-use crate::engine::{Command, FuturesCommand, LEVERAGE_MAX, MarginType, Modes, Positions, Symbol};
+use crate::engine::{Command, FuturesCommand, LEVERAGE_MAX, MarginType, Modes, Positions, Rejection, Symbol};
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
 
@@ -50,16 +50,24 @@ pub(super) fn set_position_mode(venue: &mut Venue, request: &RequestContext<'_>)
     Ok(success())
 }
 
-/// Switches the account's multi-assets mode. The mode is only reported, so the engine rejects nothing but a
-/// request that changes nothing.
+/// Switches the account's multi-assets mode. An account in Credits Trading Mode cannot leave it.
 pub(super) fn set_assets_mode(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let wanted = request.params.flag("multiAssetsMargin")?;
     let multi_assets = wanted.ok_or_else(|| Refusal::missing("multiAssetsMargin"))?;
     let modes = Modes { multi_assets, ..modes(venue, request) };
     let command = FuturesCommand::SetModes { account: request.account().into(), modes };
-    let msg = "Adjusted asset mode is currently set and does not need to be adjusted repeatedly.";
-    venue.futures_command(command).map_err(|_| Refusal::new(400, -4171, msg))?;
+    venue.futures_command(command).map_err(of_assets_mode)?;
     Ok(success())
+}
+
+/// Switches the payment of fees in BNB on or off. Succeeds also if that changes nothing.
+pub(super) fn set_fee_burn(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let fee_burn = request.params.flag("feeBurn")?.ok_or_else(|| Refusal::missing("feeBurn"))?;
+    let modes = Modes { fee_burn, ..modes(venue, request) };
+    match venue.futures_command(FuturesCommand::SetModes { account: request.account().into(), modes }) {
+        Ok(_) | Err(Rejection::NoChange) => Ok(success()),
+        Err(rejection) => Err(of_order(rejection)),
+    }
 }
 
 fn success() -> Value {

@@ -98,11 +98,23 @@ pub(crate) fn snapshots(venue: &Venue, stream: &str, previous_ms: i64) -> Vec<Va
         return if all.is_empty() { all } else { vec![Value::Array(all)] };
     }
 
-    let Some(symbol) = engine.symbol(&subject.to_uppercase()) else { return Vec::new() };
+    // A continuous stream names a pair, whose perpetual contract has the same name.
+    let name = subject.strip_suffix("_perpetual").unwrap_or(subject);
+    let Some(symbol) = engine.symbol(&name.to_uppercase()) else { return Vec::new() };
+    if let Some(interval) = kind.strip_prefix("continuousKline_") {
+        return candles(venue, symbol, interval, previous_ms).iter().map(as_continuous).collect();
+    }
     match kind.strip_prefix("kline_") {
         Some(interval) => candles(venue, symbol, interval, previous_ms),
         None => state(venue, symbol, kind).into_iter().collect(),
     }
+}
+
+/// Turns a message of `@kline_` into one of `@continuousKline_`, which names a pair instead of a symbol.
+fn as_continuous(message: &Value) -> Value {
+    let mut candle = message["k"].clone();
+    let pair = candle.as_object_mut().and_then(|fields| fields.remove("s"));
+    json!({"e": "continuous_kline", "E": message["E"], "ps": pair, "ct": "PERPETUAL", "k": candle})
 }
 
 /// Returns the current message of a symbol's stream of this kind; `None` for a kind that repeats no state.

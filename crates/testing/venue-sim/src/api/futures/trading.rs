@@ -43,8 +43,7 @@ pub(super) fn place(venue: &mut Venue, request: &RequestContext<'_>) -> Result<E
 /// `stops_at_order_route` is on.
 fn new_order(venue: &mut Venue, request: &RequestContext<'_>) -> Result<NewOrder, Refusal> {
     let word = request.params.raw("type").unwrap_or_default();
-    let is_stop =
-        word == "TRAILING_STOP_MARKET" || wire::order_type(word).is_some_and(|known| known.has_stop());
+    let is_stop = word == wire::TRAILING_STOP || wire::order_type(word).is_some_and(|known| known.has_stop());
     if is_stop && !venue.futures_rules().stops_at_order_route {
         let msg =
             "Order type not supported for this endpoint. Please use the Algo Order API endpoints instead.";
@@ -70,7 +69,7 @@ pub(super) fn count_order(
 /// cancelled.
 pub(super) fn amend(venue: &mut Venue, request: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
     let params = request.params;
-    order_fields::refuse_unsupported(params)?;
+    order_fields::refuse_price_match(params)?;
     let mut which = which(params, "orderId", "origClientOrderId")?;
     // If the request has both ids, only the order id counts.
     if which.order_id.is_some() {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::super::extend;
 use crate::amount::{div, show};
-use crate::engine::{Fill, Order, OrderStatus, OrderType, Positions, Side};
+use crate::engine::{Fill, MARGIN_ASSET, Order, OrderStatus, OrderType, Positions, Side};
 
 /// Formats an amount without trailing zeros, as futures do for prices and quantities.
 pub(super) fn plain(amount: Decimal) -> String {
@@ -23,6 +23,9 @@ pub(super) fn margin_word(positions: &Positions) -> &'static str {
 pub(super) fn order_type(word: &str) -> Option<OrderType> {
     TYPES.iter().find(|(_, of_type)| *of_type == word).map(|(order_type, _)| *order_type)
 }
+
+/// The type of a trailing stop, which only algo orders have.
+pub(super) const TRAILING_STOP: &str = "TRAILING_STOP_MARKET";
 
 /// The names of the order types. A stop with a limit price has the short name.
 const TYPES: [(OrderType, &str); 6] = [
@@ -80,7 +83,7 @@ fn common(order: &Order) -> Value {
         "origType": word(order.order_type),
         "priceMatch": "NONE",
         "selfTradePreventionMode": order.self_trade_prevention.as_str(),
-        "goodTillDate": 0,
+        "goodTillDate": order.terms.good_till_ms.unwrap_or(0),
         "updateTime": order.updated_ms,
     })
 }
@@ -96,6 +99,16 @@ pub(crate) fn order(order: &Order) -> Value {
 pub(super) fn order_of_listing(of_listing: &Order) -> Value {
     let mut value = order(of_listing);
     extend(&mut value, json!({"cumBase": "0", "pair": of_listing.symbol}));
+    value
+}
+
+/// Formats a forced order as their listing returns it: without the terms that only a client can choose.
+pub(super) fn forced_order(forced: &Order) -> Value {
+    let mut value = order_of_listing(forced);
+    let of_clients = ["priceProtect", "priceMatch", "selfTradePreventionMode", "goodTillDate"];
+    if let Some(fields) = value.as_object_mut() {
+        fields.retain(|name, _| !of_clients.contains(&name.as_str()));
+    }
     value
 }
 
@@ -144,7 +157,7 @@ pub(crate) fn fill(fill: &Fill) -> Value {
         "quoteQty": plain(fill.quote),
         "commission": show(fill.commission),
         "commissionAsset": fill.commission_asset,
-        "marginAsset": fill.commission_asset,
+        "marginAsset": MARGIN_ASSET,
         "time": fill.at_ms,
         "positionSide": fill.position_side.as_str(),
         "buyer": fill.is_buyer,
