@@ -8,7 +8,8 @@ from decimal import Decimal
 import ccxt
 from desk import Port, eventually
 from futures import FuturesBot, FuturesScenario, Row
-from rest import TIMEOUT_S, Answer, Socket
+from rest import TIMEOUT_S, Answer, Socket, now_ms
+from websockets import InvalidStatus
 
 LONG = {"symbol": "BTCUSDT", "side": "BUY", "positionSide": "LONG"}
 MARKET = {**LONG, "type": "MARKET", "quantity": "0.002"}
@@ -92,6 +93,34 @@ class Requests(FuturesScenario):
         self.assertEqual(self.ok("GET /sapi/v1/capital/config/getall"), [])
         self.assertEqual(self.writes_at_exchange(), before)
 
+    def test_log_has_no_listen_key(self) -> None:
+        key = self.ok("POST listenKey")["listenKey"]
+        self.assert_refused(self.port.raw("GET", f"/ws/{key}"), -1020)
+        self.assert_refused(self.send("GET openOrders", {key: 1}), -1020)
+        self.assertRaises(InvalidStatus, self.port.open, f"/private/misspelt/{key}")
+
+        eventually(lambda: self.port.holder.log.read_text().count("refused a request") == 3)
+        self.assertNotIn(key[:16], self.port.holder.log.read_text())
+
+    def test_first_requests_of_libraries_pass(self) -> None:
+        ping = self.port.raw("GET", "/api/v3/ping")
+        self.assertEqual((ping.status, "X-MBX-USED-WEIGHT" in ping.headers), (200, True))
+
+        key = self.ok("POST listenKey")["listenKey"]
+        with self.port.open("/private/stream") as stream:
+            stream.send(json.dumps({"method": "SUBSCRIBE", "params": [key], "id": "a"}))
+            self.assertEqual(json.loads(stream.recv(TIMEOUT_S)), {"result": None, "id": "a"})
+
+            order = self.ok("POST order", RESTING)
+            while (message := json.loads(stream.recv(TIMEOUT_S)))["data"]["e"] != "ORDER_TRADE_UPDATE":
+                pass
+            self.assertEqual((message["stream"], message["data"]["o"]["i"]), (key, order["orderId"]))
+
+    def test_stop_of_ccxt_passes_websocket_api(self) -> None:
+        repeated = {"stopLossPrice": 57000, "clientOrderId": "mine", "hedged": "true"}
+        stop = Socket(self, self.port, "/ws-fapi/v1").send("algoOrder.place", STOP | repeated | {"quantity": "0.002", "clientAlgoId": "mine"})
+        self.assertEqual((stop.status, stop.body.get("clientAlgoId")), (200, "mine"), stop)
+
     def test_exchanges_refusal_keeps_its_code(self) -> None:
         self.assert_refused(self.send("POST order", RESTING, price="60100"), -5022)
         self.assert_refused(self.send("POST algoOrder", STOP, quantity="0.002", triggerPrice="61000"), -2021)
@@ -144,6 +173,13 @@ class Requests(FuturesScenario):
         self.desk.on_account("futures/liquidate", position_side="LONG", quantity="0.001")
         self.assertEqual(self.changes(4), ["NEW NEW", "TRADE FILLED", "NEW NEW", "CALCULATED FILLED"])
 
+        (forced,) = self.ok("GET forceOrders", autoCloseType="LIQUIDATION")
+        self.assertEqual(forced, self.ok("GET order", symbol="BTCUSDT", orderId=forced["orderId"]))
+        week_ms = 7 * 24 * 3_600_000
+        self.assertEqual(self.ok("GET forceOrders", endTime=forced["time"] + week_ms), [forced])
+        for params in ({"autoCloseType": "ADL"}, {"symbol": "ETHUSDT"}, {"endTime": forced["time"] + week_ms + 1}, {"startTime": now_ms() + 60_000}):
+            self.assertEqual(self.ok("GET forceOrders", params), [], params)
+
         self.assert_refused(self.send("POST order", MARKET), -1008, "tenure: MODE: only reducing orders")
         self.ok("POST order", MARKET, side="SELL", quantity="0.001")
         (finding,) = self.desk.run("reconcile findings")
@@ -158,7 +194,8 @@ class Requests(FuturesScenario):
         self.assertEqual(self.changes(2), ["NEW NEW", "AMENDMENT NEW"])
         self.assertEqual([Decimal(it["price"]) for it in self.desk.resting()], [57100])
 
-        self.assert_refused(self.send("PUT order", amendment), -5027)
+        self.assert_refused(self.send("PUT order", amendment, reduceOnly="false"), -5027)
+        self.assert_refused(self.send("PUT order", amendment, price="57200", reduceOnly="true"), -5047)
         self.assert_refused(self.send("PUT order", amendment, quantity="100"), -2010, "notional_max")
         self.ok("DELETE order", symbol="BTCUSDT", origClientOrderId=order["clientOrderId"])
         self.assert_refused(self.send("PUT order", amendment, price="57200"), -2013)

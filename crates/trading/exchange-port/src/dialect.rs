@@ -14,7 +14,7 @@ use crate::desk::Desk;
 use crate::group::Group;
 use crate::order::Order;
 use crate::refusal::Refusal;
-use crate::routes::Route;
+use crate::routes::{Refused, Route};
 use crate::streams::Target;
 use crate::{spot, usdm};
 
@@ -22,8 +22,8 @@ pub(crate) struct Dialect {
     /// The name of the API, for messages.
     pub(crate) name: &'static str,
     pub(crate) routes: &'static [Route],
-    /// The beginnings of the paths of other markets.
-    pub(crate) foreign_paths: &'static [&'static str],
+    /// The routes of the exchange that the port refuses on purpose.
+    pub(crate) refused: &'static [Refused],
     /// The path of the WebSocket API.
     pub(crate) socket_path: &'static str,
     /// The beginnings of the methods that a connection to the WebSocket API answers by itself.
@@ -70,7 +70,7 @@ pub(crate) struct Hosts {
     pub(crate) streams: &'static str,
     /// The hosts of the other markets, each after the beginning of its paths. ccxt loads the symbols of all
     /// markets.
-    pub(crate) markets: [(&'static str, &'static str); 2],
+    pub(crate) markets: &'static [(&'static str, &'static str)],
 }
 
 impl Dialect {

@@ -9,12 +9,9 @@ use rand::distr::{Alphanumeric, SampleString};
 use rust_decimal::prelude::ToPrimitive;
 use sha2::Sha256;
 
-use crate::limits::{AHEAD_MS_MAX, WINDOW_MS_DEFAULT, WINDOW_MS_MAX};
+use crate::limits::{AHEAD_MS_MAX, KEY_CHARS, WINDOW_MS_DEFAULT, WINDOW_MS_MAX};
 use crate::params::Params;
 use crate::refusal::Refusal;
-
-/// Characters of an API key, a secret and a listen key, as at Binance.
-const KEY_CHARS: usize = 64;
 
 pub(crate) struct Key {
     pub(crate) api_key: String,

@@ -50,6 +50,9 @@ pub(crate) const WINDOW_MS_DEFAULT: i64 = 5_000;
 pub(crate) const WINDOW_MS_MAX: i64 = 60_000;
 pub(crate) const AHEAD_MS_MAX: i64 = 1_000;
 
+/// Characters of an API key, a secret and a listen key, as at Binance.
+pub(crate) const KEY_CHARS: usize = 64;
+
 /// Size of a query string, a body or a WebSocket request. An order takes 400 bytes.
 pub(crate) const REQUEST_BYTES_MAX: usize = 16 << 10;
 
@@ -103,6 +106,9 @@ pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);
 /// on futures. A node at the same address needs the rest.
 pub(crate) const SPOT_PUBLIC_WEIGHT_MAX: u32 = 4_500;
 pub(crate) const USDM_PUBLIC_WEIGHT_MAX: u32 = 1_800;
+
+/// Time that a list of forced orders covers if the request names no start: 7 days, as at Binance.
+pub(crate) const FORCED_ORDERS_SPAN_MS: i64 = 7 * 24 * 3_600_000;
 
 /// Binance's maximum of new orders or amendments, and of cancels, in one batch on futures.
 pub(crate) const BATCH_ORDERS_MAX: usize = 5;

@@ -240,7 +240,9 @@ impl Port {
 fn other_hosts(dialect: &Dialect, api: &Endpoint) -> (Endpoint, Vec<(&'static str, Endpoint)>) {
     let at = |host: &str| Endpoint { host: host.to_owned(), ..api.clone() };
     match dialect.hosts.iter().find(|hosts| api.host.ends_with(hosts.api_suffix)) {
-        Some(hosts) => (at(hosts.streams), hosts.markets.map(|(prefix, host)| (prefix, at(host))).into()),
+        Some(hosts) => {
+            (at(hosts.streams), hosts.markets.iter().map(|&(prefix, host)| (prefix, at(host))).collect())
+        }
         None => (api.clone(), Vec::new()),
     }
 }

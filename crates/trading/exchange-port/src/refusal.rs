@@ -11,7 +11,7 @@ use tenure_client::v1::Denial;
 use tenure_client::{Error, Reason};
 
 use crate::dialect::Dialect;
-use crate::limits::{QUOTED_CHARS_MAX, REQUEST_BYTES_MAX};
+use crate::limits::{KEY_CHARS, QUOTED_CHARS_MAX, REQUEST_BYTES_MAX};
 
 /// Binance's code for an overloaded server: the bot may try again.
 const TEMPORARY: i64 = -1008;
@@ -268,12 +268,21 @@ pub(crate) fn quoted(text: &str) -> String {
     format!("{:?}", shortened(text))
 }
 
-/// Returns the first [`QUOTED_CHARS_MAX`] characters of a bot's text.
-pub(crate) fn shortened(text: &str) -> &str {
-    match text.char_indices().nth(QUOTED_CHARS_MAX) {
-        Some((end, _)) => &text[..end],
-        None => text,
+/// Returns the first [`QUOTED_CHARS_MAX`] characters of a bot's text, with `KEY` for each word that can be a
+/// key or a signature.
+///
+/// Messages go to the log, and a bot can put its listen key anywhere. The words are replaced before the cut,
+/// which would leave a part of a key.
+pub(crate) fn shortened(text: &str) -> String {
+    let is_separator = |character: char| !character.is_ascii_alphanumeric();
+
+    let mut shown = String::new();
+    for part in text.split_inclusive(is_separator) {
+        let word = part.trim_end_matches(is_separator);
+        shown.push_str(if word.len() < KEY_CHARS { word } else { "KEY" });
+        shown.push_str(&part[word.len()..]);
     }
+    shown.chars().take(QUOTED_CHARS_MAX).collect()
 }
 
 #[cfg(test)]
@@ -340,6 +349,18 @@ mod tests {
         assert_eq!(code(&[killed, ("LIMIT", "notional_max of account exceeded")]), PERMANENT);
         assert_eq!(code(&[("FENCED", "stop trading"), ("INVALID_ORDER", "price must be")]), PERMANENT);
         assert_eq!(code(&[("INVALID_ORDER", "price must be"), killed]), -1013);
+    }
+
+    /// The second path is so long that the cut would fall into the key.
+    #[test]
+    fn quoted_text_has_no_key() {
+        let key = "k".repeat(KEY_CHARS);
+        assert_eq!(quoted(&format!("GET /ws/{key}/é")), r#""GET /ws/KEY/é""#);
+
+        let path = "/ws".repeat(20);
+        assert_eq!(shortened(&format!("{path}/{key}")), format!("{path}/KEY"));
+        assert_eq!(shortened(&key[1..]), &key[1..]);
+        assert_eq!(shortened(&path.repeat(2)).len(), QUOTED_CHARS_MAX);
     }
 
     #[test]

@@ -35,6 +35,16 @@ pub(crate) struct Route(
     pub(crate) &'static [Names],
 );
 
+/// Routes of the exchange that the port does not serve, unless the table of routes has them under the
+/// request's method.
+pub(crate) struct Refused {
+    /// Paths, or methods of the WebSocket API. A path that ends with a slash stands for all that begin with
+    /// it.
+    pub(crate) names: &'static [&'static str],
+    /// The reason, and the alternative if there is one.
+    pub(crate) reason: &'static str,
+}
+
 #[derive(Clone, Copy)]
 pub(crate) enum Handling {
     /// The port answers with its own clock, because it checks the timestamps.
@@ -81,6 +91,12 @@ impl From<Value> for Reply {
     }
 }
 
+impl Refused {
+    fn covers(&self, name: &str) -> bool {
+        self.names.iter().any(|listed| *listed == name || (listed.ends_with('/') && name.starts_with(listed)))
+    }
+}
+
 impl Handling {
     fn security(self) -> Security {
         match self {
@@ -101,12 +117,8 @@ impl Dialect {
             }
         }
 
-        let why = if self.foreign_paths.iter().any(|prefix| path.starts_with(prefix)) {
-            format!("the exchange port serves only {}", self.name)
-        } else {
-            "the exchange port has no such route".to_owned()
-        };
-        Err(Refusal::unsupported(format_args!("{}: {why}", quoted(&format!("{method} {path}")))))
+        let reason = self.reason_against(path).unwrap_or("the exchange port has no such route");
+        Err(Refusal::unsupported(format_args!("{}: {reason}", quoted(&format!("{method} {path}")))))
     }
 
     /// Returns the route of a method of the WebSocket API, or the refusal of one that the table does not
@@ -117,7 +129,14 @@ impl Dialect {
                 return Ok(route);
             }
         }
-        Err(Refusal::unsupported(format_args!("{}: the exchange port has no such method", quoted(method))))
+
+        let reason = self.reason_against(method).unwrap_or("the exchange port has no such method");
+        Err(Refusal::unsupported(format_args!("{}: {reason}", quoted(method))))
+    }
+
+    /// Returns the reason why a path or a method of the WebSocket API is refused, if the port knows it.
+    fn reason_against(&self, name: &str) -> Option<&'static str> {
+        self.refused.iter().find(|refused| refused.covers(name)).map(|refused| refused.reason)
     }
 }
 
@@ -242,6 +261,22 @@ pub(crate) fn log(request: &str, refusal: &Refusal) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A listed path covers no longer one, and a route that is served goes before a refusal of its path.
+    #[test]
+    fn known_route_is_refused_with_reason() {
+        let refusal = |method, path| usdm::DIALECT.rest_route(method, path).err().map(|refusal| refusal.msg);
+        assert_eq!(refusal("GET", "/fapi/v1/feeBurn"), None);
+
+        for (method, path, reason) in [
+            ("POST", "/fapi/v1/feeBurn", "whole account"),
+            ("POST", "/fapi/v1/convert/getQuote", "only orders"),
+            ("GET", "/fapi/v1/account", "retired"),
+            ("GET", "/fapi/v1/accounts", "no such route"),
+        ] {
+            assert!(refusal(method, path).unwrap().contains(reason), "{method} {path}");
+        }
+    }
 
     /// Each path, WebSocket method and parameter in the tables of routes must appear in the manual of its
     /// market.

@@ -87,8 +87,7 @@ async fn answer(port: &Arc<Port>, request: Request<Incoming>, permit: Permit) ->
     match answer {
         Ok(answer) => Ok(answer),
         Err(refusal) => {
-            // The listen key is a secret, and can be a part of the path.
-            routes::log(&name.replace(&port.key.listen_key, "KEY"), &refusal);
+            routes::log(&name, &refusal);
 
             // Freqtrade uses the library ccxt, which knows some of Binance's codes only at Binance's own
             // URLs.
@@ -164,6 +163,8 @@ fn json(RawAnswer { status, body, is_gzip, retry_after, used_weight }: RawAnswer
     }
     if let Some(used) = used_weight {
         headers.insert("x-mbx-used-weight-1m", used.into());
+        // The library unicorn-binance-websocket-api discards its listen key if a ping lacks the older name.
+        headers.insert("x-mbx-used-weight", used.into());
     }
     if let Some(pause) = retry_after {
         let seconds = pause.as_millis().div_ceil(1_000) as u64;

@@ -33,8 +33,8 @@ pub(crate) struct Target {
     pub(crate) market: String,
     /// Whether the URL names the listen key.
     has_events: bool,
-    /// Whether the listen key is all that it names. The exchange is then not needed yet.
-    has_only_events: bool,
+    /// Whether the connection is only for the user data stream. The exchange is then not needed yet.
+    pub(crate) has_only_events: bool,
     /// Whether each message has the name of its stream around it.
     is_combined: bool,
     /// The events of the user data stream that the bot wants.
@@ -91,7 +91,7 @@ impl Target {
 }
 
 impl Streams {
-    /// Connects to the exchange, unless only the listen key is named. A failure thus fails the bot's
+    /// Connects to the exchange, unless the connection is only for events. A failure thus fails the bot's
     /// handshake.
     pub(crate) async fn open(port: &Port, target: Target) -> Result<Self, Refusal> {
         // The key was taken out of the names of streams. Anywhere else in the URL it would reach the

@@ -26,12 +26,16 @@ pub(crate) use routes::Handling;
 use crate::dialect::{Dialect, Hosts};
 use crate::limits::SPOT_PUBLIC_WEIGHT_MAX;
 use crate::refusal::Refusal;
+use crate::routes::Refused;
 use crate::streams::Target;
 
 pub(crate) static DIALECT: Dialect = Dialect {
     name: "Binance Spot",
     routes: routes::ROUTES,
-    foreign_paths: &["/fapi/", "/dapi/", "/papi/", "/ws-fapi/", "/fstream/"],
+    refused: &[Refused {
+        names: &["/fapi/", "/dapi/", "/papi/", "/ws-fapi/", "/fstream/"],
+        reason: "the exchange port serves only Binance Spot",
+    }],
     socket_path: "/ws-api/v3",
     session_methods: &["session.", "userDataStream."],
     stream_target: |uri, listen_key| Ok(Target::parse(uri.path(), uri.query(), listen_key)),
@@ -58,16 +62,16 @@ const HOSTS: &[Hosts] = &[
     Hosts {
         api_suffix: "demo-api.binance.com",
         streams: "demo-stream.binance.com",
-        markets: [("/fapi/", "demo-fapi.binance.com"), ("/dapi/", "demo-dapi.binance.com")],
+        markets: &[("/fapi/", "demo-fapi.binance.com"), ("/dapi/", "demo-dapi.binance.com")],
     },
     Hosts {
         api_suffix: ".binance.com",
         streams: "stream.binance.com",
-        markets: [("/fapi/", "fapi.binance.com"), ("/dapi/", "dapi.binance.com")],
+        markets: &[("/fapi/", "fapi.binance.com"), ("/dapi/", "dapi.binance.com")],
     },
     Hosts {
         api_suffix: "testnet.binance.vision",
         streams: "stream.testnet.binance.vision",
-        markets: [("/fapi/", "testnet.binancefuture.com"), ("/dapi/", "testnet.binancefuture.com")],
+        markets: &[("/fapi/", "testnet.binancefuture.com"), ("/dapi/", "testnet.binancefuture.com")],
     },
 ];

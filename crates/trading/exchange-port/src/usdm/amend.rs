@@ -45,6 +45,7 @@ pub(super) async fn amend(port: &Arc<Port>, params: &Params, deadline: Deadline)
     let side = side(params)?;
     check_price_match(params)?;
     let modify_id = params.number("modifyId")?;
+    let expects_reducing = params.flag("reduceOnly")?;
     // `true` makes each parameter required, so the defaults never apply.
     let size = Size {
         quantity: amount(params, "quantity", true)?.unwrap_or_default(),
@@ -55,6 +56,11 @@ pub(super) async fn amend(port: &Arc<Port>, params: &Params, deadline: Deadline)
     let Some(order) = order else { return Err(Refusal::no_such_order()) };
     if side != order.terms.side {
         return Err(Refusal::invalid("side"));
+    }
+
+    // As at Binance, the flag is only compared with the order, and never changes it.
+    if expects_reducing && !json::is_reducing(&order.terms) {
+        return Err(Refusal::new(-5047, "The original order is not a reduce-only order."));
     }
 
     // The size in the view is certain only while no amendment is pending.

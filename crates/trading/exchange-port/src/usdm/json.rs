@@ -236,7 +236,7 @@ fn quantity(order: &Order) -> String {
 
 /// Whether Binance shows an order as `reduceOnly`. In hedge mode it does so for each one that closes its
 /// side.
-fn is_reducing(terms: &Terms) -> bool {
+pub(super) fn is_reducing(terms: &Terms) -> bool {
     let closes_side = matches!(
         (terms.position_side, terms.side),
         (PositionSide::Long, Side::Sell) | (PositionSide::Short, Side::Buy)

@@ -6,13 +6,13 @@
 //!
 //! | modules, in reading order | subject |
 //! |---|---|
-//! | `routes` | the table of routes |
+//! | `routes`, `refused` | the table of routes; those that are refused, with reasons |
 //! | `terms`, `place`, `amend`, `batch` | the parameters of an order or a stop; their placement; amendments; several in one request |
 //! | `cancel`, `query` | cancels; queries of orders and stops |
 //! | `changes`, `json` | the events of orders and stops; Binance's formats |
 //! | `account`, `settings` | positions and income of the strategy's symbols; leverage, margin type and position mode |
 //! | `rules`, `streams` | the rules of a symbol; the URLs of streams |
-//! | `ccxt`, `closed_trade` | for Freqtrade: refusals that it understands; a stop whose position is gone |
+//! | `ccxt`, `closed_trade` | ccxt's repeated parameters, and refusals that it understands; Freqtrade's stop whose position is gone |
 
 mod account;
 mod amend;
@@ -24,6 +24,7 @@ mod closed_trade;
 mod json;
 mod place;
 mod query;
+mod refused;
 mod routes;
 mod rules;
 mod settings;
@@ -39,7 +40,7 @@ use crate::refusal::Refusal;
 pub(crate) static DIALECT: Dialect = Dialect {
     name: "Binance USD-M futures",
     routes: routes::ROUTES,
-    foreign_paths: &["/api/", "/dapi/", "/papi/", "/ws-api/"],
+    refused: refused::REFUSED,
     socket_path: "/ws-fapi/v1",
     // The WebSocket API of futures carries no events.
     session_methods: &["session.logon", "session.status", "session.logout"],
@@ -64,20 +65,23 @@ pub(crate) static DIALECT: Dialect = Dialect {
     tighten: rules::tighten,
 };
 
+/// The host of the system status, which the test networks lack.
+const WALLET_HOST: (&str, &str) = ("/sapi/", "api.binance.com");
+
 const HOSTS: &[Hosts] = &[
     Hosts {
         api_suffix: "demo-fapi.binance.com",
         streams: "demo-fstream.binance.com",
-        markets: [("/api/", "demo-api.binance.com"), ("/dapi/", "demo-dapi.binance.com")],
+        markets: &[("/api/", "demo-api.binance.com"), ("/dapi/", "demo-dapi.binance.com"), WALLET_HOST],
     },
     Hosts {
         api_suffix: ".binance.com",
         streams: "fstream.binance.com",
-        markets: [("/api/", "api.binance.com"), ("/dapi/", "dapi.binance.com")],
+        markets: &[("/api/", "api.binance.com"), ("/dapi/", "dapi.binance.com"), WALLET_HOST],
     },
     Hosts {
         api_suffix: "testnet.binancefuture.com",
         streams: "fstream.binancefuture.com",
-        markets: [("/api/", "testnet.binance.vision"), ("/dapi/", "testnet.binancefuture.com")],
+        markets: &[("/api/", "testnet.binance.vision"), ("/dapi/", "testnet.binancefuture.com"), WALLET_HOST],
     },
 ];

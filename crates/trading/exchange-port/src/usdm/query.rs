@@ -6,16 +6,18 @@
 use std::sync::Arc;
 
 use serde_json::Value;
+use tenure_client::v1::ForcedCause;
 
 use super::json;
 use super::terms::ALGO_TYPE;
-use crate::Port;
 use crate::cluster::Deadline;
+use crate::limits::FORCED_ORDERS_SPAN_MS;
 use crate::name::Name;
 use crate::order::Order;
 use crate::params::Params;
 use crate::query::{Range, Selector};
 use crate::refusal::Refusal;
+use crate::{Port, now_ms};
 
 /// A family of routes: those of ordinary orders, or those of algo orders.
 #[derive(Clone, Copy)]
@@ -121,4 +123,24 @@ pub(super) async fn all(
     };
     let orders = port.orders_in(params.text("symbol")?, &range, family.shows(), deadline).await?;
     Ok(orders.iter().map(|order| family.row(order)).collect())
+}
+
+/// Answers `forceOrders`: the liquidations and ADL orders in the strategy's symbols. They come from the log,
+/// so they have the ids that all other routes show.
+pub(super) async fn forced(port: &Port, params: &Params, deadline: Deadline) -> Result<Value, Refusal> {
+    let is_shown: fn(&Order) -> bool = match params.text("autoCloseType")? {
+        None => |order| matches!(order.forced, ForcedCause::Liquidation | ForcedCause::Adl),
+        Some("LIQUIDATION") => |order| order.forced == ForcedCause::Liquidation,
+        Some("ADL") => |order| order.forced == ForcedCause::Adl,
+        Some(_) => return Err(Refusal::invalid("autoCloseType")),
+    };
+    let range = Range::parse(params, "orderId")?;
+    let mut orders = port.orders_in(params.text("symbol")?, &range, is_shown, deadline).await?;
+
+    // The default start is not part of the range, because a range with a start keeps its oldest rows.
+    if !params.has("startTime") {
+        let end_ms = params.time_ms("endTime")?.unwrap_or_else(now_ms);
+        orders.retain(|order| order.created_ms >= end_ms - FORCED_ORDERS_SPAN_MS);
+    }
+    Ok(orders.iter().map(|order| json::order(order)).collect())
 }

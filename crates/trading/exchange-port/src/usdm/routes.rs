@@ -5,12 +5,12 @@ use std::sync::Arc;
 use serde_json::json;
 
 use self::Handling::{
-    All, Amend, AmendBatch, Cancel, CancelAll, CancelBatch, CloseListenKey, Empty, ListenKey, Open, Place,
-    PlaceBatch, Query, QueryOpen, Relay, RelayOwnPart, SetAssetMode, SetLeverage, SetMarginType,
+    All, Amend, AmendBatch, Cancel, CancelAll, CancelBatch, CloseListenKey, Empty, Forced, ListenKey, Open,
+    Place, PlaceBatch, Query, QueryOpen, Relay, RelayOwnPart, SetAssetMode, SetLeverage, SetMarginType,
     SetPositionMode, Test, Trades,
 };
 use super::query::Family::{self, Orders, Stops};
-use super::{account, amend, batch, cancel, json, place, query, settings};
+use super::{account, amend, batch, cancel, ccxt, json, place, query, settings};
 use crate::Port;
 use crate::refusal::Refusal;
 use crate::routes::Handling::{Public, Rules, Time, Usdm};
@@ -30,13 +30,14 @@ pub(super) const ROUTES: &[Route] = &[
     Route("POST", "/fapi/v1/batchOrders", "", Usdm(PlaceBatch), &[&["batchOrders"]]),
     Route("PUT", "/fapi/v1/batchOrders", "", Usdm(AmendBatch), &[&["batchOrders"]]),
     Route("DELETE", "/fapi/v1/batchOrders", "", Usdm(CancelBatch), &[SYMBOL, &batch::ID_LISTS, &batch::CLIENT_ID_LISTS]),
-    Route("GET", "/fapi/v1/order", "order.status", Usdm(Query(Orders)), &[SYMBOL, IDS]),
+    Route("GET", "/fapi/v1/order", "order.status", Usdm(Query(Orders)), &[SYMBOL, IDS, ccxt::REPEATED_ID]),
     Route("GET", "/fapi/v1/openOrder", "", Usdm(QueryOpen), &[SYMBOL, IDS]),
     Route("GET", "/fapi/v1/openOrders", "", Usdm(Open(Orders)), &[SYMBOL]),
     Route("GET", "/fapi/v1/allOrders", "", Usdm(All(Orders)), &[SYMBOL, ROWS, &["orderId"]]),
     Route("GET", "/fapi/v1/userTrades", "", Usdm(Trades), &[SYMBOL, ROWS, &["orderId", "fromId"]]),
+    Route("GET", "/fapi/v1/forceOrders", "", Usdm(Forced), &[SYMBOL, ROWS, &["autoCloseType"]]),
 
-    Route("POST", "/fapi/v1/algoOrder", "algoOrder.place", Usdm(Place(Stops)), &[TERMS, STOP]),
+    Route("POST", "/fapi/v1/algoOrder", "algoOrder.place", Usdm(Place(Stops)), &[TERMS, STOP, ccxt::REPEATED_IN_ORDER, ccxt::REPEATED_IN_STOP]),
     Route("DELETE", "/fapi/v1/algoOrder", "algoOrder.cancel", Usdm(Cancel(Stops)), &[SYMBOL, STOP_IDS]),
     Route("DELETE", "/fapi/v1/algoOpenOrders", "", Usdm(CancelAll(Stops)), &[SYMBOL]),
     Route("GET", "/fapi/v1/algoOrder", "", Usdm(Query(Stops)), &[SYMBOL, STOP_IDS]),
@@ -49,6 +50,7 @@ pub(super) const ROUTES: &[Route] = &[
     Route("GET", "/fapi/v3/positionRisk", "v2/account.position", Usdm(RelayOwnPart), &[SYMBOL]),
     Route("GET", "/fapi/v1/adlQuantile", "", Usdm(RelayOwnPart), &[SYMBOL]),
     Route("GET", "/fapi/v1/income", "", Usdm(RelayOwnPart), &[SYMBOL, ROWS, &["incomeType", "page"]]),
+    Route("GET", "/fapi/v1/positionMargin/history", "", Usdm(RelayOwnPart), &[SYMBOL, ROWS, &["type"]]),
     Route("GET", "/fapi/v2/balance", "account.balance", Usdm(Relay), &[]),
     Route("GET", "/fapi/v3/balance", "v2/account.balance", Usdm(Relay), &[]),
     Route("GET", "/fapi/v1/accountConfig", "", Usdm(Relay), &[]),
@@ -70,10 +72,11 @@ pub(super) const ROUTES: &[Route] = &[
     Route("PUT", "/fapi/v1/listenKey", "userDataStream.ping", Usdm(ListenKey), &[&["listenKey"]]),
     Route("DELETE", "/fapi/v1/listenKey", "userDataStream.stop", Usdm(CloseListenKey), &[&["listenKey"]]),
 
-    Route("GET", "/fapi/v1/time", "", Time, &[]),
+    Route("GET", "/fapi/v1/time", "time", Time, &[]),
     Route("GET", "/fapi/v1/exchangeInfo", "", Rules, &[]),
-    Route("GET", "/fapi/v1/ping", "", Public, &[]),
+    Route("GET", "/fapi/v1/ping", "ping", Public, &[]),
     Route("GET", "/fapi/v1/depth", "depth", Public, &[]),
+    Route("GET", "/fapi/v1/rpiDepth", "", Public, &[]),
     Route("GET", "/fapi/v1/trades", "", Public, &[]),
     Route("GET", "/fapi/v1/aggTrades", "", Public, &[]),
     Route("GET", "/fapi/v1/klines", "", Public, &[]),
@@ -81,17 +84,33 @@ pub(super) const ROUTES: &[Route] = &[
     Route("GET", "/fapi/v1/indexPriceKlines", "", Public, &[]),
     Route("GET", "/fapi/v1/markPriceKlines", "", Public, &[]),
     Route("GET", "/fapi/v1/premiumIndexKlines", "", Public, &[]),
+    Route("GET", "/fapi/v1/lvtKlines", "", Public, &[]),
     Route("GET", "/fapi/v1/premiumIndex", "", Public, &[]),
     Route("GET", "/fapi/v1/fundingRate", "", Public, &[]),
     Route("GET", "/fapi/v1/fundingInfo", "", Public, &[]),
     Route("GET", "/fapi/v1/openInterest", "", Public, &[]),
+    Route("GET", "/fapi/v1/indexInfo", "", Public, &[]),
+    Route("GET", "/fapi/v1/assetIndex", "", Public, &[]),
+    Route("GET", "/fapi/v1/constituents", "", Public, &[]),
+    Route("GET", "/fapi/v1/insuranceBalance", "", Public, &[]),
+    Route("GET", "/fapi/v1/symbolAdlRisk", "", Public, &[]),
+    Route("GET", "/fapi/v1/tradingSchedule", "", Public, &[]),
+    Route("GET", "/fapi/v1/convert/exchangeInfo", "", Public, &[]),
     Route("GET", "/futures/data/openInterestHist", "", Public, &[]),
+    Route("GET", "/futures/data/topLongShortAccountRatio", "", Public, &[]),
+    Route("GET", "/futures/data/topLongShortPositionRatio", "", Public, &[]),
+    Route("GET", "/futures/data/globalLongShortAccountRatio", "", Public, &[]),
+    Route("GET", "/futures/data/takerlongshortRatio", "", Public, &[]),
+    Route("GET", "/futures/data/basis", "", Public, &[]),
+    Route("GET", "/futures/data/delivery-price", "", Public, &[]),
     Route("GET", "/fapi/v1/ticker/24hr", "", Public, &[]),
     Route("GET", "/fapi/v1/ticker/price", "", Public, &[]),
     Route("GET", "/fapi/v2/ticker/price", "ticker.price", Public, &[]),
     Route("GET", "/fapi/v1/ticker/bookTicker", "ticker.book", Public, &[]),
 
-    // ccxt loads the symbols and the assets of all markets.
+    // Libraries test their connection on Spot, and ccxt loads the symbols and the assets of all markets.
+    Route("GET", "/api/v3/ping", "", Public, &[]),
+    Route("GET", "/sapi/v1/system/status", "", Public, &[]),
     Route("GET", "/api/v3/time", "", Time, &[]),
     Route("GET", "/api/v3/exchangeInfo", "", Public, &[]),
     Route("GET", "/dapi/v1/exchangeInfo", "", Public, &[]),
@@ -101,9 +120,9 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 /// The parameters of a new order and of an amendment, also in a batch.
-pub(super) const NEW_ORDER: &[Names] = &[TERMS, &["newClientOrderId", "stopPrice"]];
+pub(super) const NEW_ORDER: &[Names] = &[TERMS, &["newClientOrderId", "stopPrice"], ccxt::REPEATED_IN_ORDER];
 pub(super) const AMENDMENT: &[Names] =
-    &[SYMBOL, IDS, &["side", "quantity", "price", "priceMatch", "modifyId"]];
+    &[SYMBOL, IDS, &["side", "quantity", "price", "priceMatch", "modifyId", "reduceOnly"], ccxt::REPEATED_ID];
 
 const SYMBOL: Names = &["symbol"];
 const IDS: Names = &["orderId", "origClientOrderId"];
@@ -143,6 +162,7 @@ pub(crate) enum Handling {
     Open(Family),
     All(Family),
     Trades,
+    Forced,
     /// The leader signs the request.
     Relay,
     /// The same, and the answer keeps only the rows of the strategy's symbols.
@@ -183,6 +203,7 @@ impl Handling {
             Open(family) => query::open(port, family, params)?.into(),
             All(family) => query::all(port, family, params, deadline).await?.into(),
             Trades => port.trades(params, json::trade, deadline).await?.into(),
+            Forced => query::forced(port, params, deadline).await?.into(),
             Relay => Reply::Raw(port.relay(path, relayed(params), deadline).await?),
             RelayOwnPart => account::relay_own_part(port, request).await?,
             SetLeverage => settings::set_leverage(port, params, deadline).await?,

@@ -5,6 +5,7 @@
 //! balances.
 
 use hyper::Uri;
+use percent_encoding::percent_decode_str;
 
 use crate::filter::Filter;
 use crate::refusal::{Refusal, quoted};
@@ -14,15 +15,12 @@ const PUBLIC: &str = "/public";
 const MARKET: &str = "/market";
 const PRIVATE: &str = "/private";
 
+/// The event that has the fills.
+const FILL_EVENT: &str = "ORDER_TRADE_UPDATE";
+
 /// The events that a user data stream of the port can have.
-const EVENT_TYPES: [&str; 6] = [
-    "ORDER_TRADE_UPDATE",
-    "ALGO_UPDATE",
-    "ACCOUNT_UPDATE",
-    "ACCOUNT_CONFIG_UPDATE",
-    "MARGIN_CALL",
-    "listenKeyExpired",
-];
+const EVENT_TYPES: [&str; 6] =
+    [FILL_EVENT, "ALGO_UPDATE", "ACCOUNT_UPDATE", "ACCOUNT_CONFIG_UPDATE", "MARGIN_CALL", "listenKeyExpired"];
 
 /// Parses the URL of a handshake. Returns `None` if it is not one of streams.
 pub(super) fn target(uri: &Uri, listen_key: &str) -> Result<Option<Target>, Refusal> {
@@ -43,14 +41,25 @@ pub(super) fn target(uri: &Uri, listen_key: &str) -> Result<Option<Target>, Refu
     };
     let Some(mut target) = target else { return Ok(None) };
 
-    if let Some(types) = option("events") {
-        target.filter = filter(types)?;
+    // A combined connection can repeat the listen key, each time with other events.
+    let lists: Vec<&str> = options().filter_map(|option| option.strip_prefix("events=")).collect();
+    if !lists.is_empty() {
+        target.filter = filter(&percent_decode_str(&lists.join("/")).decode_utf8_lossy())?;
+    }
+
+    // Binance's SDK opens this root without a stream, and names the listen key by `SUBSCRIBE`. Any stream but
+    // the listen key is the key of an earlier grant.
+    if root == Some(PRIVATE) && !target.has_events() {
+        let is_bare = matches!(path.trim_end_matches('/'), "/ws" | "/stream") && option("streams").is_none();
+        if !is_bare {
+            return Err(unknown_listen_key());
+        }
+        target.has_only_events = true;
     }
 
     // The port serves the user data stream itself, so the URL at the exchange needs the root of its market
     // streams.
     let root = match root {
-        Some(PRIVATE) if !target.has_events() => return Err(unknown_listen_key()),
         Some(root @ (PUBLIC | MARKET)) => root,
         _ => root_of_first_stream(&target.market),
     };
@@ -70,16 +79,19 @@ fn root_of_first_stream(url: &str) -> &'static str {
     if is_public { PUBLIC } else { MARKET }
 }
 
-/// Parses the parameter `events`. Refuses a type that never comes: a bot that waits for it would miss its
-/// fills.
+/// Parses the parameter `events`. Libraries name more types than the port has, which is harmless beside
+/// [`FILL_EVENT`]. Without that one such a type is refused: a bot that waits for it would miss its fills.
 fn filter(types: &str) -> Result<Filter, Refusal> {
     let types: Vec<String> = types.split('/').map(str::to_owned).collect();
-    match types.iter().find(|kind| !EVENT_TYPES.contains(&kind.as_str())) {
-        Some(kind) => {
-            Err(Refusal::unsupported(format_args!("the exchange port has no event {}", quoted(kind))))
-        }
-        None => Ok(Filter::of_types(types)),
+    let has_fills = types.iter().any(|kind| kind == FILL_EVENT);
+
+    if !has_fills && let Some(kind) = types.iter().find(|kind| !EVENT_TYPES.contains(&kind.as_str())) {
+        return Err(Refusal::unsupported(format_args!(
+            "the exchange port has no event {}; fills come as {FILL_EVENT}",
+            quoted(kind)
+        )));
     }
+    Ok(Filter::of_types(types))
 }
 
 fn unknown_listen_key() -> Refusal {
@@ -129,6 +141,28 @@ mod tests {
         let filter =
             parse("/private/ws?listenKey=KEY&events=ALGO_UPDATE/MARGIN_CALL").unwrap().unwrap().filter;
         assert!(filter.passes(r#"{"e":"ALGO_UPDATE"}"#) && !filter.passes(r#"{"e":"ACCOUNT_UPDATE"}"#));
+    }
+
+    #[test]
+    fn unknown_event_passes_beside_fills() {
         assert_eq!(parse("/private/ws?listenKey=KEY&events=TRADE_LITE"), Err(-1020));
+
+        for events in [
+            "TRADE_LITE/ORDER_TRADE_UPDATE",
+            "TRADE_LITE%2FORDER_TRADE_UPDATE",
+            "TRADE_LITE&listenKey=KEY&events=ORDER_TRADE_UPDATE",
+        ] {
+            let target = parse(&format!("/private/stream?listenKey=KEY&events={events}")).unwrap().unwrap();
+            assert!(target.filter.passes(r#"{"e":"ORDER_TRADE_UPDATE"}"#), "{events}");
+        }
+    }
+
+    #[test]
+    fn private_root_opens_without_key() {
+        for url in ["/private/stream", "/private/ws/"] {
+            let target = parse(url).unwrap().unwrap();
+            assert!(target.has_only_events && !target.has_events(), "{url}");
+        }
+        assert_eq!(parse("/private/stream?streams=OLD"), Err(-1125));
     }
 }

@@ -3,6 +3,7 @@
 
 use tenure_client::v1::{OrderType, PositionSide, TimeInForce, WorkingType};
 
+use super::ccxt;
 use super::query::Family;
 use crate::cluster::Deadline;
 use crate::key::random_order_id;
@@ -30,6 +31,8 @@ pub(super) const ALGO_TYPE: &str = "CONDITIONAL";
 /// Parses a request for a new order or stop. Fails with Binance's error for the first parameter that is
 /// missing, invalid or not allowed.
 pub(super) fn placement(family: Family, params: &Params, deadline: Deadline) -> Result<Placement, Refusal> {
+    ccxt::check_repeated(family, params)?;
+
     let (terms, kind, client_id_name) = match family {
         Family::Orders => (order(params)?, Kind::Order, "newClientOrderId"),
         Family::Stops => (stop(params)?, Kind::Stop, "clientAlgoId"),
@@ -211,6 +214,23 @@ mod tests {
         let terms = parse(Family::Orders, query).unwrap();
         assert_eq!((terms.kind, terms.time_in_force), (OrderType::LimitMaker, TimeInForce::Unspecified));
         assert_eq!((terms.position_side, terms.reduce_only), (PositionSide::Both, true));
+    }
+
+    #[test]
+    fn repeated_parameter_needs_its_translation() {
+        let stop = "algoType=CONDITIONAL&type=STOP_MARKET&quantity=1&stopLossPrice=2&hedged=false";
+        assert_eq!(
+            parse(Family::Stops, &format!("{stop}&triggerPrice=2")).unwrap().stop_price,
+            Some(2.into())
+        );
+
+        for (family, query, missing) in [
+            (Family::Stops, stop, "triggerPrice"),
+            (Family::Orders, "type=MARKET&quantity=1&clientOrderId=a", "newClientOrderId"),
+        ] {
+            let refusal = parse(family, query).unwrap_err();
+            assert!(refusal.code == -1020 && refusal.msg.ends_with(missing), "{query}: {refusal:?}");
+        }
     }
 
     /// A quantity beside `closePosition` gets -1106, "sent when not required".
