@@ -104,8 +104,8 @@ class FuturesBot:
 
     entered = {"LONG": Decimal("0.01"), "SHORT": Decimal("-0.02")}
 
-    def __init__(self, test: DeskTest, name: str, flags: str = "") -> None:
-        self.holder = Holder(test, test.desk, [sys.executable, "-B", HERE / "bots" / f"{name}.py"], "hedge", f"--ttl 30s {flags}")
+    def __init__(self, test: DeskTest, name: str, flags: str = "", python: str = sys.executable, **environment: str) -> None:
+        self.holder = Holder(test, test.desk, [python, "-B", HERE / "bots" / f"{name}.py"], "hedge", f"--ttl 30s {flags}", **environment)
 
     def wait_until_ready(self) -> None:
         self.books()

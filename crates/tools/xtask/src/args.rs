@@ -115,10 +115,10 @@ pub(crate) enum Task {
         #[arg(default_value_t = 50, value_parser = value_parser!(u64).range(1..=GATEWAY_KILLS_MAX))]
         kills: u64,
     },
-    /// Run Freqtrade and NautilusTrader through the exchange port under faults; needs Python 3.12 and
-    /// namespaces (35 minutes)
+    /// Run Freqtrade, NautilusTrader, Hummingbot's connector and Binance libraries through the exchange port
+    /// under faults; needs Python 3.12 and namespaces (40 minutes)
     Bots {
-        /// Run only the tests whose name has this text, such as trailing_stop or Futures.test_restore
+        /// Run only the tests whose name has this text, such as trailing_stop, libraries or methods
         #[arg(long, value_name = "TEXT")]
         only: Option<String>,
         /// Test this program instead of a new build
