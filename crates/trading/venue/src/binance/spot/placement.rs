@@ -5,6 +5,7 @@
 //! the market price.
 
 use domain::orders::intent::Side;
+use domain::orders::options::Options;
 
 use crate::binance::session::Parameters;
 use crate::binance::signature::query;
@@ -78,15 +79,34 @@ pub(super) fn oco_query([first, second]: &[Placement; 2]) -> String {
 /// Returns the parameters of an order that each leg of a list has for itself, under these names. Leaves out
 /// those without a value.
 fn own_parameters(Placement { client_order_id, intent, .. }: &Placement, names: &Names) -> Parameters {
-    let options = &intent.options;
+    // Every option is named, so that a new one does not compile until it has its place.
+    let Options {
+        trailing_delta_bps,
+        venue_strategy_id,
+        venue_strategy_type,
+        // `shared_parameters` sends these.
+        self_trade_prevention: _,
+        quote_quantity: _,
+        // This label is never sent.
+        list_name: _,
+        // The pre-trade check allows these only on futures.
+        position_side: _,
+        working_type: _,
+        close_position: _,
+        price_protect: _,
+        expires_with_position: _,
+        expires_at_ms: _,
+        made_reducing: _,
+    } = intent.options;
+
     let parameters = [
         (names.order_type, text(Some(intent.order_type.as_str()))),
         (names.time_in_force, text(intent.time_in_force.map(|time_in_force| time_in_force.as_str()))),
         (names.price, text(intent.price)),
         (names.stop_price, text(intent.stop_price)),
-        (names.trailing_delta, text(options.trailing_delta_bps)),
-        (names.strategy_id, text(options.venue_strategy_id)),
-        (names.strategy_type, text(options.venue_strategy_type)),
+        (names.trailing_delta, text(trailing_delta_bps)),
+        (names.strategy_id, text(venue_strategy_id)),
+        (names.strategy_type, text(venue_strategy_type)),
         (names.client_order_id, text(Some(client_order_id))),
     ];
     parameters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()

@@ -102,11 +102,16 @@ pub(super) fn is_fault_of_bot(rejection: &Rejection) -> bool {
     const FILTERS: &[i64] = &[-1111, -4002, -4004, -4005, -4013, -4014, -4016, -4023, -4024, -4164];
     /// A stop would trigger, a fill-or-kill order would not fill, or a post-only order would.
     const MARKET: &[i64] = &[-2021, -5021, -5022];
-    /// Too many open orders or stops, or a second stop that closes the position.
-    const OPEN_ORDERS: &[i64] = &[-2025, -4045, -4130];
+    /// Too many open orders or stops.
+    const OPEN_ORDERS: &[i64] = &[-2025, -4045];
+    /// A stop that ends with its position has none, or is the second of its type that closes it.
+    const CLOSING_STOPS: &[i64] = &[-4130, -4509];
+    /// The delta of a trailing stop, or the date of an expiry, is out of range.
+    const RANGES: &[i64] = &[-2007, -5040];
 
-    let is_listed =
-        |code: i64| [FUNDS, FILTERS, MARKET, OPEN_ORDERS].iter().any(|codes| codes.contains(&code));
+    let is_listed = |code: i64| {
+        [FUNDS, FILTERS, MARKET, OPEN_ORDERS, CLOSING_STOPS, RANGES].iter().any(|codes| codes.contains(&code))
+    };
     rejection.code.as_str().parse().is_ok_and(is_listed)
 }
 

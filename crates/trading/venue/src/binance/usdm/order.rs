@@ -17,7 +17,7 @@ use domain::{AccountId, Decimal, Symbol, VenueOrderId};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::placement::{POST_ONLY, type_name};
+use super::placement::{POST_ONLY, TRAILING_STOP, UNTIL_DATE, WITH_POSITION, trailing_type, type_name};
 use super::stop::number;
 use crate::binance::message::{InvalidMessage, NO_REASON, parse, positive, side};
 use crate::exchange::AmendRequest;
@@ -90,6 +90,16 @@ pub(super) struct TermsMessage {
     reduce_only: Option<bool>,
     #[serde(alias = "cp")]
     close_position: Option<bool>,
+    #[serde(alias = "pP")]
+    price_protect: Option<bool>,
+    /// 0 unless the time in force is [`UNTIL_DATE`].
+    #[serde(default, alias = "gtd")]
+    good_till_date: Value,
+    /// Only in a trailing stop, and not in its events: the delta in percent, and the activation price.
+    #[serde(default)]
+    callback_rate: Value,
+    #[serde(default)]
+    activate_price: Value,
 }
 
 impl OrderMessage {
@@ -182,34 +192,72 @@ impl OrderMessage {
 impl TermsMessage {
     /// Converts the terms. A type or a time in force that Tenure does not know is left out.
     pub(super) fn terms(&self) -> Result<Terms, InvalidMessage> {
-        // A limit order and a post-only order have the same type at Binance. Only the time in force separates
-        // them.
-        let time_in_force = self.time_in_force.as_deref();
-        let is_post_only =
-            self.order_type == type_name(OrderType::LimitMaker) && time_in_force == Some(POST_ONLY);
-        let is_this_type = |known: &OrderType| {
-            type_name(*known) == self.order_type && (*known == OrderType::LimitMaker) == is_post_only
-        };
+        let (order_type, stop_price) = self.type_and_stop_price()?;
 
-        // A price or a quantity that does not apply is missing, empty or 0.
-        let number = |text: &Option<String>| {
-            text.as_deref().filter(|text| !text.is_empty()).map_or(Ok(None), positive)
+        // Both expiries only end a good-till-canceled order earlier.
+        let lifetime = self.time_in_force.as_deref();
+        let time_in_force = match lifetime {
+            Some(WITH_POSITION | UNTIL_DATE) => Some(TimeInForce::Gtc),
+            _ => TimeInForce::ALL.into_iter().find(|known| Some(known.as_str()) == lifetime),
         };
+        let date_ms = number(&self.good_till_date).and_then(|at_ms| i64::try_from(at_ms).ok());
+
         Ok(Terms {
             side: side(&self.side)?,
-            order_type: OrderType::ALL.into_iter().find(is_this_type),
-            time_in_force: TimeInForce::ALL.into_iter().find(|known| Some(known.as_str()) == time_in_force),
-            quantity: number(&self.quantity)?,
-            price: number(&self.price)?,
+            order_type,
+            time_in_force,
+            quantity: amount(self.quantity.as_deref())?,
+            price: amount(self.price.as_deref())?,
             position_side: position_side(&self.position_side)?,
             conditions: Conditions {
-                stop_price: number(&self.trigger_price)?.or(number(&self.stop_price)?),
-                trailing_delta_bps: None,
+                stop_price,
+                trailing_delta_bps: self.trailing_delta_bps(),
                 reduce_only: self.reduce_only.unwrap_or_default(),
                 close_position: self.close_position.unwrap_or_default(),
+                price_protect: self.price_protect.unwrap_or_default(),
+                expires_with_position: lifetime == Some(WITH_POSITION),
+                expires_at_ms: date_ms.filter(|at_ms| *at_ms > 0 && lifetime == Some(UNTIL_DATE)),
             },
         })
     }
+
+    /// Returns whether these are the terms of a trailing stop without its delta, as its events have them.
+    pub(super) fn lacks_trailing_delta(&self) -> bool {
+        self.order_type == TRAILING_STOP && self.trailing_delta_bps().is_none()
+    }
+
+    fn type_and_stop_price(&self) -> Result<(Option<OrderType>, Option<Decimal>), InvalidMessage> {
+        // The trigger price of a trailing stop is not documented. Without its delta nothing is known about
+        // its trigger, so it must not count as the stop of a position.
+        if self.lacks_trailing_delta() {
+            return Ok((None, None));
+        }
+        if self.order_type == TRAILING_STOP {
+            let activation_price = amount(self.activate_price.as_str())?;
+            return Ok((Some(trailing_type(activation_price.is_some())), activation_price));
+        }
+
+        // A limit order and a post-only order have the same type at Binance. Only the time in force separates
+        // them.
+        let is_post_only = self.order_type == type_name(OrderType::LimitMaker)
+            && self.time_in_force.as_deref() == Some(POST_ONLY);
+        let is_this_type = |known: &OrderType| {
+            type_name(*known) == self.order_type && (*known == OrderType::LimitMaker) == is_post_only
+        };
+        let stop_price = amount(self.trigger_price.as_deref())?.or(amount(self.stop_price.as_deref())?);
+        Ok((OrderType::ALL.into_iter().find(is_this_type), stop_price))
+    }
+
+    fn trailing_delta_bps(&self) -> Option<u32> {
+        let percent: f64 = self.callback_rate.as_str()?.parse().ok()?;
+        let delta_bps = (percent * 100.0).round() as u32;
+        (self.order_type == TRAILING_STOP && delta_bps > 0).then_some(delta_bps)
+    }
+}
+
+/// Parses a price or a quantity. One that does not apply is missing, empty or 0.
+fn amount(text: Option<&str>) -> Result<Option<Decimal>, InvalidMessage> {
+    text.filter(|text| !text.is_empty()).map_or(Ok(None), positive)
 }
 
 pub(super) fn position_side(text: &str) -> Result<PositionSide, InvalidMessage> {

@@ -94,6 +94,10 @@ impl StopMessage {
             _ => return Err(InvalidMessage),
         };
 
+        // Terms without the delta of a trailing stop must never replace those of a query, so they have no
+        // time either.
+        let venue_ms = venue_ms.filter(|_| !self.terms.lacks_trailing_delta());
+
         let of_stop =
             report(account, parse(&self.symbol)?, self.client_order_id(), stop_id(self.algo_id)?, fact);
         Ok(vec![Report { venue_ms, terms: Some(self.terms.terms()?), ..of_stop }])

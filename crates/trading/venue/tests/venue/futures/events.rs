@@ -32,7 +32,7 @@ async fn drain(events: &mut Events) -> Vec<Event> {
 }
 
 /// Returns the reports of the order events that have arrived, and drops all other events.
-async fn reports(events: &mut Events) -> Vec<Report> {
+pub(super) async fn reports(events: &mut Events) -> Vec<Report> {
     let of_orders = |event| if let Event::Order(reports) = event { reports } else { Vec::new() };
     drain(events).await.into_iter().flat_map(of_orders).collect()
 }
