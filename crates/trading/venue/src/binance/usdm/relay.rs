@@ -13,13 +13,12 @@ const PAGE: &str = "page";
 
 /// Several of these paths change a setting under POST, so the method must stay GET. A weight that depends on
 /// the parameters is the greater one.
-static READS: [ListedRead; 19] = [
+static READS: [ListedRead; 18] = [
     (Method::GET, "/fapi/v1/accountConfig", 5, &[]),
     (Method::GET, "/fapi/v1/adlQuantile", 5, &["symbol"]),
     (Method::GET, "/fapi/v1/apiTradingStatus", 10, &["symbol"]),
     (Method::GET, "/fapi/v1/commissionRate", 20, &["symbol"]),
     (Method::GET, "/fapi/v1/feeBurn", 30, &[]),
-    (Method::GET, "/fapi/v1/forceOrders", 50, &["symbol", "autoCloseType", "startTime", "endTime", "limit"]),
     (Method::GET, "/fapi/v1/income", 30, &["symbol", "incomeType", "startTime", "endTime", PAGE, "limit"]),
     (Method::GET, "/fapi/v1/leverageBracket", 1, &["symbol"]),
     (Method::GET, "/fapi/v1/multiAssetsMargin", 30, &[]),
