@@ -343,7 +343,10 @@ mod tests {
     /// Returns each account with the address that it uses.
     fn in_use(exchanges: &Exchanges) -> Vec<String> {
         let accounts = exchanges.accounts();
-        accounts.iter().map(|(id, account)| format!("{id} {}", account.exchange.endpoint().port)).collect()
+        accounts
+            .iter()
+            .map(|(id, account)| format!("{id} {}", account.exchange.venue().endpoint().port))
+            .collect()
     }
 
     #[test]

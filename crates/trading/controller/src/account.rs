@@ -289,8 +289,11 @@ impl AccountHandle {
 
     /// Blocks new orders for this long, by the exchange's clock.
     fn pause(&self, cause: BlockCause, pause: Duration) {
-        let until_ms =
-            self.adapter.now_ms().map(|now_ms| now_ms.saturating_add_unsigned(pause.as_millis() as u64));
+        let until_ms = self
+            .adapter
+            .venue()
+            .now_ms()
+            .map(|now_ms| now_ms.saturating_add_unsigned(pause.as_millis() as u64));
         let detail = format!("paused for {} s", pause.as_millis().div_ceil(1_000));
         self.faults.lock().pause = Some(TradingBlock::new(cause, &detail).until(until_ms));
     }
@@ -312,7 +315,7 @@ impl AccountHandle {
         let pause = faults.pause.as_ref().or(logged_pause);
         // `None` sorts first: a pause without an end time has ended, and one with it lasts while the
         // exchange's clock is unknown.
-        let mut running_pause = pause.filter(|pause| pause.until_ms > self.adapter.now_ms()).cloned();
+        let mut running_pause = pause.filter(|pause| pause.until_ms > self.adapter.venue().now_ms()).cloned();
 
         // A fill has lowered the count of orders, so that pause ends early. One order then probes whether
         // there is room.

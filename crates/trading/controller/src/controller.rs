@@ -201,7 +201,7 @@ impl Controller {
     pub fn clock_differences(&self, wall_ms: i64) -> Vec<(VenueId, i64)> {
         let mut differences = Vec::new();
         for exchange in self.exchanges() {
-            if let Some(exchange_ms) = exchange.adapter.now_ms() {
+            if let Some(exchange_ms) = exchange.adapter.venue().now_ms() {
                 differences.push((exchange.venue.clone(), exchange_ms - wall_ms));
             }
         }
@@ -445,7 +445,7 @@ impl Controller {
 /// a [`Step::Proposed`].
 fn exchange_time(accounts: watch::Receiver<Handles>, observer: Observer) -> ExchangeTime {
     Arc::new(move |account: &AccountId| {
-        let now_ms = accounts.borrow().get(account)?.adapter.now_ms();
+        let now_ms = accounts.borrow().get(account)?.adapter.venue().now_ms();
         observer(Step::Proposed);
         now_ms
     })

@@ -25,7 +25,7 @@ impl Controller {
         let present = self.check_sender(term, handle)?;
         refuse_for(&self.0.replica.local().reasons_against_sending(order, present))?;
         check_contract(order, handle)?;
-        check_window(order.authorization, handle.adapter.now_ms())
+        check_window(order.authorization, handle.adapter.venue().now_ms())
     }
 
     /// Rejects the pending amendment of an order for the same reasons as a new order.
@@ -39,7 +39,7 @@ impl Controller {
         refuse_for(&self.0.replica.local().reasons_against_amending(order, present))?;
         check_window(
             order.pending_amendment().map(|amendment| amendment.authorization),
-            handle.adapter.now_ms(),
+            handle.adapter.venue().now_ms(),
         )
     }
 

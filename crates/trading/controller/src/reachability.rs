@@ -86,9 +86,9 @@ impl Controller {
     fn reachability_status(&self, exchange: &SharedExchange) -> ReachabilityStatus {
         ReachabilityStatus {
             venue: exchange.venue.clone(),
-            endpoint: exchange.adapter.endpoint(),
+            endpoint: exchange.adapter.venue().endpoint(),
             fault: exchange.reachability.loss().map(|outage| outage.error.message),
-            weight: exchange.adapter.weight_budget(),
+            weight: exchange.adapter.venue().weight_budget(),
             slow_round_trip: match exchange.reachability.lasting_slowness() {
                 Some(slowness) if slowness.is_problem() && self.sends_to(exchange) => {
                     Some(slowness.round_trip)
@@ -169,7 +169,7 @@ impl Controller {
 
         let term = self.leader_term();
         // The age of the clock's measurement also counts while the machine is suspended, unlike a timer.
-        let is_stale = exchange.adapter.clock_age().is_none_or(|age| age >= PROBE_INTERVAL);
+        let is_stale = exchange.adapter.venue().clock_age().is_none_or(|age| age >= PROBE_INTERVAL);
         // A leader's queries wait for its first answered probe, and so does the end of some phases of the
         // breaker.
         let is_awaited =
@@ -203,7 +203,7 @@ impl Controller {
     async fn probe(&self, exchange: &SharedExchange) {
         let term = self.leader_term();
         let began = Instant::now();
-        let answer = exchange.adapter.measure_clock().await.map(|()| began.elapsed());
+        let answer = exchange.adapter.venue().measure_clock(Purpose::Probe).await.map(|()| began.elapsed());
         let round_trip = answer.as_ref().ok().copied();
         let is_answered = answer.is_ok();
         exchange.reachability.record(&exchange.venue, term, answer);

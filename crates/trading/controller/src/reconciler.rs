@@ -292,7 +292,7 @@ impl Reconciler<'_> {
         let lag_ms = self.handle.adapter.read_lag().as_millis() as u64;
         // `None` sorts before every time, which gives both rules for unknown times.
         let visible_ms = venue_ms.map(|ms| ms.saturating_add_unsigned(lag_ms));
-        visible_ms < self.handle.adapter.now_ms()
+        visible_ms < self.handle.adapter.venue().now_ms()
     }
 }
 

@@ -122,7 +122,7 @@ impl Controller {
         for report in reports {
             if let Some(filled_ms) = report.trades().iter().filter_map(|(_, fill)| fill.venue_ms).max()
                 && let Some(handle) = self.account(&report.account)
-                && let Some(now_ms) = handle.adapter.now_ms()
+                && let Some(now_ms) = handle.adapter.venue().now_ms()
             {
                 let age_ms = now_ms.saturating_sub(filled_ms).max(0);
                 handle.event_watch.lock().note_fill(Duration::from_millis(age_ms.unsigned_abs()));

@@ -61,7 +61,7 @@ impl SharedExchange {
 
     /// Makes the adapter of an account obey the circuit breaker of this exchange.
     pub(crate) fn put_under_breaker(&self, adapter: &dyn Exchange) {
-        adapter.set_breaker(Arc::<CircuitBreaker>::downgrade(&self.breaker));
+        adapter.venue().set_breaker(Arc::<CircuitBreaker>::downgrade(&self.breaker));
     }
 
     /// Returns whether the adapter is for the market that the desk gives the venue. Otherwise its rules are
@@ -91,7 +91,7 @@ impl SharedExchange {
     /// Returns whether the exchange's clock was measured in this term. A new leader queries nothing else
     /// before.
     pub(crate) fn is_clock_measured(&self, term: u64) -> bool {
-        self.clock_term.load(Ordering::Relaxed) == term && self.adapter.now_ms().is_some()
+        self.clock_term.load(Ordering::Relaxed) == term && self.adapter.venue().now_ms().is_some()
     }
 
     /// Notes that a probe was answered in this term.
@@ -107,7 +107,12 @@ impl SharedExchange {
     /// Reserves the weight of queries in the rate limit; `None` if there is no room for them, or the clock is
     /// unknown.
     pub(crate) fn reserve(&self, reads: &[ReadKind<'_>], priority: Priority) -> Option<Reservation<'_>> {
-        self.budget.reserve(self.cost(reads), priority, self.adapter.now_ms()?, self.adapter.weight_budget())
+        self.budget.reserve(
+            self.cost(reads),
+            priority,
+            self.adapter.venue().now_ms()?,
+            self.adapter.venue().weight_budget(),
+        )
     }
 
     /// Reserves the weight of a read that is relayed for a strategy. `strategies` is the number of those that
@@ -118,8 +123,8 @@ impl SharedExchange {
         strategy: &StrategyId,
         strategies: u64,
     ) -> Option<Reservation<'_>> {
-        let now_ms = self.adapter.now_ms()?;
-        self.budget.reserve_relayed(read, strategy, strategies, now_ms, self.adapter.weight_budget())
+        let now_ms = self.adapter.venue().now_ms()?;
+        self.budget.reserve_relayed(read, strategy, strategies, now_ms, self.adapter.venue().weight_budget())
     }
 
     /// Returns the shortest interval at which this many accounts can repeat these queries within
@@ -130,7 +135,7 @@ impl SharedExchange {
         accounts: usize,
         load_percent: u64,
     ) -> Duration {
-        let WeightBudget { weight_per_minute, window, .. } = self.adapter.weight_budget();
+        let WeightBudget { weight_per_minute, window, .. } = self.adapter.venue().weight_budget();
         let share = u64::from(weight_per_minute) * load_percent / 100;
         Duration::from_millis(window.as_millis() as u64 * self.cost(reads) * accounts as u64 / share.max(1))
     }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use domain::trading::venue::Market;
 use domain::{AccountId, Decimal, Symbol, VenueKind};
@@ -16,8 +17,8 @@ use serde::Deserialize;
 use crate::binance::{self, KeySlot};
 use crate::breaker::{Breaker, Purpose};
 use crate::clock::SteadyClock;
-use crate::connect::Connect;
-use crate::exchange::Exchange;
+use crate::connect::{Connect, Endpoint};
+use crate::exchange::{Exchange, WeightBudget};
 use crate::queries::{Read, SymbolRules};
 use crate::relay::RawAnswer;
 use crate::routes::{Endpoints, Network};
@@ -44,11 +45,22 @@ pub trait Venue: Send + Sync + 'static {
 
     fn adapter(&self) -> Adapter;
 
-    /// Queries the exchange's time and records it. Does not retry.
+    /// Returns the address to which requests go now: the exchange's URL, or a fallback.
+    fn endpoint(&self) -> Endpoint;
+
+    /// Measures the offset to the exchange's clock, with one request. Regular calls also keep connections
+    /// open.
     fn measure_clock(&self, purpose: Purpose) -> Read<'_, ()>;
 
-    /// See [`Exchange::now_ms`].
+    /// Returns the exchange's time in milliseconds since 1970; `None` without a recent clock measurement.
     fn now_ms(&self) -> Option<i64>;
+
+    /// Returns the time since the last clock measurement, suspension of the machine included; `None` if the
+    /// clock must be measured now.
+    fn clock_age(&self) -> Option<Duration>;
+
+    /// Returns the rate limit for this address and the weight used so far.
+    fn weight_budget(&self) -> WeightBudget;
 
     /// See [`Queries::symbol_rules`](crate::Queries::symbol_rules).
     fn symbol_rules<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> Read<'a, BTreeMap<Symbol, SymbolRules>>;
@@ -65,7 +77,8 @@ pub trait Venue: Send + Sync + 'static {
     /// Returns the circuit breaker; `None` if none was set, or if it was dropped.
     fn breaker(&self) -> Option<Arc<dyn Breaker>>;
 
-    /// See [`Exchange::set_breaker`].
+    /// Puts the requests of all accounts at this exchange under a circuit breaker. Without one, every request
+    /// is sent.
     fn set_breaker(&self, breaker: Weak<dyn Breaker>);
 
     /// Returns the counts of all REST requests that were sent, or for which no connection could be opened.

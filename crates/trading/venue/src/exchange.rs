@@ -10,7 +10,6 @@
 //! opens the accounts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Weak;
 use std::time::Duration;
 
 use domain::orders::amendment::Size;
@@ -24,9 +23,8 @@ use domain::{Decimal, Serial, Symbol, VenueOrderId};
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 
-use crate::breaker::Breaker;
+use crate::adapter::Venue;
 use crate::breaker::Purpose;
-use crate::connect::Endpoint;
 use crate::queries::{Queries, ReadKind};
 use crate::relay::Relay;
 use crate::settings::SettingChange;
@@ -36,6 +34,10 @@ use crate::settings::SettingChange;
 /// Calls that change something take a [`Gate`] and run it right before the first byte leaves. A call that the
 /// market does not offer returns [`Outcome::NotSent`] with the reason.
 pub trait Exchange: Queries + Relay {
+    /// Returns the exchange of this account. All its accounts share the clock, the circuit breaker and the
+    /// rate limit.
+    fn venue(&self) -> &dyn Venue;
+
     /// Returns the market that the adapter trades.
     fn market(&self) -> Market;
 
@@ -108,25 +110,8 @@ pub trait Exchange: Queries + Relay {
     /// revoked or read-only.
     fn check_key<'a>(&'a self, symbol: &'a Symbol) -> BoxFuture<'a, Result<(), ReadError>>;
 
-    /// Puts the requests of all accounts at this exchange under a circuit breaker. Without one, every request
-    /// is sent.
-    fn set_breaker(&self, breaker: Weak<dyn Breaker>);
-
-    /// Returns the address to which requests go now: the exchange's URL, or a fallback.
-    fn endpoint(&self) -> Endpoint;
-
-    /// Measures the offset to the exchange's clock, with one request. Regular calls also keep connections
-    /// open.
-    fn measure_clock(&self) -> BoxFuture<'_, Result<(), ReadError>>;
-
-    /// Returns the exchange's time in milliseconds since 1970; `None` without a recent clock measurement.
-    fn now_ms(&self) -> Option<i64>;
-
     /// Estimates the request weight of a query, in the exchange's own unit.
     fn cost(&self, kind: ReadKind<'_>) -> u32;
-
-    /// Returns the rate limit for this address and the weight used so far.
-    fn weight_budget(&self) -> WeightBudget;
 
     /// Returns whether the first fill of an order lowers the count behind [`Signal::OrderCount`], and so ends
     /// its pause early.
@@ -135,10 +120,6 @@ pub trait Exchange: Queries + Relay {
     /// Returns whether the bot has caused the rejection of its order: by its terms, or by a lack of funds.
     /// Any other rejection counts against the health of the account, so an unknown one must return false.
     fn is_fault_of_bot(&self, rejection: &Rejection) -> bool;
-
-    /// Returns the time since the last clock measurement, suspension of the machine included; `None` if the
-    /// clock must be measured now.
-    fn clock_age(&self) -> Option<Duration>;
 }
 
 /// Events of an account, in the exchange's order, until the first error. They are an early hint only: any

@@ -14,7 +14,7 @@ use domain::Symbol;
 use node::config::exchange::{Accounts, Venue, Venues};
 use node::exchanges::{self, Exchanges};
 use node::inspector::Inspector;
-use venue::{Adapter, ApiKey, ReadError};
+use venue::{Adapter, ApiKey, Purpose, ReadError};
 use wire::v1;
 
 use super::key_file::Key;
@@ -110,7 +110,7 @@ impl Exchange {
         let endpoints = self.settings.endpoints().map_err(anyhow::Error::msg)?;
         let transport = exchanges::transport(&self.settings, endpoints)?;
         let adapter = transport.account(account.parse()?, ApiKey::new(&key.id, &key.secret)?.into());
-        if let Err(error) = adapter.measure_clock().await {
+        if let Err(error) = adapter.venue().measure_clock(Purpose::Probe).await {
             return Ok(Some(error));
         }
         Ok(adapter.holdings().await.err())

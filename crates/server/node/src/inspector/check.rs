@@ -188,7 +188,7 @@ impl Check<'_> {
         if !account.has_key() {
             return Err(self.missing_key(id));
         }
-        check_spare_weight(account.weight_budget())?;
+        check_spare_weight(account.venue().weight_budget())?;
 
         let permission = match account.market() {
             Market::Spot => "Spot",

@@ -10,7 +10,7 @@ use api::Reason;
 use api::venue::FuturesAccount;
 use domain::Symbol;
 use tonic::Status;
-use venue::{Exchange, Outcome, ReadError, SettingDifference};
+use venue::{Exchange, Outcome, Purpose, ReadError, SettingDifference};
 use wire::v1::{self, SettingResult};
 
 use super::Inspector;
@@ -39,7 +39,7 @@ pub(super) async fn run(
 
     // Signed requests need the exchange's time, which this new connection does not have yet.
     let read_failure = |error: ReadError| visit.refusal(format!("cannot read the settings of {id}: {error}"));
-    exchange.measure_clock().await.map_err(read_failure)?;
+    exchange.venue().measure_clock(Purpose::Probe).await.map_err(read_failure)?;
     // A Spot account has no settings.
     let actual = exchange.settings().await.map_err(read_failure)?.ok_or_else(|| {
         let (node, kind) = (&inspector.node, visit.settings.kind);

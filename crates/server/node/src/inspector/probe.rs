@@ -65,7 +65,7 @@ impl Prober {
     /// Returns the answer, or why there is none.
     pub(super) async fn answer(&mut self, question: v1::ProbeRequest) -> Result<ProbeResponse, String> {
         // A late order makes the adapter doubt its clock, and nothing else measures it here.
-        if self.adapter.clock_age().is_none() || self.adapter.now_ms().is_none() {
+        if self.adapter.venue().clock_age().is_none() || self.adapter.venue().now_ms().is_none() {
             self.transport.measure_clock(Purpose::Query).await.map_err(cause)?;
         }
 
@@ -231,7 +231,7 @@ impl Prober {
 
     /// Returns a fill-or-kill BUY, or a stop for one, whose timestamp has this age.
     fn placement(&self, order: &v1::ProbeOrder, age_ms: i64) -> Result<Placement, String> {
-        let now_ms = self.adapter.now_ms().ok_or("the exchange's time is unknown")?;
+        let now_ms = self.adapter.venue().now_ms().ok_or("the exchange's time is unknown")?;
 
         // The random tag keeps the id apart from those of this cluster.
         let epoch = Epoch::MAX;

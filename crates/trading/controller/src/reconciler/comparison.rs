@@ -198,7 +198,7 @@ impl Reconciler<'_> {
         // The balances describe some moment around the query. Trades have the exchange's time, and changes of
         // the log have its own.
         let asked_ms =
-            adapter.now_ms().ok_or_else(|| local_error("the exchange's clock was not measured"))?;
+            adapter.venue().now_ms().ok_or_else(|| local_error("the exchange's clock was not measured"))?;
         let asked_at = self.controller.term_and_time(self.term).now;
 
         // Taken before the queries, so that an order that is placed during them cannot seem to be missing.
@@ -217,7 +217,7 @@ impl Reconciler<'_> {
         let configuration = self.configuration();
         let venue =
             configuration.venue(self.handle.venue()).ok_or_else(|| local_error("the venue was removed"))?;
-        let answered_ms = adapter.now_ms().unwrap_or(asked_ms);
+        let answered_ms = adapter.venue().now_ms().unwrap_or(asked_ms);
         let margins = holdings.margins.take();
         let statement = Statement::new((asked_ms, asked_at), answered_ms, adapter.read_lag(), holdings);
 

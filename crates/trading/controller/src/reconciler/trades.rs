@@ -43,8 +43,8 @@ impl Reconciler<'_> {
                 swept_at = Instant::now();
                 // The turn comes from the exchange's clock, so that a new leader goes on where the last one
                 // was.
-                let turn =
-                    self.handle.adapter.now_ms().unwrap_or_default() / sweep_interval.as_millis() as i64;
+                let turn = self.handle.adapter.venue().now_ms().unwrap_or_default()
+                    / sweep_interval.as_millis() as i64;
                 symbols::sweep(&mut self.progress.lock().symbols, turn as usize);
             }
 

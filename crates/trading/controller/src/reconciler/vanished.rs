@@ -71,7 +71,9 @@ impl Reconciler<'_> {
         let adapter = &self.handle.adapter;
         // The exchange keeps an order longer if it has fills. `None` means that no order vanishes there.
         let Some(memory) = adapter.order_memory(order.venue.filled().is_positive()) else { return false };
-        let Some((created_ms, now_ms)) = order.submitted_ms().zip(adapter.now_ms()) else { return false };
+        let Some((created_ms, now_ms)) = order.submitted_ms().zip(adapter.venue().now_ms()) else {
+            return false;
+        };
         now_ms.saturating_sub(created_ms) >= memory.as_millis() as i64
     }
 

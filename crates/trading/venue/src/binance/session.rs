@@ -22,6 +22,7 @@ use super::order_count::OrderLimits;
 use super::refusal::{Refusal, is_refused_with};
 use super::signature::{KeySlot, query};
 use super::transport::{Transport, request};
+use super::venue::Binance;
 use crate::breaker::Purpose;
 use crate::exchange::{Answer, Gate, NotSentReason, OrderRef, Outcome, Placement, ReadError, Signal};
 use crate::limits::BALANCE_EVENTS_QUEUED_MAX;
@@ -41,6 +42,8 @@ pub(crate) struct Session {
     pub(super) id: AccountId,
     pub(super) key: KeySlot,
     pub(super) transport: Arc<Transport>,
+    /// The same transport, as callers see it.
+    pub(super) venue: Binance,
     pub(super) order_limits: OrderLimits,
     /// Passes the exchange's balance events on to the subscribers that relay them to bots.
     pub(super) balance_events: broadcast::Sender<BalanceEvent>,
@@ -49,7 +52,8 @@ pub(crate) struct Session {
 impl Session {
     pub(super) fn new(id: AccountId, key: KeySlot, transport: Arc<Transport>) -> Self {
         let balance_events = broadcast::Sender::new(BALANCE_EVENTS_QUEUED_MAX);
-        Self { id, key, transport, order_limits: OrderLimits::default(), balance_events }
+        let venue = Binance(transport.clone());
+        Self { id, key, transport, venue, order_limits: OrderLimits::default(), balance_events }
     }
 
     /// Sends a new order once, with the timestamp of its authorisation. `order_query` returns its query

@@ -100,7 +100,7 @@ impl Transport {
         self.breaker.get().and_then(Weak::upgrade)
     }
 
-    /// See [`Exchange::set_breaker`](crate::Exchange::set_breaker).
+    /// See [`Venue::set_breaker`](crate::Venue::set_breaker).
     pub(super) fn set_breaker(&self, breaker: Weak<dyn Breaker>) {
         self.breaker.get_or_init(|| breaker);
     }

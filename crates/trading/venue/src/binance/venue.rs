@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use domain::{AccountId, Symbol};
 use observe::Requests;
@@ -14,8 +15,8 @@ use super::transport::Transport;
 use crate::adapter::{Adapter, Quotes, Venue};
 use crate::breaker::{Breaker, Purpose};
 use crate::clock::SteadyClock;
-use crate::connect::Connect;
-use crate::exchange::Exchange;
+use crate::connect::{Connect, Endpoint};
+use crate::exchange::{Exchange, WeightBudget};
 use crate::queries::{Read, SymbolRules};
 use crate::relay::RawAnswer;
 use crate::routes::Endpoints;
@@ -23,7 +24,7 @@ use crate::routes::Endpoints;
 /// The path that only the simulated exchange answers. It serves both markets on one host.
 const SIMULATOR: &str = "/api/v3/simulator";
 
-struct Binance(Arc<Transport>);
+pub(super) struct Binance(pub(super) Arc<Transport>);
 
 /// See [`Adapter::open`].
 pub(crate) fn open(
@@ -44,12 +45,24 @@ impl Venue for Binance {
         self.0.api.adapter()
     }
 
+    fn endpoint(&self) -> Endpoint {
+        self.0.endpoint().clone()
+    }
+
     fn measure_clock(&self, purpose: Purpose) -> Read<'_, ()> {
         Box::pin(self.0.measure_clock(purpose))
     }
 
     fn now_ms(&self) -> Option<i64> {
         self.0.clock.now_ms()
+    }
+
+    fn clock_age(&self) -> Option<Duration> {
+        self.0.clock.age()
+    }
+
+    fn weight_budget(&self) -> WeightBudget {
+        self.0.weight_budget()
     }
 
     fn symbol_rules<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> Read<'a, BTreeMap<Symbol, SymbolRules>> {

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, DuplexStream, duplex};
-use venue::{Adapter, ApiKey, Connect, Endpoint, Endpoints, Exchange, Socket};
+use venue::{Adapter, ApiKey, Connect, Endpoint, Endpoints, Exchange, Purpose, Socket};
 
 use crate::fixture::parsed;
 
@@ -48,7 +48,7 @@ impl Canned {
         let venue = adapter.open(endpoints, Arc::new(exchange.clone()), Arc::new(|| 0));
         let key = ApiKey::new("key", "secret").expect("a key");
         let account = venue.account(parsed("main"), key.into());
-        account.measure_clock().await.expect("the exchange answers");
+        account.venue().measure_clock(Purpose::Probe).await.expect("the exchange answers");
         (exchange, account)
     }
 

@@ -91,13 +91,13 @@ async fn subscription_reports_weight_limit() {
     let fixture = Fixture::new().await;
     fixture.operate("POST", "/settings", json!({"weight_per_minute": 1_200})).await;
     assert_eq!(
-        fixture.account.weight_budget().weight_per_minute,
+        fixture.account.venue().weight_budget().weight_per_minute,
         6_000,
         "unless the exchange says otherwise"
     );
 
     drop(fixture.account.events().await.expect("the exchange takes a subscription"));
-    assert_eq!(fixture.account.weight_budget().weight_per_minute, 1_200);
+    assert_eq!(fixture.account.venue().weight_budget().weight_per_minute, 1_200);
 }
 
 /// Calls `stand_by` as a standby does, for this many seconds. Returns the number of connections that it

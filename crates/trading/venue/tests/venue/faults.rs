@@ -155,7 +155,7 @@ async fn cancel_passes_after_a_wrong_timestamp() {
 
     fixture.inject_fault("POST", json!({"answer": {"signal": "bad_timestamp", "executed": false}})).await;
     let answer = fixture.account.place(&fixture.limit_buy(2), OPEN_GATE).await;
-    assert_eq!((answer.signal, fixture.account.clock_age()), (Signal::ClockWrong, None));
+    assert_eq!((answer.signal, fixture.account.venue().clock_age()), (Signal::ClockWrong, None));
 
     let answer = fixture.account.cancel(&order_ref(&order), domain::Serial(1), OPEN_GATE).await;
     assert!(matches!(answer.outcome, Outcome::Accepted(_)), "{answer:?}");
@@ -170,7 +170,7 @@ async fn cancel_passes_after_clock_has_expired() {
     fixture.account.place(&order, OPEN_GATE).await;
 
     tokio::time::sleep(venue::limits::CLOCK_AGE_MAX * 2).await;
-    assert_eq!(fixture.account.now_ms(), None);
+    assert_eq!(fixture.account.venue().now_ms(), None);
 
     let answer = fixture.account.cancel(&order_ref(&order), domain::Serial(1), OPEN_GATE).await;
     assert!(matches!(answer.outcome, Outcome::Accepted(_)), "{answer:?}");

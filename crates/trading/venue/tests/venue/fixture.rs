@@ -7,7 +7,7 @@ use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::{Decimal, Epoch, LeaseName, Serial, Token};
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use venue::{Adapter, ApiKey, Endpoints, Exchange, Gate, OrderQuery, OrderRef, Placement};
+use venue::{Adapter, ApiKey, Endpoints, Exchange, Gate, OrderQuery, OrderRef, Placement, Purpose};
 use venue_sim::Options;
 use venue_sim::engine::Symbol;
 use venue_sim::identity::{API_KEY, SECRET};
@@ -52,7 +52,7 @@ impl Fixture {
 
         let key = ApiKey::new(API_KEY, SECRET).expect("a key");
         let account = venue.account(parsed("sim"), key.into());
-        account.measure_clock().await.expect("the exchange answers");
+        account.venue().measure_clock(Purpose::Probe).await.expect("the exchange answers");
         Self { exchange, lines, account }
     }
 
@@ -86,7 +86,7 @@ impl Fixture {
     /// Returns an order to buy 0.01 BTC at 59,000, below the market, that is authorised now. `serial` makes
     /// its client order id.
     pub(crate) fn limit_buy(&self, serial: u64) -> Placement {
-        placement_at(serial, self.account.now_ms().expect("it was measured"))
+        placement_at(serial, self.account.venue().now_ms().expect("it was measured"))
     }
 }
 
@@ -94,7 +94,7 @@ impl Fixture {
 pub(crate) fn placement_at(serial: u64, timestamp_ms: i64) -> Placement {
     Placement {
         only_if_unfilled: false,
-        purpose: venue::Purpose::Order,
+        purpose: Purpose::Order,
         client_order_id: client_id(serial),
         intent: intent("59000"),
         timestamp_ms,

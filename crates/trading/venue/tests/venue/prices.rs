@@ -21,10 +21,10 @@ async fn prices(fixture: &Fixture, names: &[&str]) -> BTreeMap<Symbol, Decimal> 
 #[tokio::test(start_paused = true)]
 async fn one_request_returns_all_prices() {
     let fixture = Fixture::new().await;
-    let used = fixture.account.weight_budget().used;
+    let used = fixture.account.venue().weight_budget().used;
     let both = [(parsed("BTCUSDT"), parsed("60000")), (parsed("ETHUSDT"), parsed("3000"))];
     assert_eq!(prices(&fixture, &["BTCUSDT", "ETHUSDT"]).await, both.into());
-    assert_eq!(fixture.account.weight_budget().used - used, fixture.account.cost(ReadKind::Prices));
+    assert_eq!(fixture.account.venue().weight_budget().used - used, fixture.account.cost(ReadKind::Prices));
 }
 
 /// Binance refuses the whole query if one symbol is unknown or malformed. The other symbol must still get its

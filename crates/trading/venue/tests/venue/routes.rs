@@ -10,7 +10,7 @@ use domain::Serial;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 use venue::limits::{CONNECT_TIMEOUT, DOWNLOAD_BYTES_MAX, NEXT_URL_DELAY};
-use venue::{Endpoints, Outcome, Signal};
+use venue::{Endpoints, Outcome, Purpose, Signal};
 use venue_testing::Line;
 
 use crate::fixture::{Fixture, OPEN_GATE, client_id, order_ref, parsed};
@@ -71,7 +71,7 @@ async fn sent_order_never_takes_fallback() {
         let answer = fixture.account.place(&fixture.limit_buy(1), OPEN_GATE).await;
         assert!(matches!(answer.outcome, Outcome::Unknown(_)), "{fault}: {answer:?}");
         assert_eq!(fixture.requests_and_is_placed(client_id(1)).await, (1, true), "{fault}");
-        assert_eq!(fixture.account.endpoint().host, "second", "the next order takes it");
+        assert_eq!(fixture.account.venue().endpoint().host, "second", "the next order takes it");
     }
 }
 
@@ -82,8 +82,8 @@ async fn pause_is_not_evaded_at_fallback() {
     for (status, host) in [(403, "first"), (418, "first"), (429, "first"), (451, "second"), (502, "second")] {
         let fixture = with_fallback().await;
         fixture.lines.set("first", Line::Answers { status, bytes: 0 }).await;
-        assert!(fixture.account.measure_clock().await.is_err());
-        assert_eq!(fixture.account.endpoint().host, host, "{status}");
+        assert!(fixture.account.venue().measure_clock(Purpose::Probe).await.is_err());
+        assert_eq!(fixture.account.venue().endpoint().host, host, "{status}");
     }
 }
 
@@ -106,7 +106,7 @@ async fn clock_queries_keep_connections_open() {
     let fixture = Fixture::new().await;
     for _ in 0..60 {
         sleep(Duration::from_secs(5)).await;
-        fixture.account.measure_clock().await.expect("the exchange answers");
+        fixture.account.venue().measure_clock(Purpose::Probe).await.expect("the exchange answers");
     }
 
     fixture.lines.dialed.lock().clear();

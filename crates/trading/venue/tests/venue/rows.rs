@@ -273,7 +273,10 @@ async fn missing_allocations_path_is_no_failure() {
 
     let resolution = account.resolve(&order_query(&placement_at(1, SENT_MS))).await;
     assert!(matches!(resolution, Ok(Resolution::Found(_))), "{resolution:?}");
-    assert_eq!((exchange.requests("myAllocations").len(), account.endpoint().host.as_str()), (1, "primary"));
+    assert_eq!(
+        (exchange.requests("myAllocations").len(), account.venue().endpoint().host.as_str()),
+        (1, "primary")
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -94,7 +94,7 @@ async fn only_temporary_refusals_are_failures() {
     ] {
         exchange.answer("/sapi", status, &json!({"code": code}));
         assert_eq!(account.wallet_history(NOW_MS).await.failure.is_some(), is_failure, "{status}");
-        assert_eq!(account.endpoint().host, "primary", "{status}");
+        assert_eq!(account.venue().endpoint().host, "primary", "{status}");
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::future::ready;
-use std::sync::Weak;
 use std::time::Duration;
 
 use domain::orders::report::{CancelOutcome, Fact, Rejection, Report};
@@ -16,13 +15,13 @@ use super::list::reports_in;
 use super::message::OrderMessage;
 use super::placement::{oco_query, order_query};
 use super::{errors, price, weight};
+use crate::adapter::Venue;
 use crate::binance::message::InvalidMessage;
 use crate::binance::session::{Session, identify};
-use crate::breaker::{Breaker, Purpose};
-use crate::connect::Endpoint;
+use crate::breaker::Purpose;
 use crate::exchange::{
     AmendRequest, Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Placement, Prices, ReadError,
-    ReplaceAnswer, WeightBudget,
+    ReplaceAnswer,
 };
 use crate::queries::ReadKind;
 use crate::settings::SettingChange;
@@ -82,6 +81,10 @@ impl Account {
 }
 
 impl Exchange for Account {
+    fn venue(&self) -> &dyn Venue {
+        &self.session.venue
+    }
+
     fn market(&self) -> Market {
         Market::Spot
     }
@@ -154,28 +157,8 @@ impl Exchange for Account {
         Box::pin(self.session.send_test_order(TEST_ORDER, symbol))
     }
 
-    fn set_breaker(&self, breaker: Weak<dyn Breaker>) {
-        self.session.transport.set_breaker(breaker);
-    }
-
-    fn endpoint(&self) -> Endpoint {
-        self.session.transport.endpoint().clone()
-    }
-
-    fn measure_clock(&self) -> BoxFuture<'_, Result<(), ReadError>> {
-        Box::pin(self.session.transport.measure_clock(Purpose::Probe))
-    }
-
-    fn now_ms(&self) -> Option<i64> {
-        self.session.transport.clock.now_ms()
-    }
-
     fn cost(&self, kind: ReadKind<'_>) -> u32 {
         weight::cost(kind)
-    }
-
-    fn weight_budget(&self) -> WeightBudget {
-        self.session.transport.weight_budget()
     }
 
     fn is_fault_of_bot(&self, rejection: &Rejection) -> bool {
@@ -184,9 +167,5 @@ impl Exchange for Account {
 
     fn fills_lower_order_count(&self) -> bool {
         true
-    }
-
-    fn clock_age(&self) -> Option<Duration> {
-        self.session.transport.clock.age()
     }
 }

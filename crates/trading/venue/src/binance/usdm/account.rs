@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 use std::future::ready;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use domain::orders::report::{CancelOutcome, Fact, Rejection, Report};
@@ -26,13 +26,13 @@ use super::placement::{amendment_query, order_query, stop_query, unsupported_opt
 use super::stop::{CanceledStop, STOP, StopMessage, identify_stop};
 use super::stream_url::StreamUrls;
 use super::{errors, events, market_data, weight};
+use crate::adapter::Venue;
 use crate::binance::message::parse_json;
 use crate::binance::session::{Session, identify};
-use crate::breaker::{Breaker, Purpose};
-use crate::connect::Endpoint;
+use crate::breaker::Purpose;
 use crate::exchange::{
     AmendRequest, Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices,
-    ReadError, ReplaceAnswer, WeightBudget,
+    ReadError, ReplaceAnswer,
 };
 use crate::queries::ReadKind;
 use crate::settings::SettingChange;
@@ -188,6 +188,10 @@ fn with_cancel(mut reports: Vec<Report>, attempt: Serial) -> Vec<Report> {
 }
 
 impl Exchange for Account {
+    fn venue(&self) -> &dyn Venue {
+        &self.session.venue
+    }
+
     fn market(&self) -> Market {
         Market::Linear
     }
@@ -265,28 +269,8 @@ impl Exchange for Account {
         Box::pin(self.session.send_test_order(TEST_ORDER, symbol))
     }
 
-    fn set_breaker(&self, breaker: Weak<dyn Breaker>) {
-        self.session.transport.set_breaker(breaker);
-    }
-
-    fn endpoint(&self) -> Endpoint {
-        self.session.transport.endpoint().clone()
-    }
-
-    fn measure_clock(&self) -> BoxFuture<'_, Result<(), ReadError>> {
-        Box::pin(self.session.transport.measure_clock(Purpose::Probe))
-    }
-
-    fn now_ms(&self) -> Option<i64> {
-        self.session.transport.clock.now_ms()
-    }
-
     fn cost(&self, kind: ReadKind<'_>) -> u32 {
         weight::cost(kind)
-    }
-
-    fn weight_budget(&self) -> WeightBudget {
-        self.session.transport.weight_budget()
     }
 
     fn is_fault_of_bot(&self, rejection: &Rejection) -> bool {
@@ -295,9 +279,5 @@ impl Exchange for Account {
 
     fn fills_lower_order_count(&self) -> bool {
         false
-    }
-
-    fn clock_age(&self) -> Option<Duration> {
-        self.session.transport.clock.age()
     }
 }

@@ -91,13 +91,13 @@ async fn unreadable_setting_is_never_equal() {
 async fn orders_and_holdings_weigh_as_estimated() {
     let fixture = Fixture::new().await;
     let account = &fixture.account;
-    let before = account.weight_budget();
+    let before = account.venue().weight_budget();
     account.open_orders().await.unwrap();
     account.holdings().await.unwrap();
 
     let estimate = account.cost(ReadKind::OpenOrders) + account.cost(ReadKind::Holdings);
     assert_eq!(
-        (estimate, account.weight_budget().used - before.used, before.weight_per_minute),
+        (estimate, account.venue().weight_budget().used - before.used, before.weight_per_minute),
         (90, 90, 2_400)
     );
 }

@@ -9,7 +9,9 @@ use domain::orders::intent::{Intent, OrderType, Side};
 use domain::orders::report::{Fact, Report, VenueStatus};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
-use venue::{Adapter, Answer, ApiKey, Endpoint, Exchange, OrderQuery, Outcome, Placement, Resolution, Venue};
+use venue::{
+    Adapter, Answer, ApiKey, Endpoint, Exchange, OrderQuery, Outcome, Placement, Purpose, Resolution, Venue,
+};
 use venue_sim::Options;
 use venue_sim::engine::Symbol;
 use venue_sim::identity::{API_KEY, SECRET};
@@ -51,18 +53,18 @@ impl Fixture {
         let steady_ms = Arc::new(move || steady_ms().cast_unsigned());
         let venue = Adapter::BinanceUsdm.open(parsed::<Endpoint>("http://sim"), lines.clone(), steady_ms);
         let account = venue.account(parsed("sim"), ApiKey::new(API_KEY, SECRET).expect("a key").into());
-        account.measure_clock().await.expect("the exchange answers");
+        account.venue().measure_clock(Purpose::Probe).await.expect("the exchange answers");
         Self { exchange, jumped_ms, lines, venue, account }
     }
 
     /// Moves both clocks forward at once, as a long outage does.
     pub(super) async fn jump_clocks(&self, span_ms: i64) {
         self.jumped_ms.fetch_add(span_ms, Ordering::Relaxed);
-        self.account.measure_clock().await.expect("the exchange answers");
+        self.account.venue().measure_clock(Purpose::Probe).await.expect("the exchange answers");
     }
 
     pub(super) fn now_ms(&self) -> i64 {
-        self.account.now_ms().expect("it was measured")
+        self.account.venue().now_ms().expect("it was measured")
     }
 
     /// Posts to the control API of the simulated exchange.
