@@ -14,10 +14,11 @@ use domain::{AccountId, Decimal, Symbol, VenueKind};
 use observe::Requests;
 use serde::Deserialize;
 
-use crate::binance::{self, KeySlot};
+use crate::binance;
 use crate::breaker::{Breaker, Purpose};
 use crate::clock::SteadyClock;
 use crate::connect::{Connect, Endpoint};
+use crate::credentials::KeySlot;
 use crate::exchange::{Exchange, WeightBudget};
 use crate::queries::{Read, SymbolRules};
 use crate::relay::RawAnswer;

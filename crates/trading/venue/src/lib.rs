@@ -10,7 +10,7 @@
 //! and modes of a futures account), [`relay`] (reads for bots), [`connect`] and [`clock`] (connections, which
 //! the caller passes in, and the exchange's time), [`breaker`] (which requests may leave), [`routes`] and
 //! [`proxy`] (fallback URLs, tunnels), `pool` (connections that never resend), `binance` (Binance Spot and
-//! USD-M futures), [`limits`].
+//! USD-M futures), [`credentials`] (API keys), [`limits`].
 //!
 //! # How other exchanges fit the trait
 //!
@@ -23,6 +23,7 @@
 //! | Deribit | labels need not be unique; the engine itself checks the deadline of an order | `resolve` lists by label; absence is proven as soon as the deadline has passed |
 //! | Kraken | a rising nonce for each key, so two senders invalidate each other's requests; open and closed orders are separate queries | `place` numbers its requests; `resolve` queries both lists |
 //! | OKX | deletes cancelled orders without fills after two hours | `resolve` returns [`Resolution::BeyondMemory`] after that |
+//! | OKX | a passphrase beside the signature | each request carries [`ApiKey::passphrase`] |
 //! | Bybit | "accepted" only means received: the result comes on the stream | `place` returns [`Outcome::Accepted`] without a report |
 //! | Bybit | trades come newest first, with ids in no order | the cursor of [`Queries::trades`] is the adapter's own text, and holds a time |
 
@@ -31,6 +32,7 @@ mod binance;
 pub mod breaker;
 pub mod clock;
 pub mod connect;
+pub mod credentials;
 pub mod exchange;
 pub mod limits;
 mod pool;
@@ -41,10 +43,10 @@ pub mod routes;
 pub mod settings;
 
 pub use adapter::{Adapter, Quotes, UnknownKind, Venue};
-pub use binance::{ApiKey, InvalidKey, KeySlot};
 pub use breaker::{Breaker, Purpose};
 pub use clock::ExchangeClock;
 pub use connect::{Connect, Endpoint, Socket};
+pub use credentials::{ApiKey, InvalidKey, KeySlot};
 pub use exchange::{
     AmendRequest, Answer, Event, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices,
     ReadError, ReplaceAnswer, Signal, WeightBudget,

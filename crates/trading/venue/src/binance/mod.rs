@@ -8,7 +8,7 @@
 //!
 //! Read in this order: [`api`] (the differences of the markets), [`venue`] (one exchange without an account),
 //! [`transport`] (connections, clock and rate limits, shared by all accounts of a node), [`session`] (the
-//! signed requests of one account), [`signature`] (API keys), [`refusal`] (answers that are errors),
+//! signed requests of one account), [`signature`] (signing), [`refusal`] (answers that are errors),
 //! [`absence`] and [`search`] (the proof that an order was never placed), [`socket`] (connections for
 //! events), [`message`] and [`row`] (the JSON), [`symbols`] (their filters), [`weight`] (request weight),
 //! [`order_count`] (an account's limit of orders), [`relay`] (reads for bots), [`quotes`] (prices for
@@ -33,7 +33,6 @@ mod usdm;
 mod venue;
 mod weight;
 
-pub use signature::{ApiKey, InvalidKey, KeySlot};
 pub(crate) use spot::Spot;
 pub(crate) use usdm::Usdm;
 pub(crate) use venue::open;

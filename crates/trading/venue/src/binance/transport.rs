@@ -20,11 +20,12 @@ use tokio::time::Instant;
 use super::api::Api;
 use super::message::{InvalidMessage, TimeMessage};
 use super::refusal::Refusal;
-use super::signature::{KeySlot, query};
+use super::signature::{query, sign};
 use super::weight::{self, WeightCounter};
 use crate::breaker::{Breaker, Purpose};
 use crate::clock::{ExchangeClock, SteadyClock};
 use crate::connect::{Connect, Endpoint};
+use crate::credentials::KeySlot;
 use crate::exchange::{NotSentReason, ReadError, Signal, WeightBudget};
 use crate::limits::{
     CANCEL_CONNECTIONS, CANCEL_TIMEOUT, CHANGE_TIMEOUT, CLOCK_TIMEOUT, DOWNLOAD_BYTES_MAX, DOWNLOAD_TIMEOUT,
@@ -310,7 +311,7 @@ pub(super) fn request(
 ) -> Result<Request<Body>, NotSentReason> {
     let key = key.map(KeySlot::get).transpose()?;
     match key {
-        Some(key) => unsigned_request(method, path, &key.sign(query), Some(key.id())),
+        Some(key) => unsigned_request(method, path, &sign(&key, query), Some(key.id())),
         None => unsigned_request(method, path, query, None),
     }
 }

@@ -10,12 +10,12 @@ use serde_json::Value;
 
 use super::api::Api;
 use super::session::Session;
-use super::signature::KeySlot;
 use super::transport::Transport;
 use crate::adapter::{Adapter, Quotes, Venue};
 use crate::breaker::{Breaker, Purpose};
 use crate::clock::SteadyClock;
 use crate::connect::{Connect, Endpoint};
+use crate::credentials::KeySlot;
 use crate::exchange::{Exchange, WeightBudget};
 use crate::queries::{Read, SymbolRules};
 use crate::relay::RawAnswer;

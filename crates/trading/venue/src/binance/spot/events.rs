@@ -25,10 +25,11 @@ use super::list::ListStatus;
 use super::message::{BalanceUpdate, ExecutionReport};
 use crate::binance::message::InvalidMessage;
 use crate::binance::refusal::{ApiError, Refusal};
-use crate::binance::signature::ApiKey;
+use crate::binance::signature::signature;
 use crate::binance::socket::{Connection, await_on_route, connect, receive, report_refusal, stream_error};
 use crate::binance::transport::Transport;
 use crate::breaker::Purpose;
+use crate::credentials::ApiKey;
 use crate::exchange::{Event, Events, ReadError};
 use crate::limits::{EVENTS_SILENCE_MAX, STANDBY_CONNECT_INTERVAL};
 use crate::relay::BalanceEvent;
@@ -164,7 +165,7 @@ async fn send_subscription(
     };
 
     // The signature covers the parameters in alphabetical order.
-    let signature = key.signature(&format!("apiKey={}&timestamp={now_ms}", key.id()));
+    let signature = signature(key, &format!("apiKey={}&timestamp={now_ms}", key.id()));
     let params = json!({"apiKey": key.id(), "timestamp": now_ms, "signature": signature});
     let request = json!({"id": 1, "method": "userDataStream.subscribe.signature", "params": params});
     connection.send(Message::text(request.to_string())).await.map_err(|error| stream_error(&error))?;

@@ -15,10 +15,10 @@ use serde::Deserialize;
 use tokio::time::{Instant, sleep};
 
 use crate::binance::session::Session;
-use crate::binance::signature::KeySlot;
 use crate::binance::socket::stream_error;
 use crate::binance::transport::{Transport, invalid_answer, unsigned_request};
 use crate::breaker::Purpose;
+use crate::credentials::KeySlot;
 use crate::exchange::ReadError;
 use crate::limits::{
     LISTEN_KEY_AGE_MAX, LISTEN_KEY_ATTEMPTS, LISTEN_KEY_INTERVAL, LISTEN_KEY_RETRY_PAUSE,
