@@ -130,6 +130,21 @@ impl Adapter {
         }
     }
 
+    /// Returns the URL of the exchange that trades real money.
+    pub fn live_url(self) -> String {
+        self.first_url(false)
+    }
+
+    /// Returns the URL of the test network that a new account should use.
+    pub fn test_url(self) -> String {
+        self.first_url(true)
+    }
+
+    fn first_url(self, is_test: bool) -> String {
+        let network = self.networks().iter().find(|network| network.is_test == is_test);
+        format!("https://{}", network.expect("each adapter lists both kinds").rest_hosts[0])
+    }
+
     /// Returns the known installations of the exchange.
     pub(crate) fn networks(self) -> &'static [Network] {
         match self {
@@ -188,6 +203,13 @@ mod tests {
             let kind: VenueKind = adapter.kind().parse().unwrap();
             assert_eq!((Adapter::of_kind(&kind), kind.market()), (Some(adapter), Some(adapter.market())));
         }
+    }
+
+    #[test]
+    fn new_accounts_get_the_usual_hosts() {
+        let urls = Adapter::ALL.map(|adapter| [adapter.live_url(), adapter.test_url()]);
+        assert_eq!(urls[0], ["https://api.binance.com", "https://testnet.binance.vision"]);
+        assert_eq!(urls[1], ["https://fapi.binance.com", "https://demo-fapi.binance.com"]);
     }
 
     #[test]

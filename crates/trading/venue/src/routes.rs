@@ -29,7 +29,7 @@ impl From<Endpoint> for Endpoints {
     }
 }
 
-/// One installation of an exchange, with its known hosts.
+/// One installation of an exchange, with its known hosts. New accounts get the first that fits.
 pub(crate) struct Network {
     pub(crate) rest_hosts: &'static [&'static str],
     /// The first is the default.

@@ -56,18 +56,15 @@ pub(super) struct Exchange {
 impl Exchange {
     /// Returns the exchange that the flags `--exchange`, `--url` and `--venue` name.
     pub(super) fn of(known: Option<Known>, url: Option<&str>, name: Option<&str>) -> Result<Self, Failure> {
-        let (known_name, kind, known_url) = match known {
-            Some(Known::Binance) => ("binance", Adapter::BinanceSpot, "https://api.binance.com"),
-            Some(Known::BinanceTestnet) => {
-                ("binance-testnet", Adapter::BinanceSpot, "https://testnet.binance.vision")
-            }
-            Some(Known::BinanceUsdm) => ("binance-usdm", Adapter::BinanceUsdm, "https://fapi.binance.com"),
-            Some(Known::BinanceUsdmTestnet) => {
-                ("binance-usdm-testnet", Adapter::BinanceUsdm, "https://demo-fapi.binance.com")
-            }
-            None => ("exchange", Adapter::BinanceSpot, ""),
+        let (known_name, kind) = match known {
+            Some(Known::Binance) => ("binance", Adapter::BinanceSpot),
+            Some(Known::BinanceTestnet) => ("binance-testnet", Adapter::BinanceSpot),
+            Some(Known::BinanceUsdm) => ("binance-usdm", Adapter::BinanceUsdm),
+            Some(Known::BinanceUsdmTestnet) => ("binance-usdm-testnet", Adapter::BinanceUsdm),
+            None => ("exchange", Adapter::BinanceSpot),
         };
-        let url = url.unwrap_or(known_url).trim().trim_end_matches('/');
+        let known_url = known.map(|known| if known.is_real() { kind.live_url() } else { kind.test_url() });
+        let url = url.or(known_url.as_deref()).unwrap_or_default().trim().trim_end_matches('/');
         if url.contains('@') {
             return Err(Failure::usage("--url must not contain a user or a password".into()));
         }

@@ -28,13 +28,13 @@ impl Usdm {
     pub(crate) const NETWORKS: [Network; 3] = [
         Network { rest_hosts: &["fapi.binance.com"], event_hosts: &["fstream.binance.com"], is_test: false },
         Network {
-            rest_hosts: &["testnet.binancefuture.com"],
-            event_hosts: &["fstream.binancefuture.com", "stream.binancefuture.com"],
+            rest_hosts: &["demo-fapi.binance.com"],
+            event_hosts: &["demo-fstream.binance.com"],
             is_test: true,
         },
         Network {
-            rest_hosts: &["demo-fapi.binance.com"],
-            event_hosts: &["demo-fstream.binance.com"],
+            rest_hosts: &["testnet.binancefuture.com"],
+            event_hosts: &["fstream.binancefuture.com", "stream.binancefuture.com"],
             is_test: true,
         },
     ];
