@@ -1,14 +1,16 @@
 //! Connects the relay of `VenueService` to the controller: converts its requests, answers and refusals.
 //!
-//! Through the relay a bot reads from the exchange with the leader's API key.
+//! Through the relay a bot reads from the exchange, and adds margin, with the leader's API key.
 
 use api::Reason;
-use api::venue::{BalanceEvents, LeaderRelay};
+use api::venue::{BalanceEvents, LeaderRelay, MarginOutcome, MarginSender};
 use controller::RelayError;
+use domain::orders::report::{Text, UnknownCause};
+use domain::trading::MarginAddition;
 use domain::{AccountId, StrategyId};
 use futures_util::StreamExt;
 use tonic::Status;
-use venue::{BalanceEvent, RawAnswer, RawRead};
+use venue::{BalanceEvent, NotSentReason, Outcome, RawAnswer, RawRead};
 use wire::v1;
 
 use crate::this_node::ThisNode;
@@ -36,6 +38,27 @@ impl LeaderRelay for ThisNode {
             BalanceEvent::Gap => None,
         };
         Ok(events.map(json).boxed())
+    }
+}
+
+#[tonic::async_trait]
+impl MarginSender for ThisNode {
+    fn admit(&self, addition: &MarginAddition) -> Result<(), Status> {
+        self.controller.admit_margin(addition).map_err(|error| refusal(&addition.account, error))
+    }
+
+    async fn send(&self, addition: &MarginAddition, term: u64) -> MarginOutcome {
+        match self.controller.add_margin(addition, term).await {
+            Outcome::Accepted(_) => MarginOutcome::Added,
+            Outcome::Refused(rejection) => MarginOutcome::Refused(rejection),
+            Outcome::NotSent(NotSentReason(cause)) => MarginOutcome::NotSent(Text::new(&cause)),
+            Outcome::Unknown(cause) => MarginOutcome::Unknown(Text::new(match cause {
+                UnknownCause::Timeout => "the exchange did not answer in time",
+                UnknownCause::Reset | UnknownCause::SenderLost => "the connection was lost before the answer",
+                UnknownCause::ServerError => "the exchange has failed",
+                UnknownCause::NotUnderstood => "the exchange's answer cannot be read",
+            })),
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use api::cluster::{LocalFacts, LocalNode};
-use api::venue::{LeaderRelay, LocalVenues};
+use api::venue::{LeaderRelay, LocalVenues, MarginSender};
 use consensus::environment::BoxFuture;
 use controller::{Controller, Keys, Note, ReachabilityStatus};
 use redis::{RefusalCount, RefusalReason};
@@ -59,6 +59,10 @@ impl LocalNode for ThisNode {
     }
 
     fn relay(&self) -> Option<&dyn LeaderRelay> {
+        Some(self)
+    }
+
+    fn margin_sender(&self) -> Option<&dyn MarginSender> {
         Some(self)
     }
 

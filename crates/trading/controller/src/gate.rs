@@ -1,4 +1,4 @@
-//! The last check of a new order, a replacement or an amendment, right before its first byte leaves.
+//! The last check of an order, a replacement, an amendment or added margin, right before its first byte leaves.
 //!
 //! The log has authorised the order, but leadership, the lease or the desk can have changed since. An order
 //! that fails the check must never leave, and is recorded as not sent.
@@ -7,6 +7,7 @@
 
 use domain::orders::order::{Authorization, Order, TermAndTime};
 use domain::orders::reason::Reason;
+use domain::trading::MarginAddition;
 use venue::{NotSentReason, SymbolRules};
 
 use crate::account::AccountHandle;
@@ -41,6 +42,17 @@ impl Controller {
             order.pending_amendment().map(|amendment| amendment.authorization),
             handle.adapter.venue().now_ms(),
         )
+    }
+
+    /// Rejects more margin unless this node may send orders of the account, and the bot may still add it.
+    pub(crate) fn check_before_adding_margin(
+        &self,
+        term: u64,
+        addition: &MarginAddition,
+        handle: &AccountHandle,
+    ) -> Result<(), NotSentReason> {
+        self.check_sender(term, handle)?;
+        refuse_for(&self.0.replica.local().reasons_against_margin(addition))
     }
 
     /// Rejects a request unless this node leads in `term`. That is the only check of a request that adds no

@@ -20,7 +20,7 @@
 //! | [`event_watch`], [`identity`] | whether the event stream delivers; whether a key belongs to its account |
 //! | [`breaker`], [`reachability`], [`keys`], [`giving_way`] | the circuit breaker; whether this node can trade, and the hand-over if it cannot |
 //! | [`prices`], [`rules`], [`rule_differences`], [`notes`] | market prices; rules of symbols, and where the desk differs; observations for `tenure status` |
-//! | [`relay`] | reads and balance events for the exchange ports of bots |
+//! | [`relay`], [`margin`] | reads, balance events and added margin for the exchange ports of bots |
 //! | [`limits`] | every limit, with its reason |
 
 mod account;
@@ -41,6 +41,7 @@ mod keys;
 mod lifted_stops;
 pub mod limits;
 mod lost_leases;
+mod margin;
 mod mass_cancel;
 mod notes;
 mod price_gap;

@@ -40,6 +40,14 @@ pub const WEIGHT_SWEEP_PERCENT: u64 = 25;
 /// failover.
 pub const WEIGHT_BACKGROUND_PERCENT: u64 = 50;
 
+/// Weight that a request for more margin costs its strategy. Binance counts 1, but each request also leaves
+/// two audit records, and nothing else limits those.
+pub const WEIGHT_OF_MARGIN: u64 = 30;
+
+/// Time after which the outcome of a request for more margin is unknown. Its bot waits 12 s, in which both
+/// audit records must be committed too.
+pub const MARGIN_TIMEOUT: Duration = Duration::from_secs(8);
+
 /// Part of its share for relayed reads that a strategy can use at the beginning of a minute.
 pub const WEIGHT_RELAYED_AT_ONCE_PERCENT: u64 = 25;
 

@@ -13,10 +13,10 @@ use futures_util::stream::{self, BoxStream};
 use venue::{BalanceEvent, Purpose, RawAnswer, RawRead, ReadError, UnlistedRead};
 
 use crate::account::AccountHandle;
-use crate::budget::RelayedRead;
+use crate::budget::{RelayedRead, Reservation};
 use crate::controller::Controller;
 
-/// The reason why a read has no answer.
+/// The reason why a read has no answer, or why no margin can be added now.
 #[derive(Debug)]
 pub enum RelayError {
     /// This node does not lead, or has not reached the exchange since its election.
@@ -44,16 +44,7 @@ impl Controller {
         let cost = handle.adapter.relay_cost(read).map_err(RelayError::Unlisted)?;
         let relayed = RelayedRead { cost: cost.into(), shows_holdings: handle.adapter.shows_holdings(read) };
 
-        let exchange = handle.exchange();
-        exchange.admit(Purpose::Query).map_err(|reason| RelayError::Paused(reason.0))?;
-        // A new leader sends no query before the exchange has answered its query for the time.
-        if !exchange.is_clock_measured(term) {
-            return Err(RelayError::NotLeader);
-        }
-
-        let strategies = self.running_strategies(&exchange.venue);
-        let _reservation =
-            exchange.reserve_relayed(relayed, strategy, strategies).ok_or(RelayError::Throttled)?;
+        let _reservation = self.reserve_for_strategy(term, &handle, strategy, relayed)?;
         handle.adapter.relay(read).await.map_err(RelayError::Failed)
     }
 
@@ -74,9 +65,28 @@ impl Controller {
         Ok(stream::iter([BalanceEvent::Gap]).chain(events).take_until(deposed).boxed())
     }
 
+    /// Counts a request against the share of its strategy. Fails unless the exchange may be queried now.
+    pub(crate) fn reserve_for_strategy<'a>(
+        &self,
+        term: u64,
+        handle: &'a AccountHandle,
+        strategy: &StrategyId,
+        relayed: RelayedRead,
+    ) -> Result<Reservation<'a>, RelayError> {
+        let exchange = handle.exchange();
+        exchange.admit(Purpose::Query).map_err(|reason| RelayError::Paused(reason.0))?;
+        // A new leader sends no query before the exchange has answered its query for the time.
+        if !exchange.is_clock_measured(term) {
+            return Err(RelayError::NotLeader);
+        }
+
+        let strategies = self.running_strategies(&exchange.venue);
+        exchange.reserve_relayed(relayed, strategy, strategies).ok_or(RelayError::Throttled)
+    }
+
     /// Returns the term in which this node leads, and the account. Fails unless it leads, and has this
     /// gateway account.
-    fn relaying(&self, account: &AccountId) -> Result<(u64, Arc<AccountHandle>), RelayError> {
+    pub(crate) fn relaying(&self, account: &AccountId) -> Result<(u64, Arc<AccountHandle>), RelayError> {
         let term = self.leader_term().ok_or(RelayError::NotLeader)?;
         match self.account(account) {
             Some(handle) if self.sends_for(&handle) => Ok((term, handle)),

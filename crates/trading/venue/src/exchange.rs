@@ -16,6 +16,7 @@ use domain::orders::amendment::Size;
 use domain::orders::id::ClientOrderId;
 use domain::orders::intent::{Intent, Side};
 use domain::orders::report::{OrderName, Rejection, Report, UnknownCause};
+use domain::trading::MarginAddition;
 use domain::trading::balance::Transfer;
 use domain::trading::futures::PositionName;
 use domain::trading::venue::Market;
@@ -79,6 +80,16 @@ pub trait Exchange: Queries + Relay {
         &'a self,
         symbol: &'a Symbol,
         span: Duration,
+        gate: &'a Gate<'a>,
+    ) -> BoxFuture<'a, Answer>;
+
+    /// Moves funds from the wallet to the margin of an isolated position, at most once. The exchange refuses
+    /// the request if it arrives more than `window_ms` after it was signed. No query can resolve an unknown
+    /// outcome, because the request has no id.
+    fn add_margin<'a>(
+        &'a self,
+        addition: &'a MarginAddition,
+        window_ms: u64,
         gate: &'a Gate<'a>,
     ) -> BoxFuture<'a, Answer>;
 

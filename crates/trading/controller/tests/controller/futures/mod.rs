@@ -7,6 +7,7 @@ mod fees;
 pub(crate) mod harness;
 mod identity;
 mod income;
+mod margin;
 mod orders;
 mod positions;
 mod settings;

@@ -13,7 +13,7 @@ use domain::trading::protection::StopEnd;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::harness::{ALGO_ORDER, ORDER, SYMBOL, stop_loss};
+use super::harness::{ALGO_ORDER, ORDER, SYMBOL, exit, stop_loss};
 use crate::harness::{Harness, authorized_order, parse};
 use crate::symbols::within;
 
@@ -180,4 +180,23 @@ async fn reducing_stop_outlasts_lease_and_cancel() {
     assert_eq!(harness.status(stop).await, Status::Open);
     assert_eq!(harness.mass_cancel().await.kept_stops, [stop].into());
     harness.assert_log_equals_ledger().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn closing_stop_ends_with_its_position() {
+    let mut harness = Harness::one_way_futures().await;
+    harness.place_and_fill_with(|_| ()).await;
+    let closing = harness.place_resting_with(|intent| {
+        stop_loss(intent);
+        intent.quantity = parse("0");
+        intent.reduce_only = false;
+        intent.options.close_position = true;
+    });
+    let stop = closing.await;
+
+    harness.place_and_fill_with(exit).await;
+    harness.until_status(stop, &[Status::Expired]).await;
+    harness.assert_log_equals_ledger().await;
+    let problems = harness.leading().await.local().risk_problems(0);
+    assert!(!problems.iter().any(|problem| matches!(problem, RiskProblem::StopLost { .. })));
 }

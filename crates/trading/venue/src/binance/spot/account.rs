@@ -5,6 +5,7 @@ use std::future::ready;
 use std::time::Duration;
 
 use domain::orders::report::{CancelOutcome, Fact, Rejection, Report};
+use domain::trading::MarginAddition;
 use domain::trading::venue::Market;
 use domain::{Serial, Symbol};
 use futures_util::future::BoxFuture;
@@ -124,6 +125,10 @@ impl Exchange for Account {
 
     fn set_countdown<'a>(&'a self, _: &'a Symbol, _: Duration, _: &'a Gate<'a>) -> BoxFuture<'a, Answer> {
         Box::pin(ready(Answer::not_sent("Binance Spot has no countdown that cancels orders")))
+    }
+
+    fn add_margin<'a>(&'a self, _: &'a MarginAddition, _: u64, _: &'a Gate<'a>) -> BoxFuture<'a, Answer> {
+        Box::pin(ready(Answer::not_sent("Binance Spot has no positions with a margin")))
     }
 
     fn change_setting<'a>(&'a self, _: &'a SettingChange, _: &'a Gate<'a>) -> BoxFuture<'a, Answer> {

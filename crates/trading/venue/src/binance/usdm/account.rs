@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use domain::orders::report::{CancelOutcome, Fact, Rejection, Report};
+use domain::trading::MarginAddition;
 use domain::trading::venue::Market;
 use domain::{Serial, Symbol};
 use futures_util::future::BoxFuture;
@@ -234,6 +235,15 @@ impl Exchange for Account {
         gate: &'a Gate<'a>,
     ) -> BoxFuture<'a, Answer> {
         Box::pin(self.send_countdown(symbol, span, gate))
+    }
+
+    fn add_margin<'a>(
+        &'a self,
+        addition: &'a MarginAddition,
+        window_ms: u64,
+        gate: &'a Gate<'a>,
+    ) -> BoxFuture<'a, Answer> {
+        Box::pin(self.send_margin(addition, window_ms, gate))
     }
 
     fn change_setting<'a>(&'a self, change: &'a SettingChange, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer> {

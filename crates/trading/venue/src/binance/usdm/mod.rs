@@ -8,7 +8,7 @@
 //! orders and lookups), [`resolution`] (one unknown order), [`holdings`] (wallet and positions), [`alias`]
 //! (the account's number), [`history`] (lists by time), [`trades`], [`fees`] (their sign), [`income`],
 //! [`settings`], [`events`], [`listen_key`] and [`stream_url`] (the stream), [`market_data`] (rules and
-//! prices), [`weight`] (request weight), [`relay`] (reads for bots).
+//! prices), [`weight`] (request weight), [`relay`] (reads for bots), [`margin`] (added margin).
 
 mod account;
 mod alias;
@@ -20,6 +20,7 @@ mod history;
 mod holdings;
 mod income;
 mod listen_key;
+mod margin;
 mod market_data;
 mod order;
 mod placement;

@@ -3,7 +3,6 @@
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::orders::report::Conditions;
 use serde_json::json;
-use tokio::time::{Duration, sleep};
 use venue::{Outcome, Placement};
 
 use super::events::reports;
@@ -107,7 +106,7 @@ async fn event_keeps_terms_of_trailing_stop() {
     assert_eq!(listed.terms.unwrap().conditions.trailing_delta_bps, Some(150));
 
     let mut events = fixture.account.events().await.unwrap();
-    sleep(Duration::from_secs(1)).await;
+    fixture.jump_clocks(1_000).await;
     fixture.operate("/price", json!({"product": "futures", "symbol": "BTCUSDT", "price": "61500"})).await;
     let activated = reports(&mut events).await.remove(0);
     assert!(activated.venue_ms < listed.venue_ms, "{activated:?}");
