@@ -274,6 +274,6 @@ fn attempts_of_resting(order: &Order, blocks: Option<&TradingBlocks>) -> Attempt
 
 /// Returns whether a kill switch or a lost lease covers an order.
 fn is_of_mass_cancel(state: &State, order: &Order) -> bool {
-    let strategy = order.intent().and_then(|intent| state.trading().configuration.strategy(&intent.strategy));
+    let strategy = order.acting_strategy().and_then(|id| state.trading().configuration.strategy(id));
     state.is_in_mass_cancel(order) || strategy.is_some_and(|strategy| state.has_lost_lease(strategy))
 }

@@ -137,6 +137,7 @@ mod tests {
             account: "main".parse().unwrap(),
             symbol: "BTCUSDT".parse().unwrap(),
             order: OrderName::Id(OrderId(Serial(1))),
+            client_id: None,
             by: ReportSource::Venue,
             venue_ms: None,
             venue_order_id: None,

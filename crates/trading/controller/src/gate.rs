@@ -1,4 +1,4 @@
-//! The last check of an order, a replacement, an amendment or added margin, right before its first byte leaves.
+//! The last check of an order, an amendment or added margin, right before its first byte leaves.
 //!
 //! The log has authorised the order, but leadership, the lease or the desk can have changed since. An order
 //! that fails the check must never leave, and is recorded as not sent.

@@ -112,13 +112,12 @@ fn orders_to_cancel<'a>(
     let is_futures = state.trading().configuration.market_of(&position.account) == Market::Linear;
     let kept =
         if strategy.keep_stops || is_futures { state.protective_stops(position) } else { BTreeSet::new() };
-    let is_old = |order: &Order| {
-        order.authorization.is_some_and(|authorization| has_delay_passed(strategy, authorization.at, now))
-    };
+    let is_old =
+        |order: &Order| order.answerable_since().is_some_and(|since| has_delay_passed(strategy, since, now));
 
     let resting = state.orders().resting(&position.account, &position.symbol).map(|row| &**row);
     let is_kept = |order: &Order| {
-        kept.contains(&order.stop_leg())
+        kept.contains(&state.orders().stop_leg_of(order))
             || is_reducing_stop(order)
             || order.is_closing
             || state.is_spared_by_recovery(order)
@@ -136,7 +135,7 @@ fn is_reducing_stop(order: &Order) -> bool {
 pub(crate) fn count_kept_stops(state: &State, account: &AccountId, strategy: &StrategyId) -> usize {
     let orders = state.orders();
     let resting = orders.symbols_in_use(account).flat_map(|(symbol, _)| orders.resting(account, symbol));
-    resting.filter(|order| is_reducing_stop(order) && order.strategy() == Some(strategy)).count()
+    resting.filter(|order| is_reducing_stop(order) && order.acting_strategy() == Some(strategy)).count()
 }
 
 /// Returns whether the strategy's `cancel_after_lease_loss_ms` has passed; never if it has none.

@@ -93,12 +93,12 @@ impl Controller {
         let mut audits = Vec::new();
         for order in &orders {
             if !state.is_in_mass_cancel(order)
-                && let Some(intent) = order.intent()
-                && lost.mark_announced(&intent.strategy)
+                && let Some(strategy) = order.acting_strategy()
+                && lost.mark_announced(strategy)
             {
-                let stops = count_stops(&state, &intent.strategy, &orders);
-                let kept = count_kept_stops(&state, account, &intent.strategy);
-                audits.push(self.announce_lease_loss(account, &intent.strategy, stops, kept));
+                let stops = count_stops(&state, strategy, &orders);
+                let kept = count_kept_stops(&state, account, strategy);
+                audits.push(self.announce_lease_loss(account, strategy, stops, kept));
             }
         }
         audits

@@ -399,7 +399,8 @@ impl Controller {
                 let what = format!(
                     "account {account} has open orders from after the backup, which their bot cannot find"
                 );
-                notes.push(NoteKind::RestoredOrders.note(what, "tenure reconcile report"));
+                let next = "tenure reconcile report; tenure order adopt gives them to their strategy";
+                notes.push(NoteKind::RestoredOrders.note(what, next));
             }
         }
         notes

@@ -205,6 +205,7 @@ mod tests {
             account: "main".parse().expect("a name"),
             symbol: "BTCUSDT".parse().expect("a name"),
             order: OrderName::Id(OrderId(Serial(order))),
+            client_id: None,
             by: ReportSource::Venue,
             venue_ms: None,
             venue_order_id: None,

@@ -179,8 +179,7 @@ pub struct Trade {
 }
 
 /// The reports on each order that was looked up, without its trades; none if the exchange does not find the
-/// order. The first report names the order. Those of a stop that has triggered include the triggered order,
-/// if a cluster placed the stop.
+/// order. The first report names the order. Those of a stop that has triggered include the triggered order.
 pub type OrderLookup = BTreeMap<VenueOrderId, Vec<Report>>;
 
 /// A query for an order with an unknown outcome, see [`Queries::resolve`].

@@ -315,6 +315,7 @@ impl Reconciler<'_> {
                 account: self.handle.account.clone(),
                 symbol: symbol.clone(),
                 order: order.clone(),
+                client_id: None,
                 by: ReportSource::Venue,
                 venue_ms: None,
                 venue_order_id: Some(chunk[0].key.venue_order_id.clone()),

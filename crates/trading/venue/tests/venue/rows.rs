@@ -302,3 +302,15 @@ async fn incomplete_answer_is_never_guessed() {
     exchange.answer("account", 200, &json!({"balances": []}));
     account.holdings().await.expect_err("an account without its number");
 }
+
+/// The bot that adopts an order knows it by that id.
+#[tokio::test(start_paused = true)]
+async fn external_order_keeps_its_client_id() {
+    let (exchange, account) = Canned::start().await;
+    let order = json!({"symbol": "BTCUSDT", "orderId": 7, "clientOrderId": "x-old", "side": "BUY", "type": "LIMIT",
+        "price": "59000", "origQty": "1", "executedQty": "0", "status": "NEW"});
+    exchange.answer("/api/v3/openOrders", 200, &json!([order]));
+
+    let listed = account.open_orders().await.unwrap().remove(0);
+    assert_eq!(listed.client_id, Some("x-old".parse().unwrap()));
+}

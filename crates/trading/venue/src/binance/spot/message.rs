@@ -255,7 +255,12 @@ impl OrderMessage {
 
     /// Returns the client order id; `None` if no Tenure cluster placed the order.
     pub(super) fn client_order_id(&self) -> Option<ClientOrderId> {
-        ClientOrderId::parse(self.orig_client_order_id.as_ref().unwrap_or(&self.client_order_id))
+        ClientOrderId::parse(self.client_id())
+    }
+
+    /// Returns the client id as the exchange shows it, also that of an external order.
+    fn client_id(&self) -> &str {
+        self.orig_client_order_id.as_deref().unwrap_or(&self.client_order_id)
     }
 
     /// Returns whether the order belongs to an order list, such as an OCO.
@@ -312,14 +317,15 @@ impl OrderMessage {
     /// if no Tenure cluster placed it.
     pub(super) fn report(&self, account: &AccountId, fact: Fact) -> Result<Report, InvalidMessage> {
         let venue_order_id = self.venue_order_id()?;
-        let order = match self.client_order_id() {
-            Some(client) => OrderName::Client(client),
-            None => OrderName::Venue(venue_order_id.clone()),
+        let (order, client_id) = match self.client_order_id() {
+            Some(client) => (OrderName::Client(client), None),
+            None => (OrderName::Venue(venue_order_id.clone()), self.client_id().parse().ok()),
         };
         Ok(Report {
             account: account.clone(),
             symbol: parse::<Symbol>(&self.symbol)?,
             order,
+            client_id,
             by: ReportSource::Venue,
             venue_ms: self.transact_time.or(self.update_time),
             venue_order_id: Some(venue_order_id),

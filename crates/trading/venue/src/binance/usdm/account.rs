@@ -78,10 +78,12 @@ impl Account {
         if order.is_stop && order.venue_order_id.is_none() {
             let answer = self.cancel_stop(order, attempt, gate).await;
 
-            // A stop that is not there may have triggered. Only its client order id leads to the triggered
-            // order.
-            if !is_refused_as(&answer, &NO_SUCH_ORDER) || order.client_order_id.is_none() {
+            // A stop that is not there may have triggered. Its client order id leads to the triggered order.
+            if !is_refused_as(&answer, &NO_SUCH_ORDER) {
                 return answer;
+            }
+            if order.client_order_id.is_none() {
+                return self.cancel_order_of_external_stop(order, attempt, gate).await.unwrap_or(answer);
             }
         }
         self.cancel_order(order, attempt, gate).await
@@ -99,6 +101,28 @@ impl Account {
             Ok(with_cancel(vec![status], attempt))
         };
         self.session.send_now(Purpose::Cancel, (Method::DELETE, STOP), parameters, gate, reports).await
+    }
+
+    /// Cancels the order that an external stop has triggered; `None` if no query shows one.
+    async fn cancel_order_of_external_stop(
+        &self,
+        stop: &OrderRef,
+        attempt: Serial,
+        gate: &Gate<'_>,
+    ) -> Option<Answer> {
+        let number = stop.venue_stop_id.as_ref()?.as_stop()?;
+        let mut reports = self.look_up_stop(&stop.symbol, number).await.ok()?;
+
+        // The first report is that of the stop. The log needs it, if it has the two as separate orders.
+        let triggered = OrderRef::of_report(reports.get(1)?);
+        reports.truncate(1);
+
+        let Answer { outcome, signal } = self.cancel_order(&triggered, attempt, gate).await;
+        let outcome = match outcome {
+            Outcome::Accepted(canceled) => Outcome::Accepted([reports, canceled].concat()),
+            other => other,
+        };
+        Some(Answer { outcome, signal })
     }
 
     /// Cancels an ordinary order, or a triggered one.

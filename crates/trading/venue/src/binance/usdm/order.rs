@@ -43,7 +43,7 @@ pub(super) struct OrderMessage {
     #[serde(alias = "i")]
     pub(super) order_id: u64,
     #[serde(alias = "c")]
-    client_order_id: String,
+    pub(super) client_order_id: String,
     #[serde(flatten)]
     terms: TermsMessage,
     #[serde(alias = "z")]
@@ -117,10 +117,13 @@ impl OrderMessage {
     pub(super) fn reports(&self, account: &AccountId) -> Result<Vec<Report>, InvalidMessage> {
         let fact = Fact::Status { status: self.status()?, cumulative: self.executed()? };
         let id = parse(&self.order_id.to_string())?;
+
+        // The client id of a forced order names its cause, and no order.
+        let client_id = if self.forced().is_some() { "" } else { self.client_order_id.as_str() };
         let status = Report {
             venue_ms: self.update_time,
             terms: Some(self.terms.terms()?),
-            ..report(account, parse(&self.symbol)?, self.client_order_id(), id, fact)
+            ..report(account, parse(&self.symbol)?, client_id, id, fact)
         };
 
         let forced = self.forced().map(|cause| Report { fact: Fact::Forced(cause), ..status.clone() });
@@ -265,18 +268,23 @@ pub(super) fn position_side(text: &str) -> Result<PositionSide, InvalidMessage> 
 }
 
 /// Returns a report without time and terms. It names the order by its client order id, or by the exchange's
-/// `id` if no Tenure cluster placed it.
+/// `id` if no Tenure cluster placed it. The log then keeps its `client_id` for the bot that adopts it.
 pub(super) fn report(
     account: &AccountId,
     symbol: Symbol,
-    client_order_id: Option<ClientOrderId>,
+    client_id: &str,
     id: VenueOrderId,
     fact: Fact,
 ) -> Report {
+    let (order, client_id) = match ClientOrderId::parse(client_id) {
+        Some(client) => (OrderName::Client(client), None),
+        None => (OrderName::Venue(id.clone()), client_id.parse().ok()),
+    };
     Report {
         account: account.clone(),
         symbol,
-        order: client_order_id.map_or_else(|| OrderName::Venue(id.clone()), OrderName::Client),
+        order,
+        client_id,
         by: ReportSource::Venue,
         venue_ms: None,
         venue_order_id: Some(id),

@@ -174,8 +174,8 @@ impl Account {
         Ok(order.and_then(|order| order.reports(&self.session.id).ok()).unwrap_or_default())
     }
 
-    /// Reports a stop, and the order that it has triggered if a cluster placed it.
-    async fn look_up_stop(&self, symbol: &Symbol, number: &str) -> Result<Vec<Report>, ReadError> {
+    /// Reports a stop, and the order that it has triggered.
+    pub(super) async fn look_up_stop(&self, symbol: &Symbol, number: &str) -> Result<Vec<Report>, ReadError> {
         let parameters = vec![("symbol", symbol.to_string()), ("algoId", number.to_owned())];
         let row: Option<Row> = self.session.find(STOP, parameters, PATHS.not_found).await?;
         let stop = row.and_then(|row| row.parse::<StopMessage>().ok());

@@ -160,7 +160,11 @@ impl Account {
 
         // With another client order id, its events have entered the log as an external order. To report it as
         // the stop too would count its fills twice.
-        if order.client_order_id() != stop.client_order_id() {
+        if order.client_order_id != stop.client_algo_id {
+            // The trigger alone closes an external stop that no strategy has adopted.
+            if stop.client_order_id().is_none() {
+                return Ok(Resolution::Found(reports));
+            }
             tracing::warn!(
                 account = %self.session.id, %row,
                 "the order that this stop has triggered has another client order id, and counts as external; run `tenure reconcile resolve` for the stop"
@@ -173,19 +177,22 @@ impl Account {
         Ok(Resolution::Found(reports))
     }
 
-    /// Queries the order that a stop of a cluster has triggered; `None` if there is none, or the query does
-    /// not show it yet.
+    /// Queries the order that a stop has triggered; `None` if there is none, or the query does not show it
+    /// yet.
     pub(super) async fn triggered_order(
         &self,
         symbol: &Symbol,
         stop: &StopMessage,
     ) -> Result<Option<OrderMessage>, ReadError> {
-        let Some(client_order_id) = stop.client_order_id().filter(|_| stop.has_triggered()) else {
+        if !stop.has_triggered() {
             return Ok(None);
-        };
-        let id = match stop.triggered_order_id() {
-            Some(number) => ("orderId", number.to_string()),
-            None => ("origClientOrderId", client_order_id.to_string()),
+        }
+
+        // Other programs can use a client id twice, so only that of a cluster names the order.
+        let id = match (stop.triggered_order_id(), stop.client_order_id()) {
+            (Some(number), _) => ("orderId", number.to_string()),
+            (None, Some(client)) => ("origClientOrderId", client.to_string()),
+            (None, None) => return Ok(None),
         };
 
         let row: Option<Row> =

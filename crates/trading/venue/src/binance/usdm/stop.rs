@@ -28,7 +28,7 @@ pub(super) struct StopMessage {
     #[serde(alias = "aid")]
     algo_id: u64,
     #[serde(alias = "caid")]
-    client_algo_id: String,
+    pub(super) client_algo_id: String,
     #[serde(flatten)]
     terms: TermsMessage,
     #[serde(alias = "X")]
@@ -99,7 +99,7 @@ impl StopMessage {
         let venue_ms = venue_ms.filter(|_| !self.terms.lacks_trailing_delta());
 
         let of_stop =
-            report(account, parse(&self.symbol)?, self.client_order_id(), stop_id(self.algo_id)?, fact);
+            report(account, parse(&self.symbol)?, &self.client_algo_id, stop_id(self.algo_id)?, fact);
         Ok(vec![Report { venue_ms, terms: Some(self.terms.terms()?), ..of_stop }])
     }
 }
@@ -112,8 +112,7 @@ impl CanceledStop {
         }
 
         let fact = Fact::Status { status: VenueStatus::Canceled, cumulative: Decimal::ZERO };
-        let client_order_id = ClientOrderId::parse(&self.client_algo_id);
-        Ok(report(account, symbol.clone(), client_order_id, stop_id(self.algo_id)?, fact))
+        Ok(report(account, symbol.clone(), &self.client_algo_id, stop_id(self.algo_id)?, fact))
     }
 }
 

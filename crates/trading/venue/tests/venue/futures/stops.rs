@@ -137,6 +137,39 @@ async fn external_stop_is_canceled_by_report() {
     assert_eq!(fixture.account.open_orders().await.unwrap(), []);
 }
 
+/// Has another program place a stop with the client id `old-stop`, and triggers it. Its order rests. Returns
+/// the reference to the stop.
+async fn triggered_external_stop(fixture: &Fixture) -> OrderRef {
+    let by_hand = json!({"product": "futures", "algoType": "CONDITIONAL", "symbol": "BTCUSDT", "side": "SELL",
+        "type": "STOP", "quantity": "0.01", "triggerPrice": "55000", "price": "61000", "clientAlgoId": "old-stop"});
+    fixture.operate("/orders", by_hand).await;
+    let listed = fixture.account.open_orders().await.unwrap().remove(0);
+
+    fixture.operate("/futures/trigger", json!({"symbol": "BTCUSDT", "client_algo_id": "old-stop"})).await;
+    OrderRef::of_report(&listed)
+}
+
+/// The log joins an adopted stop and its order by that id.
+#[tokio::test(start_paused = true)]
+async fn external_stop_shares_its_client_id() {
+    let fixture = Fixture::new().await;
+    let order = triggered_external_stop(&fixture).await;
+
+    let reports =
+        fixture.find(OrderQuery { order, deadline_ms: None, ..order_query(&fixture.stop(1)) }).await;
+    assert_eq!(summary(&reports), ["stop Triggered", "Open"]);
+    assert!(reports.iter().all(|report| report.client_id == Some(parsed("old-stop"))), "{reports:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn missed_cancel_follows_external_stop() {
+    let fixture = Fixture::new().await;
+    let stop = triggered_external_stop(&fixture).await;
+
+    let reports = accepted(fixture.account.cancel(&stop, Serial(1), OPEN_GATE).await);
+    assert_eq!(summary(&reports), ["stop Triggered", "Canceled", "Done"]);
+}
+
 /// The stop takes 15 s to reach an engine that does not check its window. The proof of absence must wait long
 /// enough to find it.
 #[tokio::test(start_paused = true)]
