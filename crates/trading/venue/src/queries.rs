@@ -120,6 +120,10 @@ pub struct WalletHistory {
     pub entries: Vec<WalletEntry>,
     /// The reason, for people, why entries may be missing that a later read can find.
     pub failure: Option<String>,
+    /// The names of the histories that were read, and of those that the host or the key does not allow. Both
+    /// are empty in a market or on a network without a wallet.
+    pub read: BTreeSet<&'static str>,
+    pub refused: BTreeSet<&'static str>,
 }
 
 /// A change of one balance in a history. Its time can differ from that of its event.

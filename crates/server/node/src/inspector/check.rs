@@ -1,5 +1,5 @@
-//! The checks of one venue: each route, the clock, and the API key, the event stream and the futures settings
-//! of each account.
+//! The checks of one venue: each route, the clock, and the API key and the event stream of each account. On
+//! Spot they read the wallet's histories, and on futures the settings and the aliases. None places an order.
 //!
 //! A finding is critical if the node could not trade, or if that could not be found out. A check that depends
 //! on a failed one is left out.
@@ -18,7 +18,7 @@ use domain::trading::account::AccountMode;
 use domain::trading::venue::Market;
 use domain::{AccountId, AccountNumber, Symbol, VenueId};
 use tonic::Status;
-use venue::{Endpoint, Endpoints, Exchange, Purpose, ReadError, Signal, Venue, WeightBudget};
+use venue::{Endpoint, Endpoints, Exchange, Holdings, Purpose, ReadError, Signal, Venue, WeightBudget};
 use wire::v1::FindingLevel::{self, Critical, Warning};
 use wire::v1::VenueFinding;
 
@@ -37,6 +37,16 @@ const WEIGHT_PERCENT_MAX: u64 = 80;
 /// Differences of settings that a finding names. `tenure venue configure` lists all.
 const DIFFERENCES_NAMED_MAX: usize = 5;
 
+/// Span of the wallet's histories that is read. Only whether they can be read matters.
+const WALLET_SPAN_MS: i64 = 60_000;
+
+/// The asset in which an account in Credits Trading Mode books its profits and fees.
+const CREDITS: &str = "BNFCR";
+
+/// An exchange accepts a subscription that then stays silent, and an idle account has no events.
+const UNPROVEN_STREAM: &str =
+    "subscribed; only an order can prove that events arrive, and `tenure status` reports it if none does";
+
 const FIX_ROUTE: &str = "check the URL, and the DNS, firewall and proxy of this machine";
 const REPLACE_KEY: &str = "correct the key and send SIGHUP";
 const WAIT: &str = "run this again after the pause; `tenure breaker list` shows its end";
@@ -52,11 +62,22 @@ struct Fault {
     remedy: String,
 }
 
+/// The two aliases of a futures account.
+struct Aliases {
+    number: AccountNumber,
+    /// The one that version 0.4.0 reads. Other accounts can have the same.
+    former: AccountNumber,
+    /// Whether the log knows the account by its number, and no longer by the former alias.
+    is_number_logged: bool,
+}
+
 struct Check<'a> {
     inspector: &'a Inspector,
     visit: Visit,
     /// The accounts checked so far, by their numbers at the exchange. Two accounts must not share one.
     numbers: BTreeMap<AccountNumber, AccountId>,
+    /// The aliases of the futures accounts whose keys work.
+    aliases: BTreeMap<AccountId, Aliases>,
 }
 
 /// Runs all checks of one venue, and of those of its accounts that the caller may see.
@@ -79,8 +100,12 @@ pub(super) async fn venue(
             next,
         }
     };
-    let mut check =
-        Check { inspector, visit: Visit::begin(inspector, venue.clone())?, numbers: BTreeMap::new() };
+    let mut check = Check {
+        inspector,
+        visit: Visit::begin(inspector, venue.clone())?,
+        numbers: BTreeMap::new(),
+        aliases: BTreeMap::new(),
+    };
 
     // All other checks need a route that works.
     let (routes, transport) = check.routes().await?;
@@ -102,15 +127,25 @@ pub(super) async fn venue(
             continue;
         }
 
-        // The event stream and the settings need a key that works.
-        let key = check.key(&id, &*account).await;
-        let works = key.is_ok();
-        findings.push(finding("key", id.as_str(), key));
-        if works {
-            findings.push(finding("events", id.as_str(), check.events(&*account).await));
-            let settings = check.settings(&id, &*account).await;
-            findings.extend(settings.map(|result| finding("settings", id.as_str(), result)));
-        }
+        // All other checks need a key that works.
+        let (owner, holdings) = match check.key(&id, &*account).await {
+            Ok(checked) => checked,
+            Err(fault) => {
+                findings.push(finding("key", id.as_str(), Err(fault)));
+                continue;
+            }
+        };
+        findings.push(finding("key", id.as_str(), Ok(owner)));
+        findings.push(finding("events", id.as_str(), check.events(&*account).await));
+        let wallet = check.wallet(&*account).await;
+        findings.extend(wallet.map(|result| finding("wallet", id.as_str(), result)));
+        let settings = check.settings(&id, &*account, &holdings).await;
+        findings.extend(settings.map(|result| finding("settings", id.as_str(), result)));
+    }
+
+    // Only a comparison of all accounts shows whether an alias is shared.
+    for id in check.aliases.keys() {
+        findings.push(finding("alias", id.as_str(), judge_aliases(id, &check.aliases)));
     }
     Ok(findings)
 }
@@ -183,8 +218,9 @@ impl Check<'_> {
         ))
     }
 
-    /// Checks that the key of an account can read and trade, and belongs to the right exchange account.
-    async fn key(&mut self, id: &AccountId, account: &dyn Exchange) -> CheckResult {
+    /// Checks that the key of an account can read and trade, and belongs to the right exchange account. Returns
+    /// the message, and the holdings that it has read.
+    async fn key(&mut self, id: &AccountId, account: &dyn Exchange) -> Result<(String, Holdings), Fault> {
         if !account.has_key() {
             return Err(self.missing_key(id));
         }
@@ -202,7 +238,9 @@ impl Check<'_> {
             _ => self.failed(Critical, format!("the key was not checked: {error}"), "run this again"),
         };
 
-        let number = account.holdings().await.map_err(|error| failed("is refused", error))?.number;
+        let holdings = account.holdings().await.map_err(|error| failed("is refused", error))?;
+        let number = holdings.number.clone();
+        let former = account.former_number(&number).await.map_err(|error| failed("is refused", error))?;
         let symbol: Symbol = TEST_SYMBOL.parse().expect("it is a valid name");
         account.check_key(&symbol).await.map_err(|error| failed("can read, but not trade", error))?;
 
@@ -213,17 +251,17 @@ impl Check<'_> {
             .replica
             .as_ref()
             .and_then(|replica| replica.local().trading().ledgers.number(id).cloned());
-        if let Some(logged) = logged.filter(|logged| *logged != number) {
-            // The log can still have the number that version 0.4.0 read.
-            let former = account.former_number(&number).await.map_err(|error| failed("is refused", error))?;
-            if former.as_ref() != Some(&logged) {
-                return Err(critical(format!("{owner}, and not to {logged}"), REPLACE_KEY));
-            }
+        let is_number_logged = logged.as_ref() == Some(&number);
+        // The log can still have the number that version 0.4.0 read.
+        if let Some(logged) = logged.filter(|logged| !is_number_logged && former.as_ref() != Some(logged)) {
+            return Err(critical(format!("{owner}, and not to {logged}"), REPLACE_KEY));
         }
-        match self.numbers.insert(number, id.clone()) {
-            Some(other) => Err(critical(format!("{owner}, as does that of {other}"), REPLACE_KEY)),
-            None => Ok(format!("{owner}, and may trade")),
+        if let Some(other) = self.numbers.insert(number.clone(), id.clone()) {
+            return Err(critical(format!("{owner}, as does that of {other}"), REPLACE_KEY));
         }
+
+        self.aliases.extend(former.map(|former| (id.clone(), Aliases { number, former, is_number_logged })));
+        Ok((format!("{owner}, and may trade"), holdings))
     }
 
     /// Returns why this node has no key for an account.
@@ -245,13 +283,39 @@ impl Check<'_> {
     /// Checks that the event stream of an account can be subscribed to.
     async fn events(&self, account: &dyn Exchange) -> CheckResult {
         let remedy = "fills are seen late, by polling: let the firewall pass WebSockets, or set events_url";
-        let subscribed = account.events().await.map(|_| "subscribed".into());
+        let subscribed = account.events().await.map(|_| UNPROVEN_STREAM.into());
         subscribed.map_err(|error| self.failed(Warning, error.message, remedy))
+    }
+
+    /// Checks that the histories which explain transfers can be read; `None` if the account has no wallet.
+    async fn wallet(&self, account: &dyn Exchange) -> Option<CheckResult> {
+        let since_ms = account.venue().now_ms()? - WALLET_SPAN_MS;
+        let history = account.wallet_history(since_ms).await;
+        if let Some(cause) = history.failure {
+            return Some(Err(self.failed(
+                Warning,
+                format!("a history was not read: {cause}"),
+                "run this again",
+            )));
+        }
+
+        if !history.refused.is_empty() {
+            let cause = format!("the exchange refuses {}", Vec::from_iter(history.refused).join(", "));
+            let remedy =
+                "a transfer whose event is missed becomes a finding: allow the key to read the wallet";
+            return Some(Err(self.failed(Warning, cause, remedy)));
+        }
+        (!history.read.is_empty()).then(|| Ok(format!("all {} histories can be read", history.read.len())))
     }
 
     /// Compares the settings of a futures account with the desk; `None` for a Spot account, which has none.
     /// Without a desk it checks only that multi-asset mode is off.
-    async fn settings(&self, id: &AccountId, account: &dyn Exchange) -> Option<CheckResult> {
+    async fn settings(
+        &self,
+        id: &AccountId,
+        account: &dyn Exchange,
+        holdings: &Holdings,
+    ) -> Option<CheckResult> {
         let actual = match account.settings().await {
             Ok(actual) => actual?,
             Err(error) => {
@@ -259,6 +323,16 @@ impl Check<'_> {
                 return Some(Err(self.failed(Critical, cause, "run this again")));
             }
         };
+
+        // No setting names Credits Trading Mode. Only a balance of credits proves it.
+        let has_credits =
+            holdings.balances.iter().any(|(asset, amount)| asset.as_str() == CREDITS && !amount.is_zero());
+        if actual.is_multi_asset && has_credits {
+            let cause = format!(
+                "the account has {CREDITS}, so it is in Credits Trading Mode: only reducing orders pass"
+            );
+            return Some(Err(critical(cause, "trade on an account that allows single-asset margin")));
+        }
 
         let mode = actual.position_mode;
         let replica = self.inspector.replica.as_ref();
@@ -296,6 +370,30 @@ impl Check<'_> {
     }
 }
 
+/// Compares the former alias of an account with its number, and with those of the other accounts. The message
+/// has no alias, because it goes into the report of a drill.
+fn judge_aliases(id: &AccountId, accounts: &BTreeMap<AccountId, Aliases>) -> CheckResult {
+    let own = &accounts[id];
+    if own.former == own.number {
+        return Ok("both aliases of the account are equal".into());
+    }
+
+    let differs = "the alias that version 0.4.0 reads differs from the account's number";
+    match accounts.iter().find(|(other, aliases)| *other != id && aliases.former == own.former) {
+        None if accounts.len() == 1 => Ok(format!("{differs}; only a second account shows if it is shared")),
+        None => Ok(format!("{differs}, and no other account here has it")),
+        Some((other, _)) if own.is_number_logged => {
+            Ok(format!("{differs}, and {other} has it too; the log has the number"))
+        }
+        Some((other, _)) => Err(Fault {
+            level: Warning,
+            cause: format!("{differs}, and {other} has it too; their keys can be mixed up unnoticed"),
+            remedy: "this ends at feature level 7, once the account is reconciled; see docs/upgrading.md"
+                .into(),
+        }),
+    }
+}
+
 /// Compares this machine's clock with the exchange's. A difference is only a warning: orders carry the
 /// exchange's time.
 fn clock(transport: &dyn Venue) -> CheckResult {
@@ -328,6 +426,27 @@ fn critical(cause: String, remedy: &str) -> Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn shared_alias_warns_until_renumbered() {
+        let judge = |formers: [&str; 2], is_number_logged| {
+            let mut accounts: BTreeMap<AccountId, Aliases> = BTreeMap::new();
+            for (name, former) in ["main", "other"].into_iter().zip(formers) {
+                let aliases = Aliases {
+                    number: name.parse().unwrap(),
+                    former: former.parse().unwrap(),
+                    is_number_logged,
+                };
+                accounts.insert(name.parse().unwrap(), aliases);
+            }
+            judge_aliases(&"main".parse().unwrap(), &accounts).ok()
+        };
+
+        assert!(judge(["main", "other"], false).unwrap().contains("equal"));
+        assert!(judge(["one", "two"], false).unwrap().contains("no other account"));
+        assert!(judge(["same", "same"], true).unwrap().contains("other has it too"));
+        assert_eq!(judge(["same", "same"], false), None);
+    }
 
     #[test]
     fn last_fifth_of_weight_stays_unused() {

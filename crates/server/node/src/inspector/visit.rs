@@ -97,7 +97,12 @@ impl Breaker for Pauses {
 
     fn observe(&self, purpose: Purpose, signal: Signal, cause: &str) {
         let (Signal::Throttled(pause) | Signal::Banned(pause)) = signal else { return };
-        self.met.get_or_init(|| format!("{} demands a pause of {} s: {cause}", self.venue, pause.as_secs()));
+
+        // The wallet has a rate limit of its own, which stops no other check.
+        if purpose != Purpose::Wallet || matches!(signal, Signal::Banned(_)) {
+            self.met
+                .get_or_init(|| format!("{} demands a pause of {} s: {cause}", self.venue, pause.as_secs()));
+        }
         if let Some(breaker) = &self.of_node {
             breaker.observe(purpose, signal, cause);
         }

@@ -18,7 +18,7 @@ kind = "binance-spot"
 "#;
 
 /// Results of the checks of one account without a fault. `way` is the route to the exchange.
-const ALL_WELL: &str = "way ok, clock ok, key ok, events ok";
+const ALL_WELL: &str = "way ok, clock ok, key ok, events ok, wallet ok";
 
 /// Cluster of one node without a desk.
 struct SingleNode {
@@ -58,13 +58,16 @@ fn check_names_faults_of_exchange() {
         let key = |permission| ("/keys", json!({"account": "main", "permission": permission}));
         let block = |what| ("/firewall", json!({ "block": what }));
         let skew = |ms| ("/settings", json!({ "clock_skew_ms": ms }));
+        let no_wallet = |is_on| ("/settings", json!({ "test_network": is_on }));
         let steps = [
             (key("read_only"), "way ok, clock ok, key critical", "can read, but not trade"),
             (key("revoked"), "way ok, clock ok, key critical", "is refused"),
             (key("trade"), ALL_WELL, "may trade"),
-            (skew(60_000), "way ok, clock warning, key ok, events ok", "NTP"),
-            (skew(0), ALL_WELL, "subscribed"),
-            (block("websockets"), "way ok, clock ok, key ok, events warning", "403"),
+            (skew(60_000), "way ok, clock warning, key ok, events ok, wallet ok", "NTP"),
+            (skew(0), ALL_WELL, "only an order can prove"),
+            (no_wallet(true), "way ok, clock ok, key ok, events ok, wallet warning", "tradeFlow"),
+            (no_wallet(false), ALL_WELL, "histories can be read"),
+            (block("websockets"), "way ok, clock ok, key ok, events warning, wallet ok", "403"),
             (block("location"), "way critical", "451"),
         ];
 
@@ -77,6 +80,35 @@ fn check_names_faults_of_exchange() {
         }
         ensure!(single.ledger().await?["orders"] == json!([]), "a check placed an order");
         Ok(())
+    });
+}
+
+#[test]
+fn check_names_credits_trading_mode() {
+    suite::parallel(async {
+        let desk = Desk::start(Setup {
+            desk_file: None,
+            lease: "unused",
+            node_count: 1,
+            ..Setup::futures_example()
+        })
+        .await?;
+        let cli = desk.cli();
+        let check = async || cli.run_json(&["venue", "check"]).await;
+        let refused = "way ok, clock ok, key ok, events ok, settings critical, alias ok";
+        ensure_findings(
+            &check().await?,
+            &refused.replace("critical", "ok"),
+            "aliases of the account are equal",
+        )?;
+
+        // Without credits the mode looks like any other with multi-asset margin.
+        desk.control("/futures/account", json!({"account": "hedge", "credits_mode": true})).await?;
+        ensure_findings(&check().await?, refused, "multi-asset mode is on")?;
+
+        let credits = json!({"product": "futures", "account": "hedge", "asset": "BNFCR", "amount": "10"});
+        desk.control("/deposit", credits).await?;
+        ensure_findings(&check().await?, refused, "it is in Credits Trading Mode")
     });
 }
 

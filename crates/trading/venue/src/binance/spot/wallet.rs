@@ -153,25 +153,32 @@ impl Account {
             }
 
             // A history that has failed must not hide the entries of the others.
-            for result in join_all(reads).await {
+            for (history, result) in batch.iter().zip(join_all(reads).await) {
                 match result {
-                    Ok(entries) => wallet.entries.extend(entries),
+                    Ok(Some(entries)) => {
+                        wallet.entries.extend(entries);
+                        wallet.read.insert(history.path);
+                    }
+                    Ok(None) => _ = wallet.refused.insert(history.path),
                     Err(cause) => wallet.failure = Some(cause),
                 }
             }
         }
 
+        // Transfers take a request for each type, and an account can lack the wallets of some types.
+        wallet.refused.retain(|path| !wallet.read.contains(path));
         wallet.entries.sort_by_key(|entry| entry.transfer.venue_ms);
         wallet
     }
 
-    /// Reads the newest page of one history, once. Fails with the cause if a later attempt could succeed.
+    /// Reads the newest page of one history, once; `None` if it is not allowed. Fails with the cause if a
+    /// later attempt could succeed.
     async fn read_history(
         &self,
         history: &History,
         since_ms: i64,
         deadline: Instant,
-    ) -> Result<Vec<WalletEntry>, String> {
+    ) -> Result<Option<Vec<WalletEntry>>, String> {
         let session = &self.session;
         let path = history.path;
         let build = || {
@@ -186,7 +193,7 @@ impl Account {
         };
 
         if Refusal::from_reply(&reply).is_some_and(|refusal| is_not_allowed(&refusal)) {
-            return Ok(Vec::new());
+            return Ok(None);
         }
 
         // An answer without rows can lack their field.
@@ -197,7 +204,7 @@ impl Account {
             None => session.transport.parse(&reply),
         };
         let rows = rows.map_err(|error| error.message)?;
-        Ok(row::convert(&rows, path, history.entries).concat())
+        Ok(Some(row::convert(&rows, path, history.entries).concat()))
     }
 }
 
