@@ -103,6 +103,10 @@ pub trait Exchange: Queries + Relay {
     /// Subscribes to the transfers and order events of the account, including orders that others placed.
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>>;
 
+    /// Subscribes once in each form that the exchange has, so that a drill can see which of them deliver. The
+    /// first is the one that a new leader tries first.
+    fn events_in_each_form(&self) -> BoxFuture<'_, Vec<StreamOfForm>>;
+
     /// Notes that the last subscription was accepted, but has brought no events. The next one is made in
     /// another form, if the exchange has one.
     fn note_silent_stream(&self);
@@ -136,6 +140,9 @@ pub trait Exchange: Queries + Relay {
 /// Events of an account, in the exchange's order, until the first error. They are an early hint only: any
 /// event may be missing.
 pub type Events = BoxStream<'static, Result<Event, ReadError>>;
+
+/// The name of one form of a subscription, for people, and its events.
+pub type StreamOfForm = (&'static str, Result<Events, ReadError>);
 
 /// A change of an account, as the exchange announces it.
 #[derive(Clone, Debug, PartialEq, Eq)]

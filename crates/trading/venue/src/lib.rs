@@ -49,7 +49,7 @@ pub use connect::{Connect, Endpoint, Socket};
 pub use credentials::{ApiKey, InvalidKey, KeySlot};
 pub use exchange::{
     AmendRequest, Answer, Event, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices,
-    ReadError, ReplaceAnswer, Signal, WeightBudget,
+    ReadError, ReplaceAnswer, Signal, StreamOfForm, WeightBudget,
 };
 pub use queries::{
     AbsenceProof, Holdings, IncomePage, LostTrades, OrderLookup, OrderQuery, Queries, Read, ReadKind,

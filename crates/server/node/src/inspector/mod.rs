@@ -13,6 +13,7 @@ mod check;
 mod configure;
 mod probe;
 mod session;
+mod streams;
 mod visit;
 
 use std::collections::BTreeSet;

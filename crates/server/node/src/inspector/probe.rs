@@ -16,14 +16,14 @@ use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::orders::options::Options;
 use domain::orders::report::{Fact, OrderName, Report, VenueStatus};
 use domain::{AccountId, Decimal, Epoch, LeaseName, Serial, Symbol, Token, VenueOrderId};
-use futures_util::StreamExt;
-use tokio::sync::mpsc::{self, error::TryRecvError};
 use venue::{
-    Event, Exchange, OrderQuery, OrderRef, Outcome, Placement, Purpose, ReadError, Resolution, Signal,
-    TradesFrom, Venue,
+    Exchange, OrderQuery, OrderRef, Outcome, Placement, Purpose, ReadError, Resolution, Signal, TradesFrom,
+    Venue,
 };
 use wire::v1::probe_request::Probe;
 use wire::v1::{self, OrderStatus, ProbeResponse, ProbeResult};
+
+use super::streams::Streams;
 
 /// The window of an order: the time after its timestamp in which the exchange accepts it. This is the default
 /// of a desk.
@@ -37,9 +37,6 @@ const LATE_ORDER_AGE_MS: i64 = 4_000;
 /// drill must not cancel later orders.
 const COUNTDOWN_MAX: Duration = Duration::from_secs(10);
 
-/// Events that wait for the next question about them. A drill causes some thirty.
-const EVENTS_QUEUED_MAX: usize = 4_096;
-
 /// The name of a probe's strategy, trader and so on. No exchange sees it.
 const NAME: &str = "drill";
 
@@ -49,7 +46,7 @@ pub(super) struct Prober {
     adapter: Arc<dyn Exchange>,
     transport: Arc<dyn Venue>,
     /// `None` before the subscription.
-    events: Option<mpsc::Receiver<Result<Vec<Report>, ReadError>>>,
+    streams: Option<Streams>,
 }
 
 impl Prober {
@@ -59,13 +56,13 @@ impl Prober {
         adapter: Arc<dyn Exchange>,
         transport: Arc<dyn Venue>,
     ) -> Self {
-        Self { account, symbol, adapter, transport, events: None }
+        Self { account, symbol, adapter, transport, streams: None }
     }
 
     /// Returns the answer, or why there is none.
     pub(super) async fn answer(&mut self, question: v1::ProbeRequest) -> Result<ProbeResponse, String> {
         // A late order makes the adapter doubt its clock, and nothing else measures it here.
-        if self.adapter.venue().clock_age().is_none() || self.adapter.venue().now_ms().is_none() {
+        if self.transport.clock_age().is_none() || self.transport.now_ms().is_none() {
             self.transport.measure_clock(Purpose::Query).await.map_err(cause)?;
         }
 
@@ -141,43 +138,19 @@ impl Prober {
 
     /// Returns the orders in the events since the last call. The first call subscribes.
     async fn events(&mut self) -> Result<ProbeResponse, String> {
-        // After an error the subscription is not put back, so the next question subscribes again.
-        let mut queued = match self.events.take() {
-            Some(queued) => queued,
-            None => self.subscribe().await?,
+        // After an error the streams are not put back, so the next question subscribes again.
+        let mut streams = match self.streams.take() {
+            Some(streams) => streams,
+            None => Streams::subscribe(&*self.adapter).await,
         };
 
-        let mut orders = Vec::new();
-        loop {
-            match queued.try_recv() {
-                Ok(reports) => orders.extend(self.show(&reports.map_err(cause)?).orders),
-                Err(TryRecvError::Empty) => break,
-                Err(TryRecvError::Disconnected) => {
-                    return Err("the exchange has closed the event stream".into());
-                }
-            }
+        let mut response = ProbeResponse::default();
+        for reports in streams.take_events()? {
+            response.orders.extend(self.show(&reports).orders);
         }
-        self.events = Some(queued);
-        Ok(ProbeResponse { orders, ..Default::default() })
-    }
-
-    /// Reads the events in the background, because the exchange closes a connection that answers no ping.
-    async fn subscribe(&self) -> Result<mpsc::Receiver<Result<Vec<Report>, ReadError>>, String> {
-        let mut events = self.adapter.events().await.map_err(cause)?;
-        let (tx, rx) = mpsc::channel(EVENTS_QUEUED_MAX);
-        tokio::spawn(async move {
-            while let Some(event) = events.next().await {
-                let reports = match event {
-                    Ok(Event::Order(reports)) => Ok(reports),
-                    Ok(_) => continue,
-                    Err(error) => Err(error),
-                };
-                if tx.send(reports).await.is_err() {
-                    return;
-                }
-            }
-        });
-        Ok(rx)
+        response.streams = streams.to_wire();
+        self.streams = Some(streams);
+        Ok(response)
     }
 
     async fn cancel(&self, id: v1::ExchangeOrderId) -> Result<ProbeResponse, String> {
@@ -231,7 +204,7 @@ impl Prober {
 
     /// Returns a fill-or-kill BUY, or a stop for one, whose timestamp has this age.
     fn placement(&self, order: &v1::ProbeOrder, age_ms: i64) -> Result<Placement, String> {
-        let now_ms = self.adapter.venue().now_ms().ok_or("the exchange's time is unknown")?;
+        let now_ms = self.transport.now_ms().ok_or("the exchange's time is unknown")?;
 
         // The random tag keeps the id apart from those of this cluster.
         let epoch = Epoch::MAX;
@@ -306,6 +279,10 @@ fn add_report(order: &mut v1::ExchangeOrder, report: &Report) {
     if let Some(terms) = &report.terms {
         order.quantity = text(terms.quantity);
         order.price = text(terms.price);
+        order.stop_price = text(terms.conditions.stop_price);
+        order.trailing_delta_bps = terms.conditions.trailing_delta_bps;
+        order.price_protect = terms.conditions.price_protect;
+        order.expires_at_ms = terms.conditions.expires_at_ms;
     }
 
     match &report.fact {

@@ -190,15 +190,9 @@ fn drill_settles_facts_and_leaves_nothing() {
         )
         .await?;
 
-        let report = desk.directory.join("report.json");
-        let drill = format!(
-            "drill exchange usdm --account hedge --symbol BTCUSDT --yes --report {}",
-            report.display()
-        );
-        let result = desk.cli().json(&Vec::from_iter(drill.split(' '))).await?;
-        let warnings =
-            rows(&result["checks"]).filter(|check| check["status"] == "warning").map(|check| &check["name"]);
-        ensure!(Vec::from_iter(warnings) == ["countdown", "hand_over", "unsettled"], "{result}");
+        let result = drill(&desk).await?;
+        ensure!(warnings(&result) == ["countdown", "hand_over", "unsettled"], "{result}");
+        ensure!(result.to_string().contains("listenKey=KEY delivers"), "{result}");
 
         let exchange = desk.exchange.control();
         ensure!(open_orders(exchange).await?.is_empty(), "an order is open after {result}");
@@ -207,6 +201,40 @@ fn drill_settles_facts_and_leaves_nothing() {
         ensure!(number(&position["quantity"]) == 0.0, "{position}");
         Ok(())
     });
+}
+
+/// The exchange gives the other answer to each question that the drill settles about stops, aliases and
+/// streams. Tenure can live with each, so none fails.
+#[test]
+fn drill_reports_the_other_answers() {
+    suite::parallel(async {
+        let desk = Desk::start(Setup { lease: "unused", node_count: 1, ..Setup::futures_example() }).await?;
+        let other =
+            json!({"lenient_closing_stops": true, "shared_v3_alias": true, "silent_streams": "query"});
+        desk.control("/settings", json!({ "futures": other })).await?;
+
+        let result = drill(&desk).await?;
+        let expected = ["early_stop", "hand_over", "second_stop", "stop_expiry", "unsettled"];
+        ensure!(warnings(&result) == expected, "{result}");
+        for answer in ["listenKey=KEY is silent", "differs from the account's number"] {
+            ensure!(result.to_string().contains(answer), "no {answer} in {result}");
+        }
+        ensure!(open_orders(desk.exchange.control()).await?.is_empty(), "an order is open after {result}");
+        Ok(())
+    });
+}
+
+/// Runs an exchange drill that must pass, and returns its result.
+async fn drill(desk: &Desk) -> Result<Value> {
+    let report = desk.directory.join("report.json");
+    let drill =
+        format!("drill exchange usdm --account hedge --symbol BTCUSDT --yes --report {}", report.display());
+    desk.cli().json(&Vec::from_iter(drill.split(' '))).await
+}
+
+/// Returns the names of the checks of a drill that warn.
+fn warnings(result: &Value) -> Vec<&Value> {
+    rows(&result["checks"]).filter(|check| check["status"] == "warning").map(|check| &check["name"]).collect()
 }
 
 /// Version 0.3.0 took any kind of venue for a direct account. Only `position_mode` makes a futures account.

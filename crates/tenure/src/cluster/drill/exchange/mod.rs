@@ -10,10 +10,12 @@
 //!   position that is left.
 //!
 //! In reading order: `plan` (strategy and rules), `prices`, `trader` (orders through the cluster), `witness`
-//! (questions to the exchange); the checks in `orders`, `hand_over`, `trades`, `stops` and `positions`; then
-//! `cleanup` and `report`.
+//! (questions to the exchange); the checks in `orders`, `hand_over`, `trades`, `stops`, `conditions`,
+//! `positions` and `account`; then `cleanup` and `report`.
 
+mod account;
 mod cleanup;
+mod conditions;
 mod hand_over;
 mod orders;
 mod plan;
@@ -87,6 +89,8 @@ struct Trial {
     witness: Witness,
     hand_over: HandOver,
     books: trades::Books,
+    /// The finding of `venue check` about the aliases of a futures account.
+    alias: Option<v1::VenueFinding>,
 }
 
 /// The result of a check that has not failed.
@@ -121,6 +125,13 @@ enum Check {
     Countdown,
     Reducing,
     Position,
+    Alias,
+    Dated,
+    EarlyStop,
+    Trailing,
+    SecondStop,
+    StopExpiry,
+    Stream,
 }
 
 /// The checks of a Spot account in their order, with their names.
@@ -142,6 +153,7 @@ const SPOT_CHECKS: &[(Check, &str)] = &[
 
 /// Those of a futures account.
 const FUTURES_CHECKS: &[(Check, &str)] = &[
+    (Check::Alias, "alias"),
     (Check::Place, "place"),
     (Check::Query, "query"),
     (Check::Cancel, "cancel"),
@@ -152,13 +164,19 @@ const FUTURES_CHECKS: &[(Check, &str)] = &[
     (Check::StopWindow, "stop_window"),
     (Check::Trigger, "trigger"),
     (Check::Countdown, "countdown"),
+    (Check::Dated, "dated"),
     (Check::Reducing, "reducing"),
+    (Check::EarlyStop, "early_stop"),
     (Check::HandOver, "hand_over"),
     (Check::Trade, "trade"),
     (Check::Position, "positions"),
+    (Check::Trailing, "trailing"),
+    (Check::SecondStop, "second_stop"),
     (Check::Balances, "balances"),
+    (Check::StopExpiry, "stop_expiry"),
     (Check::Fees, "fees"),
     (Check::Events, "events"),
+    (Check::Stream, "stream"),
     (Check::ReadLag, "read_lag"),
 ];
 
@@ -192,6 +210,7 @@ pub async fn run(client: &Client, exchange: Exchange, format: Format) -> Result<
         Ok(prepared) => prepared,
         Err(failure) => return drill.refuse(failure).await,
     };
+    let alias = account::alias_finding(answers.iter().flatten(), exchange.account.as_str());
     venues::judge(steps, cluster, &voters, answers);
 
     let mut trial = Trial {
@@ -202,6 +221,7 @@ pub async fn run(client: &Client, exchange: Exchange, format: Format) -> Result<
         witness,
         hand_over: HandOver::new(cluster),
         books: trades::Books::default(),
+        alias,
     };
     if steps.first_failed().is_none() {
         trial.check_all(lock, steps).await;
@@ -289,6 +309,13 @@ impl Trial {
             Check::Countdown => self.check_countdown().await,
             Check::Reducing => self.check_reducing().await,
             Check::Position => self.check_position().await,
+            Check::Alias => Ok(self.check_alias()),
+            Check::Dated => self.check_dated().await,
+            Check::EarlyStop => self.check_early_stop().await,
+            Check::Trailing => self.check_trailing().await,
+            Check::SecondStop => self.check_second_stop().await,
+            Check::StopExpiry => self.check_stop_expiry().await,
+            Check::Stream => self.check_stream().await,
         }
     }
 
@@ -303,8 +330,12 @@ impl Trial {
 /// triggered.
 fn was_reached(order: &v1::Order) -> bool {
     let has_traded = number(&order.filled_quantity) > Decimal::ZERO;
-    // An immediate-or-cancel order is meant to trade or expire.
-    order.time_in_force() != v1::TimeInForce::Ioc && (has_traded || order.status() == OrderStatus::Expired)
+    // A market or immediate-or-cancel order is meant to trade or expire, and some stops to end with their
+    // position.
+    let is_immediate =
+        order.time_in_force() == v1::TimeInForce::Ioc || order.r#type() == v1::OrderType::Market;
+    let may_expire = order.close_position || order.expires_with_position;
+    !is_immediate && (has_traded || (order.status() == OrderStatus::Expired && !may_expire))
 }
 
 /// Returns the failure of a check in which the exchange has not behaved as Tenure assumes.

@@ -206,7 +206,12 @@ impl Trial {
         Ok(!open.iter().all(is_own))
     }
 
-    fn stop(&mut self, order_type: OrderType, stop_price: Decimal, prices: &Prices) -> v1::NewOrder {
+    pub(super) fn stop(
+        &mut self,
+        order_type: OrderType,
+        stop_price: Decimal,
+        prices: &Prices,
+    ) -> v1::NewOrder {
         v1::NewOrder {
             r#type: order_type.into(),
             stop_price: Some(stop_price.to_string()),
@@ -214,7 +219,7 @@ impl Trial {
         }
     }
 
-    fn offers(&self, order_type: OrderType) -> bool {
+    pub(super) fn offers(&self, order_type: OrderType) -> bool {
         self.plan.rules.order_types.contains(&order_type)
     }
 }

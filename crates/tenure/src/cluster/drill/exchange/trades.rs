@@ -175,7 +175,7 @@ impl Trial {
     }
 
     /// Buys at a limit, which unlike a market order cannot run through a thin book. A part is enough.
-    async fn buy(&mut self) -> Result<v1::Order, Failure> {
+    pub(super) async fn buy(&mut self) -> Result<v1::Order, Failure> {
         for _ in 0..CHECK_ATTEMPTS_MAX {
             let prices = self.prices().await?;
             let Some(price) = prices.buying else { continue };

@@ -22,7 +22,7 @@ use crate::binance::session::{Session, identify};
 use crate::breaker::Purpose;
 use crate::exchange::{
     AmendRequest, Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Placement, Prices, ReadError,
-    ReplaceAnswer,
+    ReplaceAnswer, StreamOfForm,
 };
 use crate::queries::ReadKind;
 use crate::settings::SettingChange;
@@ -141,6 +141,10 @@ impl Exchange for Account {
 
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>> {
         Box::pin(events::subscribe(self))
+    }
+
+    fn events_in_each_form(&self) -> BoxFuture<'_, Vec<StreamOfForm>> {
+        Box::pin(async { vec![("the signed subscription", self.events().await)] })
     }
 
     /// Does nothing: Spot has only one form of a subscription.

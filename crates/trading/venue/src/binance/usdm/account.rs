@@ -25,7 +25,7 @@ use super::listen_key::ListenKeys;
 use super::order::{ORDER, OrderMessage};
 use super::placement::{amendment_query, order_query, stop_query, unsupported_option};
 use super::stop::{CanceledStop, STOP, StopMessage, identify_stop};
-use super::stream_url::StreamUrls;
+use super::stream_url::{Form, StreamUrls};
 use super::{errors, events, market_data, weight};
 use crate::adapter::Venue;
 use crate::binance::message::parse_json;
@@ -33,7 +33,7 @@ use crate::binance::session::{Session, identify};
 use crate::breaker::Purpose;
 use crate::exchange::{
     AmendRequest, Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices,
-    ReadError, ReplaceAnswer,
+    ReadError, ReplaceAnswer, StreamOfForm,
 };
 use crate::queries::ReadKind;
 use crate::settings::SettingChange;
@@ -279,7 +279,17 @@ impl Exchange for Account {
     }
 
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>> {
-        Box::pin(events::subscribe(self))
+        Box::pin(events::subscribe(self, self.stream_urls.choose()))
+    }
+
+    fn events_in_each_form(&self) -> BoxFuture<'_, Vec<StreamOfForm>> {
+        Box::pin(async {
+            let mut streams = Vec::new();
+            for form in Form::ALL {
+                streams.push((form.name(), events::subscribe(self, form).await));
+            }
+            streams
+        })
     }
 
     fn note_silent_stream(&self) {

@@ -44,10 +44,9 @@ struct Subscription {
     renewals: BoxFuture<'static, ReadError>,
 }
 
-/// Subscribes to the events of an account.
-pub(super) async fn subscribe(account: &Account) -> Result<Events, ReadError> {
+/// Subscribes to the events of an account, with this form of the URL.
+pub(super) async fn subscribe(account: &Account, form: Form) -> Result<Events, ReadError> {
     let Account { session, listen_keys, stream_urls, .. } = account;
-    let form = stream_urls.choose();
     let opened = open(&session.transport, listen_keys, form).await;
 
     // Events may have been missed before now, and a gap makes bots read their balances. It is sent also after

@@ -32,6 +32,16 @@ struct Choice {
 }
 
 impl Form {
+    /// The default comes first.
+    pub(super) const ALL: [Self; 2] = [Self::Path, Self::Query];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Path => "/private/ws/KEY",
+            Self::Query => "/private/ws?listenKey=KEY",
+        }
+    }
+
     /// Returns the path and the query of the stream. They contain the secret key.
     pub(super) fn target(self, key: &ListenKey) -> String {
         let key = key.as_str();

@@ -213,3 +213,19 @@ async fn kept_key_saves_a_round_trip() {
         assert_eq!(summary(&reports(&mut events).await), ["Open"]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn each_form_has_its_own_stream() {
+    for (silent, expected) in [("none", [1, 1]), ("path", [0, 1]), ("query", [1, 0])] {
+        let fixture = Fixture::new().await;
+        fixture.operate("/settings", json!({"futures": {"silent_streams": silent}})).await;
+        let streams = fixture.account.events_in_each_form().await;
+        fixture.place(&fixture.limit_buy(1)).await;
+
+        let mut counts = Vec::new();
+        for (_, events) in streams {
+            counts.push(reports(&mut events.unwrap()).await.len());
+        }
+        assert_eq!(counts, expected, "{silent}");
+    }
+}
