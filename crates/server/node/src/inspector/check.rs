@@ -218,8 +218,8 @@ impl Check<'_> {
         ))
     }
 
-    /// Checks that the key of an account can read and trade, and belongs to the right exchange account. Returns
-    /// the message, and the holdings that it has read.
+    /// Checks that the key of an account can read and trade, and belongs to the right exchange account.
+    /// Returns the message, and the holdings that it has read.
     async fn key(&mut self, id: &AccountId, account: &dyn Exchange) -> Result<(String, Holdings), Fault> {
         if !account.has_key() {
             return Err(self.missing_key(id));
