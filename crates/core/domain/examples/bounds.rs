@@ -381,6 +381,7 @@ fn filled(number: usize, order: OrderId) -> Report {
         by: ReportSource::Bot,
         venue_ms: Some(0),
         venue_order_id: Some(key.venue_order_id.clone()),
+        client_id: None,
         terms: None,
         fact: Fact::Trades(vec![(key, fill)]),
     }

@@ -123,8 +123,8 @@ pub const EXTERNAL_ORIGINS: FeatureLevel = FeatureLevel(5);
 /// lease.
 pub const MASS_CANCELS: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, a bot's report adopts an orphaned order, and a fill without a usable time counts from
-/// its arrival.
+/// From this level on, a bot's report takes over an orphaned order, and a fill without a usable time counts
+/// from its arrival.
 pub const BOT_REPORTS_ARE_DATED: FeatureLevel = FeatureLevel(5);
 
 /// From this level on, outages, backups and drills are recorded.
@@ -197,6 +197,10 @@ pub const FUTURES_ORDERS: FeatureLevel = FeatureLevel(7);
 
 /// From this level on, the leader can replace the logged number of an account.
 pub const RENUMBERING: FeatureLevel = FeatureLevel(7);
+
+/// From this level on, an operator can give external orders to a strategy. An external order keeps its client
+/// order id, and on futures it follows its symbol to a new owner.
+pub const ADOPTION: FeatureLevel = FeatureLevel(7);
 
 impl Default for FeatureLevel {
     fn default() -> Self {

@@ -82,6 +82,8 @@ names! {
     VenueKind;
     /// Order id assigned by the venue.
     VenueOrderId;
+    /// Client order id that another program has given its order at the venue.
+    ExternalClientId;
     /// Trade id assigned by the venue.
     TradeId;
     /// Place in a venue's list of trades, in the words of its adapter.

@@ -13,6 +13,8 @@ mod access;
 mod accounting;
 mod activation;
 mod activity;
+mod adoption;
+mod adoption_plan;
 mod advice;
 mod amend;
 mod bot_gaps;
@@ -78,6 +80,8 @@ use crate::{
     Position, Refusal, Reliability, Scripts, Serial, Tenure, TermClock, WallClockOffset, level,
 };
 
+pub use adoption::AdoptionObstacle;
+pub use adoption_plan::AdoptionWarning;
 pub use advice::Advice;
 pub use cover::Cover;
 pub use flatten_sale::FlattenSale;
@@ -395,6 +399,7 @@ impl State {
             OrderAction::StopStep(step) => self.step_stop(at, step),
             OrderAction::Report(report) => self.report_order(&report),
             OrderAction::Resolve { order, audit } => self.resolve_order(at, order, *audit),
+            OrderAction::Adopt { adoption, audit } => self.adopt_orders(at, &adoption, *audit),
         }
     }
 

@@ -310,6 +310,7 @@ fn report(fact: Fact) -> Report {
         by: ReportSource::Venue,
         venue_ms: None,
         venue_order_id: Some(name("v1")),
+        client_id: None,
         terms: None,
         fact,
     }

@@ -18,6 +18,7 @@
 //! | `cancel KEY [lease=L] [token=N] [mode=M]`, `cancel KEY by=NAME` | requests a cancel under a lease, as an operator, or with `by=cluster` as the leader |
 //! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol |
 //! | `resolve KEY` | resolves an order as an operator |
+//! | `adopt ORDER… [strategy=S]`, `show adoption` | gives orders of `main` to a strategy, by default `mm`; prints what a dry run for `mm` selects, and its warnings. A report has another program's client order id in `name=` |
 //! | `kill SCOPE [NAME]`, `unkill …`, `mode SCOPE [NAME] MODE`, `breaker VENUE open\|closed`, each with `reason=TEXT` | changes a switch |
 //! | `learn ACCOUNT number N`, `learn ACCOUNT renumber FORMER N`, `learn ACCOUNT read SYMBOL TRADE` | records the account's number at its venue, or the last trade read |
 //! | `adjust …`, `balance …`, `accept ID`, `empty SCOPE [NAME]`, `stage SCOPE [NAME] STAGE` | see `desk_accounting.rs` |
@@ -42,7 +43,7 @@ use std::fmt::Write as _;
 use domain::Audit;
 use domain::orders::PositionSide;
 use domain::orders::command::{
-    Amend, Authority, Cancel, OrderAction, OrderAnswer, Replace, StopStep, Submit, SubmitOco,
+    Adoption, Amend, Authority, Cancel, OrderAction, OrderAnswer, Replace, StopStep, Submit, SubmitOco,
 };
 use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::oco::{Oco, Target};
@@ -70,6 +71,14 @@ use crate::{desk_accounting, desk_bots, desk_futures, orders, trading};
 scripts! { Script, "tests/desk_log",
     absent_then_shown
     acknowledged_stop_is_kept
+    adopted_list_stays_whole
+    adopted_orders_lose_their_lease
+    adopted_stop_covers_its_strategy
+    adopted_stop_is_lost
+    adopted_stop_is_moved
+    adoption_is_refused
+    adoption_moves_no_fill
+    adoption_under_mass_cancel
     archive
     assigned
     balances
@@ -114,10 +123,15 @@ scripts! { Script, "tests/desk_log",
     found_replacement
     full_state_spares_exits
     futures_account
+    futures_adopted_stop_triggers
     futures_amendment
     futures_countdown
+    futures_dated_stop_is_lost
     futures_ended
     futures_exit_is_made_reducing
+    futures_expiry_terms
+    futures_external_order_follows_symbol
+    futures_external_stops_only_reduce
     futures_failed_stop
     futures_findings
     futures_funding_first
@@ -126,10 +140,15 @@ scripts! { Script, "tests/desk_log",
     futures_new_owner
     futures_reducing
     futures_reversal
+    futures_reversal_is_limited
     futures_sides
     futures_stop
+    futures_stop_ends_with_position
     futures_stop_without_reduce_only
     futures_stops_stay
+    futures_trailing_activation
+    futures_trailing_passes_switch
+    futures_trailing_terms
     futures_wallet
     hand_over
     holds
@@ -138,6 +157,7 @@ scripts! { Script, "tests/desk_log",
     kept_stops
     keys
     leases
+    ledger_is_renumbered
     ledgers
     long_only
     market_price
@@ -175,9 +195,11 @@ scripts! { Script, "tests/desk_log",
     restored_purchase_can_be_sold
     restored_stop_gives_way
     restored_stop_has_any_trader
+    restored_stop_is_adopted
     restored_stop_is_kept
     rounded_amounts
     sale_by_hand
+    spot_has_no_expiry
     state_goes_with_order
     stop_for_part_of_position
     stop_is_lost
@@ -400,6 +422,11 @@ fn acquire(lease: &str, holder: &str, ttl_ms: u64) -> Action {
     Action::Acquire { key: lease_name(lease).key(), holder: text(holder), ttl_ms, take_over: false }
 }
 
+/// Returns an adoption on `main` without any orders.
+fn adoption_by(strategy: &str) -> Adoption {
+    Adoption { account: name("main"), strategy: name(strategy), orders: [].into() }
+}
+
 fn audit(actor: &str, action: &str, subject: &str, reason: &str) -> Box<Audit> {
     let [actor, action, subject, reason] = [actor, action, subject, reason].map(str::to_owned);
     Box::new(Audit { wall_ms: 0, actor, action, subject, reason })
@@ -494,6 +521,16 @@ impl Script {
                 let order = self.order(args)?;
                 let audit = audit("ann", command, &order.to_string(), "checked");
                 Action::Order(Box::new(OrderAction::Resolve { order, audit }))
+            }
+            "adopt" => {
+                let mut adoption = adoption_by(args.take_key("strategy").unwrap_or("mm"));
+                while let Some(order) = args.next_pos() {
+                    adoption.orders.insert(OrderId(Serial(number(order)?)));
+                }
+                Action::Order(Box::new(OrderAction::Adopt {
+                    adoption,
+                    audit: audit("ann", command, "", "moved"),
+                }))
             }
             "venue" => Action::Order(Box::new(OrderAction::Report(self.report(ReportSource::Venue, args)?))),
             "bot" => Action::Order(Box::new(OrderAction::Report(self.report(ReportSource::Bot, args)?))),
@@ -606,6 +643,7 @@ impl Script {
             (None, _) => OrderName::Id(self.order(args)?),
         };
 
+        let client_id = args.take_key("name").map(name);
         let terms = args.take_key("terms").map(orders::terms).transpose()?;
         let account = name(args.take_key("account").unwrap_or("main"));
         let symbol = name(args.take_key("symbol").unwrap_or("BTCUSDT"));
@@ -613,7 +651,7 @@ impl Script {
         if let Fact::Trades(trades) = &mut fact {
             trades.iter_mut().for_each(|(_, fill)| fill.venue_ms = venue_ms);
         }
-        Ok(Report { account, symbol, order, by, venue_ms, venue_order_id, terms, fact })
+        Ok(Report { account, symbol, order, by, venue_ms, venue_order_id, client_id, terms, fact })
     }
 
     /// Parses a command on the trading records. Passes those that it does not know to `desk_accounting.rs`.
@@ -707,9 +745,12 @@ impl Script {
     /// Formats the answer to an action for the golden file.
     fn in_words(&mut self, action: &Action, answer: &Answer) -> Result<String> {
         Ok(match (action, answer) {
-            (Action::Order(action), Answer::Order(answer)) => {
-                self.describe_order_answer(action, answer) + &self.advice(action, answer)
-            }
+            (Action::Order(action), Answer::Order(answer)) => match &**action {
+                OrderAction::Adopt { adoption, .. } => {
+                    format!("refused: {}", self.state.obstacle_to_adoption(adoption).ok_or("no obstacle")?)
+                }
+                _ => self.describe_order_answer(action, answer) + &self.advice(action, answer),
+            },
             (_, Answer::Trading(answer)) => match &**answer {
                 TradingAnswer::Configured { changes, revision: _ } => {
                     format!("configured, {changes} changes")
@@ -816,6 +857,9 @@ impl Script {
         let status = order.status(self.state.present(self.at));
         let mut text = format!("{status}, filled {} of {quantity}", order.filled_quantity());
         order.flags().words().for_each(|word| text += &format!(", {word}"));
+        if let Some((strategy, former_id)) = order.strategy().zip(order.former_id()) {
+            text += &format!(", adopted by {strategy} as {former_id}");
+        }
         for why in order.contradictions() {
             text += &format!(", {}", why.as_str());
         }
@@ -844,6 +888,17 @@ impl Script {
                     ..TestDesk::default()
                 });
                 lines.push(shown.show()?);
+            }
+            Some("adoption") => {
+                let mut adoption = adoption_by("mm");
+                self.state.select_for_adoption(&mut adoption, None);
+                lines.push(format!(
+                    "orders [{}]",
+                    Vec::from_iter(adoption.orders.iter().map(ToString::to_string)).join(", ")
+                ));
+                lines.extend(
+                    self.state.adoption_warnings(&adoption).iter().map(|warning| format!("! {warning}")),
+                );
             }
             Some("state") => lines = desk_bots::state_lines(&self.state),
             Some("bots") => lines = desk_bots::bot_lines(&self.state),

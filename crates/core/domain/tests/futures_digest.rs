@@ -135,6 +135,11 @@ fn each_order_field_counts() {
             |order| fill(order, None),
             |order| fill(order, Some(Decimal::ZERO)),
             |order| order.origin = Origin::External(external()),
+            |order| order.origin = Origin::External(External { client_id: Some(name("x-1")), ..external() }),
+            |order| {
+                order.origin =
+                    Origin::External(External { adopted_at: Some(domain::LogTime::ZERO), ..external() })
+            },
             |order| order.origin = Origin::External(External { owner: Some(name("mm")), ..external() }),
             |order| {
                 order.origin = Origin::External(External { forced: Some(ForcedCause::Adl), ..external() })

@@ -97,6 +97,7 @@ impl KeyStoreFixture {
                 by: ReportSource::Venue,
                 venue_ms: None,
                 venue_order_id: None,
+                client_id: None,
                 terms: None,
                 fact: Fact::Refused(Rejection::default()),
             }));

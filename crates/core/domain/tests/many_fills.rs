@@ -91,6 +91,7 @@ fn report(fact: Fact) -> Report {
         by: ReportSource::Venue,
         venue_ms: None,
         venue_order_id: None,
+        client_id: None,
         terms: Some(terms),
         fact,
     }

@@ -182,6 +182,7 @@ impl Choices {
             venue_order_id: self
                 .pick(&[None, None, None, None, Some("v1"), Some("v1"), Some("v2")])
                 .map(parsed),
+            client_id: None,
             terms: self.terms(),
         }
     }

@@ -193,6 +193,7 @@ impl Script {
             by,
             venue_ms,
             venue_order_id,
+            client_id: None,
             terms,
             fact,
         };

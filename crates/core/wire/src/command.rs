@@ -283,6 +283,7 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::ClosePosition(close) => order(OrderAction::Close(close.try_into()?)),
             kind::Action::ReportOrder(report) => order(OrderAction::Report(report.try_into()?)),
             kind::Action::ResolveOrder(resolve) => order(resolve.try_into()?),
+            kind::Action::AdoptOrders(adopt) => order(adopt.try_into()?),
 
             kind::Action::WriteState(write) => bot::write_of(write)?,
             kind::Action::HandOver(hand_over) => bot::hand_over_of(hand_over)?,
@@ -414,6 +415,9 @@ fn order_kind(action: &OrderAction) -> kind::Action {
         OrderAction::StopStep(step) => kind::Action::StopStep(step.into()),
         OrderAction::Close(close) => kind::Action::ClosePosition(close.into()),
         OrderAction::Report(report) => kind::Action::ReportOrder(report.into()),
+        OrderAction::Adopt { adoption, audit } => {
+            kind::Action::AdoptOrders(crate::order::adoption::message(adoption, audit))
+        }
         OrderAction::Resolve { order, audit } => {
             kind::Action::ResolveOrder(log::ResolveOrder { order: order.0.0, audit: Some((&**audit).into()) })
         }

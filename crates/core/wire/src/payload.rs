@@ -35,7 +35,7 @@ use crate::{DecodeError, level, log};
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
 /// | 5 | resolved orders, closed symbols and accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
 /// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
-/// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops, the state of leases, hand-overs, `price_protect`, expiries of orders, replaced account numbers | 0.5.0 |
+/// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops, the state of leases, hand-overs, `price_protect`, expiries of orders, replaced account numbers, adoptions, client order ids of external orders | 0.5.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -107,6 +107,7 @@ fn is_order_of_level_5(action: &OrderAction) -> bool {
         | OrderAction::Replace(_)
         | OrderAction::Amend(_)
         | OrderAction::StopStep(_)
+        | OrderAction::Adopt { .. }
         | OrderAction::Close(_) => false,
     }
 }
@@ -135,8 +136,8 @@ fn is_report_of_level_6(report: &Report) -> bool {
 /// Returns whether an order command is of a kind that format 7 has added, or sets one of its fields.
 fn is_order_of_level_7(action: &OrderAction) -> bool {
     match action {
-        OrderAction::StopStep(_) => true,
-        OrderAction::Report(report) => report.has_conditions(),
+        OrderAction::StopStep(_) | OrderAction::Adopt { .. } => true,
+        OrderAction::Report(report) => report.has_conditions() || report.client_id.is_some(),
         // An order can also write the state of its lease, or report on the files of its bot.
         _ => action.submit().is_some_and(|submit| {
             submit.state != BotState::default() || submit.intent.options.needs_level_7()

@@ -145,6 +145,7 @@ async fn report_fill(cluster: &Cluster, at: u64, id: OrderId) {
         by: ReportSource::Bot,
         venue_ms: Some(1),
         venue_order_id: Some(name("v1")),
+        client_id: None,
         terms: None,
         fact: Fact::Status { status: VenueStatus::Filled, cumulative: name("2") },
     };

@@ -49,3 +49,7 @@ pub const FILL_BYTES: usize = 320;
 
 /// Memory of a cancel without its texts: the authorisation and an entry in both sets of evidence.
 pub const CANCEL_BYTES: usize = 256;
+
+/// Maximum number of orders in one adoption. Their ids must fit its audit record, and Binance takes as many
+/// open orders in a symbol.
+pub const ADOPTED_ORDERS_MAX: usize = 200;

@@ -9,6 +9,8 @@
 //!
 //! The *elected node* is the Raft leader. A *flatten* closes the positions in the scope of a kill switch.
 
+use std::collections::BTreeSet;
+
 use crate::Audit;
 use crate::digest::Hasher;
 use crate::limits::{NAME_BYTES_MAX, ORDER_ANSWER_BYTES_MAX, REASON_BYTES, REPORT_ANSWER_BYTES_MAX};
@@ -20,7 +22,7 @@ use crate::orders::reason::Reason;
 use crate::orders::reason_digest::feed_reasons;
 use crate::orders::report::Report;
 use crate::trading::scope::{PositionKey, Subject};
-use crate::{AccountId, Decimal, LeaseName, OrderKey, Serial, StateChange, Token};
+use crate::{AccountId, Decimal, LeaseName, OrderKey, Serial, StateChange, StrategyId, Token};
 
 /// Command on an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +41,19 @@ pub enum OrderAction {
         order: OrderId,
         audit: Box<Audit>,
     },
+    /// Gives external orders to a strategy on an operator's word: all of them, or none.
+    Adopt {
+        adoption: Adoption,
+        audit: Box<Audit>,
+    },
+}
+
+/// External orders of an account, and the strategy that is to act on them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Adoption {
+    pub account: AccountId,
+    pub strategy: StrategyId,
+    pub orders: BTreeSet<OrderId>,
 }
 
 /// Records an order and authorises it.
@@ -220,7 +235,8 @@ impl OrderAction {
             | Self::Close(_)
             | Self::StopStep(_)
             | Self::Report(_)
-            | Self::Resolve { .. } => None,
+            | Self::Resolve { .. }
+            | Self::Adopt { .. } => None,
         }
     }
 
@@ -234,7 +250,7 @@ impl OrderAction {
             | Self::Close(Close { wall_ms, .. })
             | Self::StopStep(StopStep { wall_ms, .. })
             | Self::Replace(Replace { submit: Submit { wall_ms, .. }, .. }) => *wall_ms = Some(now_ms),
-            Self::Report(_) | Self::Resolve { .. } => {}
+            Self::Report(_) | Self::Resolve { .. } | Self::Adopt { .. } => {}
         }
     }
 
@@ -295,6 +311,10 @@ impl OrderAction {
             // The name of the scope, and the account, the symbol and the strategy of the position.
             Self::Close(_) | Self::StopStep(_) => 4 * NAME_BYTES_MAX + FIXED_BYTES,
             Self::Report(report) => report.bytes(),
+            // An encoded id has at most ten bytes.
+            Self::Adopt { adoption, audit } => {
+                2 * NAME_BYTES_MAX + 10 * adoption.orders.len() + audit.bytes() + FIXED_BYTES
+            }
         }
     }
 
@@ -308,7 +328,7 @@ impl OrderAction {
             | Self::Close(_)
             | Self::StopStep(_) => ORDER_ANSWER_BYTES_MAX,
             Self::SubmitOco(_) => 2 * ORDER_ANSWER_BYTES_MAX,
-            Self::Report(_) | Self::Resolve { .. } => REPORT_ANSWER_BYTES_MAX,
+            Self::Report(_) | Self::Resolve { .. } | Self::Adopt { .. } => REPORT_ANSWER_BYTES_MAX,
         }
     }
 

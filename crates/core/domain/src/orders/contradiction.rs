@@ -61,7 +61,7 @@ words! {
 impl Order {
     /// Drops the proof that the venue never had the order, if the venue shows it after all: that is better
     /// evidence.
-    pub(crate) fn adopt(&mut self) {
+    pub(crate) fn drop_absence(&mut self) {
         if self.venue.absent && self.venue.is_alive() {
             self.venue.absent = false;
             // Part of the change that the report has made: this only judges again whether the order is

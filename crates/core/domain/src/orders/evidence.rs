@@ -159,6 +159,15 @@ impl Evidence {
         self.set_status(&VenueStatus::Expired(reason), Decimal::ZERO);
     }
 
+    /// Gives this evidence of one report about a triggered order the type and the conditions of its stop. The
+    /// venue describes that order as a plain one, and an external stop has no intent to keep them.
+    pub(super) fn keep_trigger(&mut self, of_stop: Option<&(Option<i64>, Terms)>) {
+        if let Some(((_, terms), (_, stop))) = self.terms.as_mut().zip(of_stop) {
+            terms.order_type = stop.order_type;
+            terms.conditions = stop.conditions;
+        }
+    }
+
     /// Makes the filled quantity the order's final quantity, if this evidence of one report shows the order
     /// as filled with less than was `ordered`.
     ///

@@ -4,16 +4,17 @@
 //! after the backup from which it was restored. It can be a leg of an *order list*, such as an OCO (one
 //! cancels the other).
 //!
-//! On a spot account its strategy is unknown, so it never counts for a strategy's position. On a futures
-//! account it counts for the owner of its symbol, because the venue has only that one position.
+//! It counts for the position of its *owner*, if it has one. On a futures account that is the strategy which
+//! owns its symbol, because the venue has only that one position. An operator can let a strategy *adopt* the
+//! order. That strategy is then its owner, and acts on it as on an order that it has submitted.
 
 use crate::digest::Hasher;
 pub use crate::orders::forced_cause::ForcedCause;
 use crate::orders::id::ClientOrderId;
 use crate::orders::order::{Order, Origin};
-use crate::orders::report::Fact;
+use crate::orders::report::{Fact, OrderName, Report};
 use crate::trading::scope::{Holder, PositionKey};
-use crate::{AccountId, StrategyId, Symbol, VenueOrderId};
+use crate::{AccountId, ExternalClientId, LogTime, StrategyId, Symbol, VenueOrderId};
 
 /// Origin of an external order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,9 +25,13 @@ pub struct External {
     pub restored: Option<ClientOrderId>,
     /// Venue's id of its order list, such as an OCO.
     pub list: Option<VenueOrderId>,
-    /// Strategy that owned the symbol on a futures account when the order was recorded.
+    /// Strategy that has adopted the order, or else the owner of its symbol on a futures account.
     pub owner: Option<StrategyId>,
     pub forced: Option<ForcedCause>,
+    /// Client order id, if no cluster has made it.
+    pub client_id: Option<ExternalClientId>,
+    /// Time at which its owner adopted it.
+    pub adopted_at: Option<LogTime>,
 }
 
 impl Order {
@@ -50,6 +55,54 @@ impl Order {
             Origin::Intent(intent) => Some(&intent.strategy),
             Origin::External(external) => external.owner.as_ref(),
         }
+    }
+
+    /// Returns the strategy whose bot acts on the order: the one that has submitted or adopted it.
+    pub fn acting_strategy(&self) -> Option<&StrategyId> {
+        self.strategy().filter(|_| !self.is_external() || self.is_adopted())
+    }
+
+    /// Returns the time since which a strategy answers for the order: that of its authorisation, or of its
+    /// adoption.
+    pub fn answerable_since(&self) -> Option<LogTime> {
+        match self.as_external() {
+            Some(external) => external.adopted_at,
+            None => self.authorization.map(|authorization| authorization.at),
+        }
+    }
+
+    pub fn is_adopted(&self) -> bool {
+        self.as_external().is_some_and(|external| external.adopted_at.is_some())
+    }
+
+    /// Returns whether a restore has lost the order, and no strategy has adopted it since.
+    pub fn is_restored(&self) -> bool {
+        self.restored_id().is_some() && !self.is_adopted()
+    }
+
+    /// Returns whether the order is neither of this cluster nor adopted, so that no lease and no kill switch
+    /// covers it.
+    pub fn is_by_hand(&self) -> bool {
+        self.is_external() && self.restored_id().is_none() && !self.is_adopted()
+    }
+
+    /// Returns the id under which the bot of an adopted order knew it: its id in the lost cluster, or else
+    /// the venue's. A stop on futures keeps its id as a stop.
+    pub fn former_id(&self) -> Option<String> {
+        let external = self.as_external().filter(|_| self.is_adopted())?;
+        if let Some(restored) = external.restored {
+            return Some(restored.order.to_string());
+        }
+
+        match self.venue_stop_id() {
+            Some(id) => id.as_stop().map(str::to_owned),
+            None => self.venue_order_id().map(|id| id.to_string()),
+        }
+    }
+
+    /// Returns the client order id that another program has given an external order.
+    pub fn external_client_id(&self) -> Option<&ExternalClientId> {
+        self.as_external()?.client_id.as_ref()
     }
 
     /// Returns the client order id of an order that this cluster placed after the backup from which it was
@@ -77,6 +130,60 @@ impl Order {
             Fact::TriggerFailed(_) => self.venue.ends.expired.is_none(),
             _ => false,
         }
+    }
+
+    /// Gives an external order to another owner. `adopted_at` is the time of the adoption, if it is one.
+    pub(crate) fn set_owner(&mut self, owner: StrategyId, adopted_at: Option<LogTime>) {
+        if let Origin::External(external) = &mut self.origin {
+            external.owner = Some(owner);
+            external.adopted_at = adopted_at;
+        }
+    }
+
+    /// Returns whether an external stop on futures is one order together with the order that it triggers, as
+    /// a submitted stop is. The bot of an adopted stop needs that, and only a client order id links the two.
+    pub(super) fn includes_triggered_order(&self) -> bool {
+        let has_client_id = self.restored_id().is_some() || self.external_client_id().is_some();
+        self.is_adopted() && has_client_id && self.venue_stop_id().is_some()
+    }
+
+    /// Returns whether a report is the first about the order that this adopted stop has triggered.
+    pub(crate) fn awaits_triggered_order(&self, report: &Report) -> bool {
+        let has_client_id = match &report.order {
+            OrderName::Client(client) => self.restored_id() == Some(*client),
+            _ => report.client_id.is_some() && report.client_id.as_ref() == self.external_client_id(),
+        };
+
+        // The venue keeps the client order ids of stops apart from those of orders, so another order can have
+        // the same one.
+        let has_side = report.terms.as_ref().is_none_or(|terms| self.side() == Some(terms.side));
+        has_client_id
+            && has_side
+            && report.has_order_id()
+            && self.includes_triggered_order()
+            && self.venue_order_id().is_none()
+    }
+
+    /// Returns whether two external orders in one symbol have the same client order id.
+    pub(crate) fn shares_client_id(&self, other: &Self) -> bool {
+        let Some((own, other)) = self.as_external().zip(other.as_external()) else { return false };
+        (own.restored.is_some() || own.client_id.is_some())
+            && (own.restored, &own.client_id) == (other.restored, &other.client_id)
+            && (&own.account, &own.symbol) == (&other.account, &other.symbol)
+    }
+
+    /// Returns whether the report has a client order id, and this is an external order that has none yet.
+    pub(super) fn lacks_client_id(&self, report: &Report) -> bool {
+        report.client_id.is_some() && self.as_external().is_some_and(|external| external.client_id.is_none())
+    }
+
+    /// Records the client order id of an external order. Returns whether it was new: the first stays.
+    pub(super) fn join_client_id(&mut self, report: &Report) -> bool {
+        let is_new = self.lacks_client_id(report);
+        if is_new && let Origin::External(external) = &mut self.origin {
+            external.client_id.clone_from(&report.client_id);
+        }
+        is_new
     }
 
     /// Returns the origin of an external order; `None` for one that was submitted here.
@@ -110,20 +217,30 @@ impl Order {
 impl External {
     /// Returns the origin of an order of which only the account and the symbol are known.
     pub fn new(account: AccountId, symbol: Symbol) -> Self {
-        Self { account, symbol, restored: None, list: None, owner: None, forced: None }
+        Self {
+            account,
+            symbol,
+            restored: None,
+            list: None,
+            owner: None,
+            forced: None,
+            client_id: None,
+            adopted_at: None,
+        }
     }
 
     /// Returns the length of all its texts.
     pub(super) fn text_bytes(&self) -> usize {
         let list = self.list.as_ref().map_or(0, |id| id.as_str().len());
         let owner = self.owner.as_ref().map_or(0, |id| id.as_str().len());
-        self.account.as_str().len() + self.symbol.as_str().len() + list + owner
+        let client_id = self.client_id.as_ref().map_or(0, |id| id.as_str().len());
+        self.account.as_str().len() + self.symbol.as_str().len() + list + owner + client_id
     }
 
     /// Adds the origin to the digest of its order. Optional fields count only if they are set, so that older
     /// orders keep theirs.
     pub(super) fn feed(&self, hasher: &mut Hasher) {
-        let Self { account, symbol, restored, list, owner, forced } = self;
+        let Self { account, symbol, restored, list, owner, forced, client_id, adopted_at } = self;
         hasher.bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
 
         if let Some(id) = restored {
@@ -137,6 +254,12 @@ impl External {
         }
         if let Some(cause) = forced {
             hasher.bytes(b"forced").u64(*cause as u64);
+        }
+        if let Some(id) = client_id {
+            hasher.bytes(b"client id").bytes(id.as_str().as_bytes());
+        }
+        if let Some(at) = adopted_at {
+            hasher.bytes(b"adopted").u64(at.as_ns());
         }
     }
 }

@@ -39,9 +39,9 @@ use crate::{AccountId, Epoch, FeatureLevel, LogTime, Serial, Symbol, VenueOrderI
 ///
 /// * An authorisation is never withdrawn. Only an order with an intent is authorised, and only once.
 /// * A denied order was never authorised.
-/// * Evidence only grows, with three exceptions: `adopt` drops the proof of absence of an order that the
-///   venue shows after all, `resolve` drops the doubt about a cancel, and `drop_hints` drops the reports of
-///   bots about an order that they did not send.
+/// * Evidence only grows, with three exceptions: `drop_absence` drops the proof of absence of an order that
+///   the venue shows after all, `resolve` drops the doubt about a cancel, and `drop_hints` drops the reports
+///   of bots about an order that they did not send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
     pub id: OrderId,
@@ -257,6 +257,7 @@ impl Order {
             Weight::Evidence => {
                 self.update_presence(&report.fact)
                     | self.join_origin(&report.fact)
+                    | self.join_client_id(report)
                     | self.join_amendment(report)
                     | self.venue.join(&reported)
             }
@@ -277,6 +278,7 @@ impl Order {
     pub fn is_news(&self, report: &Report, level: FeatureLevel) -> bool {
         self.presence_after(&report.fact) != self.presence
             || self.extends_origin(&report.fact)
+            || self.lacks_client_id(report)
             || self.amendment_after(report).is_some()
             || self.venue.clone().join(&self.evidence_in(report, level))
     }
@@ -287,9 +289,10 @@ impl Order {
         let mut reported = Evidence::of(report, level);
         reported.cancels.retain(|cancel, _| self.cancels.contains(cancel));
 
-        // No client order id links an external stop to the order that it triggers, which is an external order
-        // of its own. So the stop itself is closed here, without a fill.
-        if report.fact == Fact::Triggered && self.is_external() {
+        if self.includes_triggered_order() {
+            reported.keep_trigger(self.venue.terms.as_ref().filter(|_| report.has_order_id()));
+        } else if report.fact == Fact::Triggered && self.is_external() {
+            // Its order is an external order of its own. So the stop itself is closed here, without a fill.
             reported.expire_unfilled(Text::new("triggered: its order is listed by itself"));
         }
 
@@ -528,6 +531,7 @@ impl Report {
             by,
             venue_ms: None,
             venue_order_id: None,
+            client_id: None,
             terms: None,
             fact,
         }

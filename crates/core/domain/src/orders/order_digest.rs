@@ -152,18 +152,11 @@ mod tests {
     use crate::orders::report::{Rejection, Terms, Text, UnknownCause};
     use crate::orders::resolution::Resolution;
     use crate::orders::{Contradiction, Intent, OrderId, PositionSide, Reason, Side};
-    use crate::{Decimal, Serial, StrategyId};
+    use crate::{Decimal, ExternalClientId, Serial, StrategyId};
 
     /// Returns an external order without any evidence.
     fn bare_order() -> Order {
-        let origin = Origin::External(External {
-            account: "a".parse().unwrap(),
-            symbol: "BTCUSDT".parse().unwrap(),
-            restored: None,
-            list: None,
-            owner: None,
-            forced: None,
-        });
+        let origin = Origin::External(External::new("a".parse().unwrap(), "BTCUSDT".parse().unwrap()));
         Order::new(OrderId(Serial(1)), origin, LogTime::ZERO)
     }
 
@@ -325,13 +318,14 @@ mod tests {
         let in_map = |bytes: usize| bytes * 3 / 2;
         let text_header = 2 * size_of::<usize>();
 
-        // The estimates must be the same in all builds. They leave out the fields of options, lists, futures
-        // and conditions. An order has two sets of evidence, each with its own conditions.
+        // The estimates must be the same in all builds. They leave out the fields of options, lists,
+        // futures, adoption and conditions. An order has two sets of evidence, each with its own conditions.
         let of_futures =
             size_of::<(Option<Box<Amendment>>, Market, Option<StrategyId>, Option<ForcedCause>)>();
         let of_conditions =
             2 * size_of::<crate::orders::report::Conditions>().next_multiple_of(align_of::<Order>());
-        let newer = size_of::<(Options, Option<Oco>)>() + of_futures + of_conditions;
+        let of_adoption = size_of::<(Option<ExternalClientId>, Option<LogTime>)>();
+        let newer = size_of::<(Options, Option<Oco>)>() + of_futures + of_conditions + of_adoption;
         let newer_in_fill = size_of::<Option<Decimal>>();
 
         assert!(ORDER_BYTES + newer >= size_of::<(Order, Intent)>() + 8 * text_header);

@@ -160,7 +160,7 @@ impl fmt::Display for Fault {
                 "contradicts the account's position mode: in hedge mode give position_side LONG or SHORT and no reduce_only, because a SELL on LONG and a BUY on SHORT reduce; in one-way mode give no position_side",
             ),
             Self::NotWithClosePosition => f.write_str("is not allowed with close_position, which closes the whole position"),
-            Self::NotAmendable => f.write_str("cannot be amended: only a limit order of a futures account can; while it is open, replace it instead"),
+            Self::NotAmendable => f.write_str("cannot be amended: only a limit order that was submitted on a futures account can; while it is open, replace it instead"),
             Self::SecondTimeInForce => f.write_str("is a second time in force: give only one of IOC, FOK, expires_at_ms and expires_with_position"),
             Self::NotIsolated => f.write_str("has no isolated margin in the desk file, so no margin can be added to its position"),
             Self::WouldNotReduce => f.write_str(

@@ -17,7 +17,7 @@ use crate::orders::intent::{OrderType, PositionSide, Side, TimeInForce};
 use crate::orders::reason::{Fault, Field, Reason};
 pub use crate::orders::text::Text;
 use crate::words::words;
-use crate::{AccountId, Decimal, FeatureLevel, Serial, Symbol, VenueOrderId, level};
+use crate::{AccountId, Decimal, ExternalClientId, FeatureLevel, Serial, Symbol, VenueOrderId, level};
 
 /// Report of one fact about one order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +30,8 @@ pub struct Report {
     pub venue_ms: Option<i64>,
     /// Venue's own id of the order, if it is known.
     pub venue_order_id: Option<VenueOrderId>,
+    /// Client order id of the order, unless a cluster has made it. The log keeps it from feature level 7.
+    pub client_id: Option<ExternalClientId>,
     /// Terms of the order at the venue, if they are known.
     pub terms: Option<Terms>,
     pub fact: Fact,
@@ -184,6 +186,10 @@ impl Report {
             terms.conditions = Conditions::default();
         }
 
+        if level < level::ADOPTION {
+            self.client_id = None;
+        }
+
         if level < level::QUOTE_QUANTITIES
             && let Fact::Trades(trades) = &mut self.fact
         {
@@ -248,7 +254,8 @@ impl Report {
         // Names of the order, its terms, numbers, and their framing.
         let fixed = 2 * NAME_BYTES_MAX + 256;
         let conditions = if self.has_conditions() { 64 } else { 0 };
-        self.account.as_str().len() + self.symbol.as_str().len() + fixed + conditions + fact
+        let client_id = self.client_id.as_ref().map_or(0, |id| id.as_str().len());
+        self.account.as_str().len() + self.symbol.as_str().len() + fixed + conditions + client_id + fact
     }
 
     /// Returns whether the reported terms have any [`Conditions`].
@@ -262,6 +269,11 @@ impl Report {
         let as_name = if let OrderName::Venue(id) = &self.order { Some(id) } else { None };
         let in_trades = self.trades().iter().map(|(key, _)| &key.venue_order_id);
         as_name.into_iter().chain(&self.venue_order_id).chain(in_trades)
+    }
+
+    /// Returns whether the report has the venue's id of an order, and not only that of a stop.
+    pub(crate) fn has_order_id(&self) -> bool {
+        self.venue_order_ids().any(|id| id.as_stop().is_none())
     }
 
     /// Returns the reported trades and busts; none for any other fact.
@@ -319,6 +331,7 @@ mod tests {
             by: ReportSource::Bot,
             venue_ms: None,
             venue_order_id: None,
+            client_id: None,
             terms: None,
             fact,
         }

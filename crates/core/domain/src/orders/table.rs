@@ -131,10 +131,10 @@ impl Orders {
     }
 
     /// Returns the resting orders of an account that this cluster placed after the backup from which it was
-    /// restored.
+    /// restored, and that no strategy has adopted.
     pub fn restored<'a>(&'a self, account: &'a AccountId) -> impl Iterator<Item = &'a Row> {
         let resting = self.symbols_in_use(account).flat_map(move |(symbol, _)| self.resting(account, symbol));
-        resting.filter(|row| row.restored_id().is_some())
+        resting.filter(|row| row.is_restored())
     }
 
     /// Returns the orders in a symbol of an account that the venue may still fill, the oldest first.
@@ -157,6 +157,12 @@ impl Orders {
         let mut resting = self.resting(order.account(), order.symbol());
         let stop_leg = resting.find(|leg| leg.list() == Some(list) && leg.is_stop_loss());
         stop_leg.map_or(order.id, |stop| stop.id)
+    }
+
+    /// Returns the resting legs of an external order's list; none if it is in no list.
+    pub fn legs_of<'a>(&'a self, order: &'a Order) -> impl Iterator<Item = &'a Row> {
+        let resting = self.resting(order.account(), order.symbol());
+        resting.filter(move |leg| leg.list().is_some() && leg.list() == order.list())
     }
 
     /// Returns whether the venue has shown an order, and not closed it.

@@ -70,7 +70,7 @@ impl State {
     }
 
     /// Returns whether a quantity is between zero and a position, before or after its fees.
-    fn has_quantity(&self, key: &PositionKey, quantity: Total) -> bool {
+    pub(super) fn has_quantity(&self, key: &PositionKey, quantity: Total) -> bool {
         let bounds = [Total::ZERO, self.trading.counters.position(key), self.trading.quantity(key)];
         bounds.iter().any(|bound| *bound <= quantity) && bounds.iter().any(|bound| *bound >= quantity)
     }

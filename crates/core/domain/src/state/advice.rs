@@ -110,7 +110,7 @@ impl State {
 
         // A restored order, which the log had lost, may be one of the strategy's own.
         open.retain(|order| {
-            let competes = order.position_key() == key || order.restored_id().is_some();
+            let competes = order.position_key() == key || order.is_restored();
             competes && order.side() == Some(intent.side) && Some(order.id) != replaced
         });
 

@@ -130,6 +130,10 @@ impl State {
 
 /// Returns the intent and the present size of an order that can be amended.
 fn amendable(order: &Order) -> Result<(&Intent, Size), Reason> {
+    // The venue finds the order to amend by the cluster's client order id, which an adopted order lacks.
+    if order.is_adopted() {
+        return Err(Reason::Invalid(Field::Order, Fault::NotAmendable));
+    }
     let intent = order.intent().ok_or(Reason::NotPermitted(Field::Order))?;
 
     let is_limit = matches!(intent.order_type, OrderType::Limit | OrderType::LimitMaker);

@@ -205,8 +205,9 @@ impl State {
     /// the sale is settled.
     pub(super) fn write_off_fees(&mut self, before: &Order, order: &Order) {
         let has_settled = before.settled_at.is_none() && order.settled_at.is_some();
-        let is_sale =
-            order.market == Market::Spot && order.intent().is_some_and(|intent| intent.side == Side::Sell);
+        let is_sale = order.market == Market::Spot
+            && order.acting_strategy().is_some()
+            && order.side() == Some(Side::Sell);
         if has_settled && is_sale && self.is_under_protection(order.account()) {
             // A deficit beyond `excess_max` is a short position, unless the strategy has sold exactly what it
             // has bought.

@@ -43,7 +43,7 @@ impl State {
     /// Returns the quantity that a flatten would find to sell, if it began now and canceled the open sales.
     pub fn forecast_sale(&self, key: &PositionKey, protective_stops: impl Iterator<Item = OrderId>) -> Total {
         // The strategy's own stops are among its open sales, which are added back below.
-        let is_restored = |id: &OrderId| self.orders.get(*id).is_some_and(|stop| stop.is_external());
+        let is_restored = |id: &OrderId| self.orders.get(*id).is_some_and(|stop| stop.is_restored());
         let sale = self.sale_beside_stops(key, protective_stops.filter(is_restored));
         sale.held.plus(self.exposures.own(key).sell).max(Total::ZERO)
     }

@@ -67,8 +67,7 @@ impl State {
 
     /// Returns whether the cluster must cancel an order because its strategy has lost the lease.
     pub fn is_abandoned(&self, order: &Order) -> bool {
-        let strategy =
-            order.intent().and_then(|intent| self.trading.configuration.strategy(&intent.strategy));
+        let strategy = order.acting_strategy().and_then(|id| self.trading.configuration.strategy(id));
         let Some(strategy) = strategy.filter(|strategy| self.has_lost_lease(strategy)) else { return false };
 
         // The orders of a flatten are the cluster's own. A protective stop stays with `keep_stops`, and

@@ -336,7 +336,7 @@ impl State {
     /// Returns whether a flatten has placed a stop, a restore has lost the id under which its bot knew it, or
     /// that bot has ended before it saved the stop.
     fn is_unknown_to_bot(&self, stop: &Order) -> bool {
-        stop.is_closing || stop.restored_id().is_some() || self.is_unclaimed(stop.id)
+        stop.is_closing || stop.is_restored() || self.is_unclaimed(stop.id)
     }
 
     /// Returns the stops that must be canceled before a strategy's order is sent, each with the serial of its

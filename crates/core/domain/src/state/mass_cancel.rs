@@ -1,7 +1,7 @@
 //! Cancels that the cluster makes by itself for a kill switch.
 //!
 //! The elected node finds the orders here, and `apply` checks each cancel again, so that one from a leader
-//! with an old view is refused. Orders that were placed by hand are never among them.
+//! with an old view is refused. Orders that were placed by hand are among them only once they are adopted.
 //!
 //! A *mass cancel* lists the open orders in the scope (`subject`) of one kill switch. Its *kept stops* are
 //! protective stops that stay while they fit their positions; to *give up* one is to add it to the orders to
@@ -163,6 +163,17 @@ impl State {
         }
     }
 
+    /// Takes an order out of the mass cancels whose scope it has left, because it has another owner.
+    pub(super) fn leave_mass_cancels(&mut self, order: &Order) {
+        let configuration = &self.trading.configuration;
+        for (subject, mass_cancel) in &mut self.trading.switches.mass_cancels {
+            if !covers(configuration, subject, order) {
+                mass_cancel.kept_stops.remove(&order.id);
+                mass_cancel.spare(order.account(), order.id);
+            }
+        }
+    }
+
     /// Gives up the kept stops in a symbol of an account that no longer fit their positions.
     pub(super) fn judge_kept_stops(&mut self, account: &AccountId, symbol: &Symbol) {
         let mut surplus = Vec::new();
@@ -286,11 +297,11 @@ fn note_other_leg(mass_cancel: &mut MassCancel, orders: &Orders, stop: &Order) {
     }
 }
 
-/// Returns whether an order is of this cluster and in a scope. A restored order is of no trader, and on a
-/// spot account of no strategy. The market order of a flatten is in no scope, because a kill switch has asked
-/// for it.
+/// Returns whether an order is of this cluster or adopted, and in a scope. An external order is of no trader,
+/// and of a strategy only if that is its owner. The market order of a flatten is in no scope, because a kill
+/// switch has asked for it.
 fn covers(configuration: &Configuration, subject: &Subject, order: &Order) -> bool {
-    (order.authorization.is_some() || order.restored_id().is_some())
+    (order.authorization.is_some() || order.is_restored() || order.is_adopted())
         && (!order.is_closing || order.is_stop())
         && match subject {
             Subject::All => true,

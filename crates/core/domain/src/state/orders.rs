@@ -170,7 +170,8 @@ impl State {
     /// The venue cancels a whole list for either leg. But the named leg may just have expired, and the cancel
     /// fail for that. So the other leg gets the cancel too, which is repeated until that leg is closed.
     pub(super) fn cancel_with_other_leg(&mut self, at: Position, order: Order, end: StopEnd) -> bool {
-        let other_leg = self.other_leg(&order).map(|row| (**row).clone());
+        let other_leg = self.other_leg(&order).or_else(|| self.stop_of_adopted_target(&order));
+        let other_leg = other_leg.map(|row| (**row).clone());
         let is_withdrawn =
             order.status_after(transition::OrderRequest::Cancel, self.present(at)) == Ok(Status::Denied);
 
@@ -214,11 +215,11 @@ impl State {
         let lease = self.lease_of(name);
         let request = self.request(present, sender, lease.as_ref(), wall_ms);
 
-        let reasons = if order.restored_id().is_some() {
+        let reasons = if order.is_restored() {
             // Its strategy is unknown, so the lease of any strategy on its account serves.
             self.desk().cancel_restored(order.account(), name, *token, &request)
-        } else if let Some(intent) = order.intent() {
-            let cancel = check::CheckedCancel { order: intent, lease: name, token: *token };
+        } else if let Some(intent) = self.intent_of(order) {
+            let cancel = check::CheckedCancel { order: &intent, lease: name, token: *token };
             self.desk().cancel(&cancel, &request).err().unwrap_or_default()
         } else {
             // An order that was placed by hand belongs to no strategy, so no lease covers it.
@@ -332,9 +333,9 @@ impl State {
 
     /// Counts requests to the venue towards the message rates of the order's account, strategy and symbol.
     pub(super) fn count_messages(&mut self, order: &Order, messages: u64) {
-        let Some(intent) = order.intent() else { return };
+        let Some(strategy) = order.acting_strategy() else { return };
         let Self { trading, now, .. } = self;
-        let names = (&intent.account, &intent.strategy, &intent.symbol);
+        let names = (order.account(), strategy, order.symbol());
         trading.counters.count_messages(&trading.configuration, names, messages, *now);
         self.trading_touched.records = true;
     }

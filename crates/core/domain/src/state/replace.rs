@@ -42,7 +42,7 @@ impl State {
         let Some(mut old) = self.orders.get(id).map(|row| (**row).clone()) else {
             return Ok(refused(vec![Reason::Unknown(Field::Order)]));
         };
-        if old.is_external() {
+        if self.intent_of(&old).is_none() {
             return Ok(refused(vec![Reason::NotPermitted(Field::Order)]));
         }
 
@@ -98,13 +98,13 @@ impl State {
         (sender, wall_ms): (Sender, i64),
         state: &BotState,
     ) -> (Overlap, Checked) {
-        let replaced = old.intent().expect("an external order is not replaced");
+        let replaced = self.intent_of(old).expect("only the order of a strategy is replaced");
         let lease = self.lease_of(&intent.lease);
         let request = self.request(self.present(at), sender, lease.as_ref(), wall_ms);
 
         let check = |overlap| {
             let checked = self.check_with_waivers((intent, overlap), &request, |request| {
-                self.desk().replace(replaced, overlap, intent, request)
+                self.desk().replace(&replaced, overlap, intent, request)
             });
             // Each `with_…` adds the reasons of one more check: the bot's state, the room for the order and
             // its key, and the agreement of the nodes.
@@ -140,7 +140,7 @@ impl State {
     pub(super) fn conditional_overlap(&self, old: &Order, intent: &Intent) -> Option<Overlap> {
         let is_possible = self.level >= level::RISK_RULES
             && old.market == Market::Spot
-            && old.is_sent_by(Sender::Cluster)
+            && (old.is_sent_by(Sender::Cluster) || (old.is_adopted() && old.list().is_none()))
             && self.is_gateway_order(old)
             && old.side() == Some(intent.side)
             && old.filled_quantity().is_zero()

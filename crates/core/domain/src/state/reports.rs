@@ -94,17 +94,15 @@ impl State {
     fn add_evidence(&mut self, mut order: Order, report: &Report) -> bool {
         // A bot's report, even one without news, shows that the new holder of the lease follows an orphaned
         // order. The new revision records that.
-        let adopts = self.is_dated(report) && self.is_orphaned(&order) && self.has_holder(&order);
+        let takes_over = self.is_dated(report) && self.is_orphaned(&order) && self.has_holder(&order);
         let is_news = order.report(report, self.weight_of_bots(&order), self.serial, self.now, self.level);
-        if adopts {
+        if takes_over {
             order.changed(self.serial, self.now);
         }
 
-        if is_news || adopts {
-            // `Order::adopt` has nothing to do with orphans: it drops a proof of absence if the venue shows
-            // the order.
+        if is_news || takes_over {
             if self.level >= level::SHOWN_IS_NOT_ABSENT {
-                order.adopt();
+                order.drop_absence();
             }
             // Once the venue has closed the order, the reports of bots that did not send it are dropped.
             self.give_way_to_venue(&mut order);
@@ -120,9 +118,10 @@ impl State {
         let Some(intent) = order.intent().filter(|_| order.is_sent_by(Sender::Bot)) else { return false };
 
         // The holder has placed the order itself, or the order has changed since the holder got the lease.
-        let is_adopted = |lease: Lease| lease.token == intent.token || order.revision > lease.token.serial();
+        let is_taken_over =
+            |lease: Lease| lease.token == intent.token || order.revision > lease.token.serial();
         self.level >= level::BOT_REPORTS_ARE_DATED
-            && !self.lease_of(&intent.lease).is_some_and(is_adopted)
+            && !self.lease_of(&intent.lease).is_some_and(is_taken_over)
             && self
                 .trading
                 .configuration
@@ -137,7 +136,7 @@ impl State {
         order.intent().is_some_and(|intent| self.lease_of(&intent.lease).is_some())
     }
 
-    /// Returns whether the time at which a report arrives counts. It does for a bot's, which adopts an
+    /// Returns whether the time at which a report arrives counts. It does for a bot's, which takes over an
     /// orphaned order and dates a fill without a usable time.
     pub(super) fn is_dated(&self, report: &Report) -> bool {
         report.by == ReportSource::Bot && self.level >= level::BOT_REPORTS_ARE_DATED
@@ -201,7 +200,7 @@ impl State {
     }
 
     /// Finds the order of a report by the name in the report, or by the venue's id, and only on its account
-    /// and in its symbol.
+    /// and in its symbol. The order that an adopted stop has triggered is found as that stop.
     pub fn find_reported(&self, report: &Report) -> Option<&Row> {
         let named = match &report.order {
             OrderName::Id(id) => self.orders.get(*id),
@@ -217,7 +216,11 @@ impl State {
             let name = (report.account.clone(), report.symbol.clone(), id.clone());
             self.orders.by_venue_order_id(&name)
         };
-        let found = named.or_else(|| report.venue_order_ids().find_map(by_venue));
+        let as_stop = || {
+            let mut resting = self.orders.resting(&report.account, &report.symbol);
+            resting.find(|stop| stop.awaits_triggered_order(report))
+        };
+        let found = named.or_else(|| report.venue_order_ids().find_map(by_venue)).or_else(as_stop);
         found.filter(|row| row.matches(report))
     }
 
@@ -231,7 +234,7 @@ impl State {
 
 /// Returns whether a report is about the order that a stop has triggered, and not about the stop itself.
 fn is_triggered_by(stop: &Order, report: &Report) -> bool {
-    stop.venue_stop_id().is_some() && report.venue_order_ids().any(|id| id.as_stop().is_none())
+    stop.venue_stop_id().is_some() && report.has_order_id()
 }
 
 /// Returns the fault of a fee that would loosen a limit by more than any exchange's fee can.

@@ -15,7 +15,7 @@ use crate::orders::command::Authority;
 use crate::orders::id::OrderId;
 use crate::orders::intent::{Intent, Side};
 use crate::orders::order::{Order, Sender, TermAndTime};
-use crate::orders::reason::Reason;
+use crate::orders::reason::{Reason, Scope};
 use crate::orders::table::Row;
 use crate::trading::protection::StopEnd;
 use crate::trading::{CheckContext, Holder, Market, PositionKey, Total};
@@ -53,12 +53,18 @@ impl State {
         // Look for anything that would refuse the successor, the most general causes first.
         let mut reasons = desk.obstacles_to_exit(&key, trader, request);
         reasons.extend(self.disagreement());
-        if reasons.is_empty() && stop.restored_id().is_some() {
+        if reasons.is_empty() && stop.is_external() && !stop.is_by_hand() {
             reasons = desk.switches_against_unknown_bot(&key);
+
+            // Of the bot of an adopted stop only the trader is unknown.
+            let is_on_trader = |reason: &Reason| {
+                matches!(reason, Reason::Killed(Scope::Trader) | Reason::Mode(Scope::Trader, _))
+            };
+            reasons.retain(|reason| stop.is_restored() || is_on_trader(reason));
         }
 
         // The position can have moved to another strategy, and the stop's own bot can place nothing for it.
-        if reasons.is_empty() && stop.intent().is_some() {
+        if reasons.is_empty() && stop.acting_strategy().is_some() {
             let missing_name = self.trading.configuration.missing_name(&stop.position_key());
             reasons.extend(missing_name.map(Reason::NotPermitted));
         }
@@ -76,9 +82,9 @@ impl State {
 
         // Message rates matter only once the strategy has used up its extra allowance for exits.
         if let Some(intent) =
-            stop.intent().filter(|intent| is_protected && !self.has_allowance(&intent.strategy))
+            self.intent_of(stop).filter(|intent| is_protected && !self.has_allowance(&intent.strategy))
         {
-            reasons.extend(self.rates_without_room(intent));
+            reasons.extend(self.rates_without_room(&intent));
         }
 
         // A stop that adds no cover can go, whatever the obstacles.
@@ -94,7 +100,7 @@ impl State {
         request: &CheckContext<'_>,
     ) -> Vec<Reason> {
         let desk = self.desk();
-        let Some(intent) = stop.intent() else { return Vec::new() };
+        let Some(intent) = self.intent_of(stop) else { return Vec::new() };
         // Without such trades only a stop that exceeds its position is in danger. For one that fits, the list
         // is empty.
         if desk.all_unassigned_against(key, intent.side).is_zero() {
@@ -105,20 +111,20 @@ impl State {
         }
 
         // Try to replace the stop by itself, and keep the reasons that an exit would have passed.
-        let Some(overlap) = self.conditional_overlap(stop, intent) else { return Vec::new() };
-        let mut reasons = desk.replace(intent, overlap, intent, request).err().unwrap_or_default();
+        let Some(overlap) = self.conditional_overlap(stop, &intent) else { return Vec::new() };
+        let mut reasons = desk.replace(&intent, overlap, &intent, request).err().unwrap_or_default();
         reasons.retain(Reason::spares_exits);
         reasons
     }
 
     /// Returns each `long_only` that would refuse another Spot stop for the open quantity of this one.
     pub(super) fn reasons_against_size(&self, stop: &Order) -> Vec<Reason> {
-        let Some((intent, sellable)) = stop.intent().zip(self.sellable_below_stop(stop)) else {
+        let Some((intent, sellable)) = self.intent_of(stop).zip(self.sellable_below_stop(stop)) else {
             return Vec::new();
         };
 
         let desk = self.desk();
-        let long_only = desk.limits(intent).filter(|(_, limits)| limits.long_only);
+        let long_only = desk.limits(&intent).filter(|(_, limits)| limits.long_only);
         long_only
             .map(|(key, _)| Reason::LongOnly { scope: key.scope(), sellable: sellable.decimal() })
             .collect()

@@ -86,8 +86,7 @@ impl State {
         let mut committed = Total::ZERO;
         let mut by_alternatives = BTreeMap::new();
         for order in open {
-            let is_by_hand = order.is_external() && order.restored_id().is_none();
-            let Some(exposure) = order.exposure().filter(|_| !is_by_hand) else { continue };
+            let Some(exposure) = order.exposure().filter(|_| !order.is_by_hand()) else { continue };
 
             // A stop that is being moved counts once, and both its orders stay: either may be the one at the
             // venue.

@@ -180,6 +180,7 @@ impl State {
         self.trading.keep_former_bases(before, self.exposures.positions());
         self.trading.correct_asset_names(before);
         self.trading.move_positions_to_owners();
+        self.move_orders_to_owners();
         self.drop_unconfigured_flattens();
         self.follow_all_watches();
         self.name_desk_leases();

@@ -61,9 +61,9 @@ pub struct Exposures {
     /// Restored orders alone, by the keys of their account.
     restored: BTreeMap<LimitKey, OpenTotals>,
     /// Remaining quantities of the orders on one side of which only one can be filled.
-    alternatives: Greatest<(PositionKey, Side, Alternatives)>,
-    /// Notionals of the cluster's own alternatives, by the first of them.
-    alternative_notionals: Greatest<(OrderId, Asset)>,
+    alternatives: Greatest<Group>,
+    /// Notionals of the same orders, by their quote asset.
+    alternative_notionals: Greatest<(Group, Asset)>,
     /// Fills that bots have reported beyond their authorisations, and that nothing confirms. No row counts
     /// orders.
     unauthorized: BTreeMap<PositionKey, OpenTotals>,
@@ -81,6 +81,9 @@ enum Alternatives {
     /// Orders of the cluster, by the first of them.
     Own(OrderId),
 }
+
+/// Alternatives on one side of a position.
+type Group = (PositionKey, Side, Alternatives);
 
 /// Groups of amounts, each of which counts with its greatest.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -135,20 +138,14 @@ impl Exposures {
         let mut notional = exposure.notional();
 
         // An order that has alternatives counts only with the amount by which it changes the greatest of
-        // them. Only an external order has the venue's id of its list.
-        if let Some(list) = order.list() {
-            let group = (exposure.key.clone(), exposure.side, Alternatives::External(list.clone()));
-            quantity = self.alternatives.change(group, order.id, quantity, change);
-            notional =
-                exposure.valuation.map_or(Total::ZERO, |valuation| valuation.notional(quantity.decimal()));
-        } else if let Some(first) = order.first_alternative() {
-            let group = (exposure.key.clone(), exposure.side, Alternatives::Own(first));
-            quantity = self.alternatives.change(group, order.id, quantity, change);
+        // them.
+        if let Some(group) = group_of(order, &exposure) {
+            quantity = self.alternatives.change(group.clone(), order.id, quantity, change);
 
             // Alternatives can have different prices, so the greatest notional need not be that of the
             // greatest quantity.
             if let Some(valuation) = exposure.valuation {
-                let group = (first, valuation.quote.clone());
+                let group = (group, valuation.quote.clone());
                 notional = self.alternative_notionals.change(group, order.id, notional, change);
             }
         }
@@ -199,17 +196,17 @@ impl Exposures {
     /// alternatives: the greatest of each. Returns `None` if the order has no exposure.
     pub(crate) fn with_alternatives(&self, order: &Order) -> Option<(Total, Total)> {
         let exposure = order.exposure()?;
-        let Some(first) = order.first_alternative() else {
+        let Some(group) = group_of(order, &exposure) else {
             return Some((exposure.remaining.into(), exposure.notional()));
         };
 
         let notional = match exposure.valuation {
-            Some(valuation) => self.alternative_notionals.greatest_in(&(first, valuation.quote.clone())),
+            Some(valuation) => {
+                self.alternative_notionals.greatest_in(&(group.clone(), valuation.quote.clone()))
+            }
             None => Total::ZERO,
         };
-        let quantity =
-            self.alternatives.greatest_in(&(exposure.key, exposure.side, Alternatives::Own(first)));
-        Some((quantity, notional))
+        Some((self.alternatives.greatest_in(&group), notional))
     }
 
     /// Returns the keys of all positions with open orders.
@@ -348,6 +345,16 @@ impl OpenTotals {
             orders: self.orders.checked_sub(other.orders).expect("a removed order was added"),
         }
     }
+}
+
+/// Returns the group of an order's alternatives; `None` if it has none. Only an external order has the
+/// venue's id of its list.
+fn group_of(order: &Order, exposure: &OrderExposure<'_>) -> Option<Group> {
+    let alternatives = match order.list() {
+        Some(list) => Alternatives::External(list.clone()),
+        None => Alternatives::Own(order.first_alternative()?),
+    };
+    Some((exposure.key.clone(), exposure.side, alternatives))
 }
 
 /// Changes a row of a map. Removes the row if its value becomes the default.

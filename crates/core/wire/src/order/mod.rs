@@ -1,6 +1,7 @@
 //! Conversions of orders: commands ([`request`]), reports ([`report`]), stored orders ([`row`]), answers
 //! ([`answer`]) and reasons of refusals ([`reason`]).
 
+pub(crate) mod adoption;
 mod amendment;
 pub mod answer;
 mod fills;

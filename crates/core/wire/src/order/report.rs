@@ -32,7 +32,7 @@ enum_conversions! {
 impl From<&Report> for log::Report {
     fn from(report: &Report) -> Self {
         use log::report::Order;
-        let Report { account, symbol, order, by, venue_ms, venue_order_id, terms, fact } = report;
+        let Report { account, symbol, order, by, venue_ms, venue_order_id, client_id, terms, fact } = report;
         let order = match order {
             OrderName::Id(order) => Order::Id(order.0.0),
             OrderName::Client(client) => Order::ClientOrderId(client.to_string()),
@@ -45,6 +45,7 @@ impl From<&Report> for log::Report {
             by: log::Witness::from(*by).into(),
             venue_ms: *venue_ms,
             venue_order_id: venue_order_id.as_ref().map(ToString::to_string),
+            external_client_id: client_id.as_ref().map(ToString::to_string),
             terms: terms.as_ref().map(Into::into),
             fact: Some(fact.into()),
         }
@@ -56,7 +57,17 @@ impl TryFrom<log::Report> for Report {
 
     fn try_from(report: log::Report) -> Result<Self, DecodeError> {
         use log::report::Order;
-        let log::Report { account, symbol, order, by, venue_ms, venue_order_id, terms, fact } = report;
+        let log::Report {
+            account,
+            symbol,
+            order,
+            by,
+            venue_ms,
+            venue_order_id,
+            external_client_id,
+            terms,
+            fact,
+        } = report;
         let order = match required_field("Report.order", order)? {
             Order::Id(order) => OrderName::Id(order_of(order)),
             Order::ClientOrderId(client) => {
@@ -71,6 +82,7 @@ impl TryFrom<log::Report> for Report {
             by: enum_of::<log::Witness>("Report.by", by)?.try_into()?,
             venue_ms,
             venue_order_id: parse_stored_option("Report.venue_order_id", venue_order_id)?,
+            client_id: parse_stored_option("Report.external_client_id", external_client_id)?,
             terms: terms.map(TryInto::try_into).transpose()?,
             fact: required_field("Report.fact", fact)?.try_into()?,
         })

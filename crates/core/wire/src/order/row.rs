@@ -179,7 +179,7 @@ impl TryFrom<log::OrderRow> for Order {
 
 impl From<&External> for log::ExternalOrder {
     fn from(external: &External) -> Self {
-        let External { account, symbol, restored, list, owner, forced } = external;
+        let External { account, symbol, restored, list, owner, forced, client_id, adopted_at } = external;
         Self {
             account: account.as_str().into(),
             symbol: symbol.as_str().into(),
@@ -187,6 +187,8 @@ impl From<&External> for log::ExternalOrder {
             list: list.as_ref().map(ToString::to_string),
             owner: owner.as_ref().map(ToString::to_string),
             forced: forced.map_or(log::ForcedCause::Unspecified, Into::into).into(),
+            client_id: client_id.as_ref().map(ToString::to_string),
+            adopted_at_ns: adopted_at.map(LogTime::as_ns),
         }
     }
 }
@@ -195,7 +197,8 @@ impl TryFrom<log::ExternalOrder> for External {
     type Error = DecodeError;
 
     fn try_from(external: log::ExternalOrder) -> Result<Self, DecodeError> {
-        let log::ExternalOrder { account, symbol, restored, list, owner, forced } = external;
+        let log::ExternalOrder { account, symbol, restored, list, owner, forced, client_id, adopted_at_ns } =
+            external;
         let forced = match enum_of("ExternalOrder.forced", forced)? {
             log::ForcedCause::Unspecified => None,
             cause => Some(cause.try_into()?),
@@ -207,6 +210,8 @@ impl TryFrom<log::ExternalOrder> for External {
             list: parse_stored_option("ExternalOrder.list", list)?,
             owner: parse_stored_option("ExternalOrder.owner", owner)?,
             forced,
+            client_id: parse_stored_option("ExternalOrder.client_id", client_id)?,
+            adopted_at: adopted_at_ns.map(LogTime::from_ns),
         })
     }
 }

@@ -47,6 +47,7 @@ fn report(fact: Fact) -> Report {
         by: ReportSource::Venue,
         venue_ms: None,
         venue_order_id: None,
+        client_id: None,
         terms: None,
         fact,
     }
@@ -226,14 +227,7 @@ fn answers() -> Vec<(&'static str, Answer)> {
 /// Returns an order that takes the other branches of the encoding than `desk::order()`: it is external and
 /// denied, and has only hints.
 fn denied_external_order(denial: Denial) -> Order {
-    let origin = Origin::External(External {
-        account: desk::name("acc"),
-        symbol: desk::name("BTC"),
-        restored: None,
-        list: None,
-        owner: None,
-        forced: None,
-    });
+    let origin = Origin::External(External::new(desk::name("acc"), desk::name("BTC")));
     Order {
         id: OrderId(Serial(8)),
         origin,

@@ -1,6 +1,6 @@
 //! Tests of what needs format version 7.
 
-use domain::orders::command::{OrderAction, Submit};
+use domain::orders::command::{Adoption, OrderAction, Submit};
 use domain::orders::options::Options;
 use domain::orders::order::Sender;
 use domain::orders::report::{Fact, Report, ReportSource};
@@ -26,7 +26,9 @@ fn submit(change: fn(&mut Options)) -> Action {
 fn new_fields_need_level_7() {
     let acknowledge = TradingAction::AcknowledgeLostStop { position: order().position_key(), audit: audit() };
     let renumber = LedgerEntry::Renumber { former: name("7"), number: name("8") };
+    let adoption = Adoption { account: name("main"), strategy: name("mm"), orders: [order().id].into() };
     for action in [
+        Action::Order(Box::new(OrderAction::Adopt { adoption, audit: audit() })),
         configure(|draft| draft.strategies[0].protect_positions = true),
         configure(|draft| draft.strategies[0].stop_required = true),
         Action::Trading(Box::new(acknowledge)),
@@ -53,6 +55,17 @@ fn report_drops_conditions_below_level_7() {
 
     report.fit_to(FeatureLevel(6));
     assert!(level_of(&report) <= FeatureLevel(6));
+}
+
+#[test]
+fn report_drops_client_id_below_level_7() {
+    let unnamed = Report::of(&order(), ReportSource::Venue, Fact::Acknowledged);
+    let mut report = Report { client_id: Some(name("x-1")), ..unnamed.clone() };
+    let action = Action::Order(Box::new(OrderAction::Report(report.clone())));
+    assert_eq!(required_level(&action), FeatureLevel(7));
+
+    report.fit_to(FeatureLevel(6));
+    assert_eq!(report, unnamed);
 }
 
 proptest! {

@@ -37,6 +37,7 @@ pub(crate) fn action() -> BoxedStrategy<Action> {
             by: ReportSource::Venue,
             venue_ms: None,
             venue_order_id: None,
+            client_id: None,
             terms: None,
             fact,
         })

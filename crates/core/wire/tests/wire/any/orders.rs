@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use domain::orders::Contradiction;
 use domain::orders::command::{
-    Authority, Cancel, OrderAction, OrderAnswer, Replace, Signing, Submit, SubmitOco,
+    Adoption, Authority, Cancel, OrderAction, OrderAnswer, Replace, Signing, Submit, SubmitOco,
 };
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
 use domain::orders::external::External;
@@ -193,7 +193,10 @@ pub(crate) fn order_action() -> BoxedStrategy<OrderAction> {
     ];
     let cancel = (order_id(), sender(), authority, option::of(any::<i64>()))
         .prop_map(|(order, sender, by, wall_ms)| Cancel { order, sender, by, wall_ms });
+    let adoption = (name(), name(), proptest::collection::btree_set(order_id(), 0..4))
+        .prop_map(|(account, strategy, orders)| Adoption { account, strategy, orders });
     prop_oneof![
+        1 => (adoption, audit()).prop_map(|(adoption, audit)| OrderAction::Adopt { adoption, audit: Box::new(audit) }),
         2 => submit().prop_map(OrderAction::Submit),
         1 => (submit(), target(), name())
             .prop_map(|(stop, target, name)| OrderAction::SubmitOco(SubmitOco { stop, target, name })),
@@ -214,11 +217,12 @@ fn report() -> BoxedStrategy<Report> {
         name().prop_map(OrderName::Venue),
     ];
     let by = select(vec![ReportSource::Venue, ReportSource::Bot]);
-    let content = (option::of(any::<i64>()), option::of(name()), option::of(terms()), fact());
+    let content =
+        (option::of(any::<i64>()), option::of(name()), option::of(name()), option::of(terms()), fact());
     (name(), name(), order, by, content)
         .prop_map(|(account, symbol, order, by, content)| {
-            let (venue_ms, venue_order_id, terms, fact) = content;
-            Report { account, symbol, order, by, venue_ms, venue_order_id, terms, fact }
+            let (venue_ms, venue_order_id, client_id, terms, fact) = content;
+            Report { account, symbol, order, by, venue_ms, venue_order_id, client_id, terms, fact }
         })
         .boxed()
 }
@@ -386,14 +390,18 @@ fn external() -> impl Strategy<Value = External> {
         option::of(name()),
         option::of(name()),
         option::of(futures::forced_cause()),
+        option::of(name()),
+        option::of(time()),
     )
-        .prop_map(|(account, symbol, restored, list, owner, forced)| External {
+        .prop_map(|(account, symbol, restored, list, owner, forced, client_id, adopted_at)| External {
             account,
             symbol,
             restored,
             list,
             owner,
             forced,
+            client_id,
+            adopted_at,
         })
 }
 
