@@ -371,6 +371,16 @@ class OrderValue:
         return self.message.expires_at_ms or None
 
     @property
+    def external_client_order_id(self) -> str | None:
+        """The client order id that another program has given an external order."""
+        return self.message.external_client_order_id or None
+
+    @property
+    def former_order_id(self) -> str | None:
+        """The id that an adopted order had at the exchange, or in the cluster before a restore."""
+        return self.message.former_order_id or None
+
+    @property
     def venue_stop_id(self) -> str | None:
         """The exchange's id of a stop on futures. It has a `venue_order_id` only once it has `triggered`."""
         return self.message.venue_stop_id or None

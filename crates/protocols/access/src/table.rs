@@ -62,7 +62,9 @@ pub fn permission(method: Method) -> Permission {
         | Method::OrderAmend
         | Method::OrderAuthorize
         | Method::OrderReport => Trade,
-        Method::OrderResolve | Method::OrderForceCancel | Method::OrderAcknowledge => Operate,
+        Method::OrderResolve | Method::OrderForceCancel | Method::OrderAcknowledge | Method::OrderAdopt => {
+            Operate
+        }
 
         Method::AccountPositions
         | Method::AccountBalances

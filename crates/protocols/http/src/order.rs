@@ -6,8 +6,9 @@
 use axum::extract::State;
 use futures_util::TryStreamExt;
 use serde::Deserialize;
+use tenure_json::adoption::Adopt;
 use tenure_json::order::{
-    Amended, BatchResult, Canceled, CheckedOrder, Replaced, Submitted, SubmittedOco, View,
+    Adopted, Amended, BatchResult, Canceled, CheckedOrder, Replaced, Submitted, SubmittedOco, View,
 };
 use tenure_json::order_request::{Amend, Batch, Cancel, NewOco, NewOrder, Reports};
 use tenure_json::request::{ChangeReason, parse_request_id};
@@ -48,6 +49,9 @@ pub(crate) struct Page {
     /// With `strategy`: also the external orders that count for it, such as liquidations.
     #[serde(default)]
     include_owned: bool,
+    /// Only adopted orders.
+    #[serde(default)]
+    adopted: bool,
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -209,6 +213,15 @@ pub(crate) async fn acknowledge(
     Ok(Reply::new(header, order.into()))
 }
 
+/// Gives external orders to a strategy, or with `dry_run` lists those that it would get.
+pub(crate) async fn adopt(
+    State(orders): State<Orders>,
+    Body(body): Body<Adopt>,
+) -> Result<Reply<Adopted>, Refusal> {
+    let mut reply = orders.adopt(Request::new(body.into_wire()?)).await?.into_inner();
+    Ok(Reply::new(reply.header.take(), Adopted::from(reply)))
+}
+
 /// Returns the id of an order, for a method that takes no client order id.
 async fn id_of(orders: &Orders, name: String) -> Result<u64, Refusal> {
     match name.parse() {
@@ -311,6 +324,7 @@ impl Page {
             limit,
             unresolved,
             include_owned,
+            adopted,
         } = self;
         Ok(v1::ListOrdersRequest {
             account: account.clone(),
@@ -323,6 +337,7 @@ impl Page {
             limit: limit.unwrap_or(0),
             unresolved: *unresolved,
             include_owned: *include_owned,
+            adopted: *adopted,
         })
     }
 
@@ -339,6 +354,7 @@ impl Page {
             limit,
             unresolved,
             include_owned,
+            adopted,
         } = self;
         let texts = [("account", account), ("strategy", strategy), ("symbol", symbol), ("status", status)];
         let optional = [
@@ -346,6 +362,7 @@ impl Page {
             ("to_ms", to_ms.map(|ms| ms.to_string())),
             ("unresolved", unresolved.then(|| "true".to_owned())),
             ("include_owned", include_owned.then(|| "true".to_owned())),
+            ("adopted", adopted.then(|| "true".to_owned())),
             ("before", Some(before.to_string())),
             ("limit", limit.map(|limit| limit.to_string())),
         ];

@@ -116,6 +116,8 @@ pub(crate) fn table() -> Routes {
         .describe("Checks an order against all controls, and places nothing")
         .route("/api/v1/orders/report", post(Method::OrderReport, order::report))
         .describe("Reports the exchange's answers about orders of direct accounts")
+        .route("/api/v1/orders/adopt", post(Method::OrderAdopt, order::adopt))
+        .describe("Gives external or restored orders to a strategy; needs a reason, or dry_run")
         .route("/api/v1/orders/watch", get(Method::OrderWatch, order::watch))
         .describe("Streams the changes of orders")
         .route("/api/v1/orders/{id}", get(Method::OrderGet, order::show))

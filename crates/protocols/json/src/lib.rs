@@ -16,6 +16,7 @@
 //! Architecture invariant: this crate does no I/O and knows no HTTP server.
 
 pub mod account;
+pub mod adoption;
 pub mod audit;
 pub mod availability;
 pub mod backup;

@@ -85,7 +85,7 @@ record! {
         pub triggered: bool,
         #[schema(value_type = Option<ForcedCause>)]
         pub forced: Option<&'static str> = ForcedCause::word(forced),
-        /// For an external order on futures: the strategy for which its fills count.
+        /// For an external order that is adopted or on futures: the strategy for which its fills count.
         pub owner: Option<String>,
         /// The last amendment. Once it is applied, `quantity` and `price` are the amended ones.
         pub amendment: Option<Amendment> = optional(amendment),
@@ -95,6 +95,12 @@ record! {
         pub expires_with_position: bool,
         /// The time at which the exchange expires the order, in milliseconds since 1970.
         pub expires_at_ms: Option<i64>,
+        /// For an external order: the client order id that another program has given it.
+        pub external_client_order_id: Option<String>,
+        /// For an external order: the exchange's id of its order list.
+        pub venue_list_id: Option<String>,
+        /// For an adopted order: the id under which its bot knew it.
+        pub former_order_id: Option<String>,
     }
 }
 
@@ -187,6 +193,14 @@ pub struct Canceled {
     pub window_ms: Option<u64>,
 }
 
+/// The orders of an adoption, or of its dry run.
+#[derive(Serialize, ToSchema)]
+pub struct Adopted {
+    pub orders: Vec<View>,
+    /// Consequences that an operator may not expect, such as a sale beyond the strategy's position.
+    pub warnings: Vec<String>,
+}
+
 /// The result for one order of a batch. Without an order there are denials.
 #[derive(Serialize, ToSchema)]
 pub struct BatchResult {
@@ -253,6 +267,13 @@ impl From<v1::CancelResponse> for Canceled {
     fn from(reply: v1::CancelResponse) -> Self {
         let v1::CancelResponse { header: _, order, timestamp_ms, window_ms } = reply;
         Self { order: order.unwrap_or_default().into(), timestamp_ms, window_ms }
+    }
+}
+
+impl From<v1::AdoptResponse> for Adopted {
+    fn from(reply: v1::AdoptResponse) -> Self {
+        let v1::AdoptResponse { header: _, orders, warnings } = reply;
+        Self { orders: list(orders), warnings }
     }
 }
 

@@ -72,7 +72,7 @@ async fn warn_of_orders_by_hand(client: &Client, Scope(subject): &Scope) {
 fn is_by_hand(order: &v1::Order) -> bool {
     let has_flag = |name| order.flags.iter().any(|flag| flag == name);
     // A restored order is external too, but the cluster placed it, and lost it from its log in a restore.
-    has_flag("external") && !has_flag("restored")
+    has_flag("external") && !has_flag("restored") && !has_flag("adopted")
 }
 
 fn is_in_scope(subject: &v1::Subject, order: &v1::Order) -> bool {

@@ -27,6 +27,8 @@ guarded! {
         submit_oco(OcoRequest) -> OcoResponse = |guard, request| guard.new_orders(request.stop.iter());
         authorize_oco(OcoRequest) -> OcoResponse = |guard, request| guard.new_orders(request.stop.iter());
         check(CheckOrderRequest) -> CheckOrderResponse = |guard, request| guard.new_orders(request.order.iter());
+        // The state refuses an order of another account as unknown.
+        adopt(AdoptRequest, signs reason) -> AdoptResponse = |guard, request| guard.account(&request.account);
     }
 
     type WatchStream = BoxStream<'static, Result<v1::WatchOrdersResponse, Status>>;

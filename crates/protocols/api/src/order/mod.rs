@@ -29,16 +29,17 @@ use wire::v1::{self, order_service_server::OrderService};
 use crate::call::{has_applied, header, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
-use crate::limits::{BATCH_ORDERS_MAX, LISTINGS_MAX, REPORTED_FACTS_MAX};
+use crate::limits::{BATCH_ORDERS_MAX, LISTINGS_MAX};
 use crate::order::page::Listing;
 use crate::order::refused::unknown_order;
-use crate::order::report::ParsedReport;
+use crate::order::report::parse_form_of_reports;
 use crate::order::request::OrderRef;
 use crate::order::view::{Grant, View, archived, denials, granted};
 use crate::refusal::{Reason, from_read};
 use crate::write_id::WriteId;
 
 mod acknowledge;
+mod adopt;
 mod amend;
 mod cancel;
 mod check;
@@ -244,24 +245,6 @@ impl Orders {
     }
 }
 
-/// Parses reports without their orders. Refuses the call if one is malformed, or if they have too many facts.
-fn parse_form_of_reports(reports: &[v1::OrderReport]) -> Result<Vec<ParsedReport>, Status> {
-    let mut faults = RequestErrors::default();
-    let mut parsed = Vec::new();
-    for (index, report) in reports.iter().enumerate() {
-        faults.set_prefix(format_args!("reports[{index}]"));
-        parsed.extend(ParsedReport::new(report, &mut faults));
-    }
-    faults.into_result(Reason::Invalid)?;
-
-    let facts: usize = parsed.iter().map(ParsedReport::len).sum();
-    if facts > REPORTED_FACTS_MAX {
-        let message = format!("reports: {facts} facts exceed the limit of {REPORTED_FACTS_MAX} per request");
-        return Err(Reason::Invalid.status(message));
-    }
-    Ok(parsed)
-}
-
 fn action(action: OrderAction) -> Action {
     Action::Order(Box::new(action))
 }
@@ -451,6 +434,11 @@ impl OrderService for Orders {
     ) -> Result<Response<v1::AcknowledgeOrderResponse>, Status> {
         let write_id = WriteId::of(Method::OrderAcknowledge, &request);
         self.acknowledge_order(&write_id, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn adopt(&self, request: Request<v1::AdoptRequest>) -> Result<Response<v1::AdoptResponse>, Status> {
+        let write_id = WriteId::of(Method::OrderAdopt, &request);
+        self.adopt_orders(&write_id, request.into_inner()).await.map(Response::new)
     }
 
     async fn replace(

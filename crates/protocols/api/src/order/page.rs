@@ -46,9 +46,10 @@ pub(super) struct Listing {
 #[derive(Debug)]
 pub(super) struct Selection {
     filter: Filter,
-    /// The filter of a strategy also selects the external orders that count for it. A bot gets them only on
-    /// request, because it cannot cancel them.
+    /// The filter of a strategy also selects the external orders that count for it. Unless it has adopted
+    /// them, its bot gets them only on request, because it cannot cancel them.
     include_owned: bool,
+    only_adopted: bool,
 }
 
 /// The page that is being built, with orders of descending ids.
@@ -78,14 +79,16 @@ impl Selection {
         Ok(Self {
             filter: Filter { account, strategy, ..Filter::default() },
             include_owned: request.include_owned,
+            only_adopted: false,
         })
     }
 
     pub(super) fn meets(&self, order: &Order, present: TermAndTime) -> bool {
-        // An external order has no intent.
         let is_unwanted_external =
-            self.filter.strategy.is_some() && !self.include_owned && order.intent().is_none();
-        !is_unwanted_external && self.filter.meets(order, present)
+            self.filter.strategy.is_some() && !self.include_owned && order.acting_strategy().is_none();
+        !is_unwanted_external
+            && (order.is_adopted() || !self.only_adopted)
+            && self.filter.meets(order, present)
     }
 }
 
@@ -114,7 +117,8 @@ impl TryFrom<&v1::ListOrdersRequest> for Listing {
             0 => ORDER_ROWS_DEFAULT,
             limit => limit.min(ORDER_ROWS_MAX),
         };
-        let selection = Selection { filter, include_owned: request.include_owned };
+        let selection =
+            Selection { filter, include_owned: request.include_owned, only_adopted: request.adopted };
         Ok(Self { selection, unresolved: request.unresolved, before: OrderId(Serial(before)), limit })
     }
 }
@@ -241,7 +245,7 @@ impl Orders {
             let state = reading.state();
             let view = View { state: &state, present, wall_zero };
 
-            // The query had only the filter, not `include_owned`.
+            // The query had only the filter, not the rest of the selection.
             let selected = archived.orders.iter().filter(|order| listing.selection.meets(order, present));
             orders.extend(selected.map(|order| view.of_history(order)));
         }

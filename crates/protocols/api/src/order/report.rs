@@ -12,11 +12,14 @@ use domain::orders::report::{
 };
 use domain::trading::Market;
 use domain::{Decimal, VenueOrderId};
+use tonic::Status;
 use wire::v1;
 
 use crate::faults::RequestErrors;
+use crate::limits::REPORTED_FACTS_MAX;
 use crate::order::enums::position_side;
 use crate::order::request::OrderRef;
+use crate::refusal::Reason;
 
 /// The facts of one report, before its order is looked up.
 #[derive(Debug)]
@@ -104,6 +107,24 @@ impl ParsedReport {
         };
         facts.into_iter().map(report).collect()
     }
+}
+
+/// Parses reports without their orders. Refuses the call if one is malformed, or if they have too many facts.
+pub(super) fn parse_form_of_reports(reports: &[v1::OrderReport]) -> Result<Vec<ParsedReport>, Status> {
+    let mut faults = RequestErrors::default();
+    let mut parsed = Vec::new();
+    for (index, report) in reports.iter().enumerate() {
+        faults.set_prefix(format_args!("reports[{index}]"));
+        parsed.extend(ParsedReport::new(report, &mut faults));
+    }
+    faults.into_result(Reason::Invalid)?;
+
+    let facts: usize = parsed.iter().map(ParsedReport::len).sum();
+    if facts > REPORTED_FACTS_MAX {
+        let message = format!("reports: {facts} facts exceed the limit of {REPORTED_FACTS_MAX} per request");
+        return Err(Reason::Invalid.status(message));
+    }
+    Ok(parsed)
 }
 
 /// Parses the id of a stop. A report is about either the stop or the order that it has triggered.

@@ -42,6 +42,9 @@ const ORPHANED: &str = "orphaned";
 /// Flag of an external order that this cluster placed after the backup from which it was restored.
 const RESTORED: &str = "restored";
 
+/// Flag of an external order that an operator has given to a strategy.
+const ADOPTED: &str = "adopted";
+
 /// Flag of a stop of a gateway account that covers its strategy's position.
 const PROTECTIVE_STOP: &str = "protective_stop";
 
@@ -99,7 +102,6 @@ impl View<'_> {
 
         let v1::NewOrder {
             key,
-            strategy,
             algorithm,
             trader,
             side,
@@ -122,6 +124,7 @@ impl View<'_> {
             expires_with_position,
             expires_at_ms,
             position_side: _,
+            strategy: _,
             account: _,
             symbol: _,
             hold_ms: _,
@@ -142,8 +145,9 @@ impl View<'_> {
 
         // On futures the order of a stop exists only after its trigger.
         let venue_order_id = order.venue_order_id();
-        let is_futures_stop = order.market == Market::Linear
-            && order.intent().is_some_and(|intent| intent.order_type.has_stop());
+        let venue_stop_id = order.venue_stop_id();
+        let has_stop = order.intent().map_or(venue_stop_id.is_some(), |intent| intent.order_type.has_stop());
+        let is_futures_stop = order.market == Market::Linear && has_stop;
 
         v1::Order {
             order_id: order.id.0.0,
@@ -151,7 +155,7 @@ impl View<'_> {
             client_order_id: self.state.client_order_id(order).map(|id| id.to_string()).unwrap_or_default(),
             venue: venue(&self.state.trading().configuration, order.account()),
             account: order.account().to_string(),
-            strategy,
+            strategy: order.acting_strategy().map(ToString::to_string).unwrap_or_default(),
             algorithm,
             trader,
             symbol: order.symbol().to_string(),
@@ -198,11 +202,14 @@ impl View<'_> {
             price_protect,
             expires_with_position,
             expires_at_ms,
-            venue_stop_id: order.venue_stop_id().and_then(|id| id.as_stop().map(str::to_owned)),
+            venue_stop_id: venue_stop_id.and_then(|id| id.as_stop().map(str::to_owned)),
             triggered: is_futures_stop && venue_order_id.is_some(),
             forced: forced_to_wire(order.forced()).into(),
             owner: order.strategy().filter(|_| order.is_external()).map(ToString::to_string),
             amendment: order.amendment.as_deref().map(|amendment| amend::to_wire(amendment, self.present)),
+            external_client_order_id: order.external_client_id().map(ToString::to_string),
+            venue_list_id: order.list().map(ToString::to_string),
+            former_order_id: order.former_id(),
         }
     }
 
@@ -232,6 +239,7 @@ impl View<'_> {
             omits_fills.then_some(FILLS_OMITTED),
             self.state.is_orphaned(order).then_some(ORPHANED),
             order.restored_id().map(|_| RESTORED),
+            order.is_adopted().then_some(ADOPTED),
             is_protective.then_some(PROTECTIVE_STOP),
             order.is_closing.then_some(CLOSING),
             order.intent().is_some_and(|intent| intent.options.made_reducing).then_some(MADE_REDUCING),

@@ -62,6 +62,7 @@ fn effects_of_level_7(state: &State) -> Vec<String> {
         "under a mass cancel that keeps stops, a bot cannot cancel the stop of its position; restored stops are kept too",
         "on futures an order that closes a position is sent with reduce_only if it would be refused without it",
         "a futures order can trail, have price_protect, and expire at a date or with its position",
+        "tenure order adopt can give external and restored orders to a strategy; on futures an external order follows its symbol to a new owner",
         "fees of earlier round trips no longer lower what a strategy can sell; positions and profits stay as they are",
         "a flatten keeps a stop until its position can be closed, and on futures keeps trying until its switch is released",
         "a restore or a recovery ends mass cancels and flattens",

@@ -119,6 +119,7 @@ impl Fixture {
                 by: ReportSource::Venue,
                 venue_ms: Some(WALL_MS),
                 venue_order_id: Some(name("900")),
+                client_id: None,
                 terms: Some(terms.clone()),
                 fact,
             };

@@ -4,6 +4,7 @@
 // Clippy allows unwrap only in functions marked `#[test]`, but helpers belong to the tests, too.
 #![allow(clippy::unwrap_used)]
 
+mod adopt;
 mod amend;
 mod audits;
 mod config;

@@ -254,6 +254,14 @@ async fn order_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
         ..Default::default()
     };
 
+    let adopt = v1::AdoptRequest {
+        account: "desk".into(),
+        strategy: "mm".into(),
+        order_ids: vec![order_id],
+        reason: reason(),
+        ..Default::default()
+    };
+
     let which = Some(order_report::Which::OrderId(order_id));
     let reports = vec![v1::OrderReport { which, acknowledged: true, ..Default::default() }];
     vec![
@@ -266,6 +274,7 @@ async fn order_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
         (Method::OrderForceCancel, force.encode_to_vec()),
         (Method::OrderReplace, replace.encode_to_vec()),
         (Method::OrderAmend, amend.encode_to_vec()),
+        (Method::OrderAdopt, adopt.encode_to_vec()),
         (Method::OrderReport, v1::ReportRequest { reports, ..Default::default() }.encode_to_vec()),
         (
             Method::OrderResolve,

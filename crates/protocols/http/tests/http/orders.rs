@@ -54,7 +54,7 @@ async fn order_has_documented_json() {
     for unset in
         "trailing_delta_bps self_trade_prevention venue_strategy_id venue_strategy_type quote_quantity \
                   list_id list_name other_leg_id replaced_id working_type venue_stop_id forced owner amendment \
-                  expires_at_ms"
+                  expires_at_ms external_client_order_id venue_list_id former_order_id"
             .split(' ')
     {
         assert_eq!(json.as_object_mut().unwrap().remove(unset), Some(json!(null)), "{unset}");

@@ -9,6 +9,7 @@ use crate::args::Why;
 use clap::{Subcommand, ValueEnum};
 use wire::v1;
 
+use super::adopt::Adopt;
 use super::amend::Amend;
 use super::words::{
     cancel_outcomes, causes, ends, position_sides, self_trade_preventions, sides, statuses, times_in_force,
@@ -76,6 +77,9 @@ pub enum Order {
         #[arg(long)]
         reason: String,
     },
+    /// Give a strategy the open orders that were placed by hand, by its bot before it moved here, or after a
+    /// restored backup. Its bot then finds them under the ids that it knew. Needs --reason.
+    Adopt(Adopt),
     /// Cancel an order and submit its replacement. Both are authorised or neither, but the exchange can
     /// reject the new order after the cancel.
     Replace {

@@ -1,5 +1,5 @@
-//! `tenure order …`: submits, authorises, replaces and reports orders. `oco`, `amend`, `cancel`, `read`,
-//! `tail` and `export` have the other commands.
+//! `tenure order …`: submits, authorises, replaces and reports orders. `oco`, `amend`, `cancel`, `adopt`,
+//! `read`, `tail` and `export` have the other commands.
 //!
 //! The nodes make all decisions. An order that is held or was denied is printed, but the command fails, so
 //! that a script does not take it for an authorisation to send.
@@ -18,6 +18,7 @@ use wire::v1;
 use super::order::args::{Authority, Filter, NewOrder, Order, Replace, Report, Waiting};
 use crate::cluster::lease::millis;
 
+mod adopt;
 mod amend;
 pub mod args;
 mod cancel;
@@ -59,6 +60,7 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
             cancel::all(client, filter, authority, format).await
         }
         Order::Acknowledge { id, reason } => acknowledge(client, id, reason, format).await,
+        Order::Adopt(adopt) => adopt::run(client, adopt, format).await,
         Order::Replace { new, waiting } => replace(client, new, &waiting, format).await,
         Order::Amend(amend) => amend::run(client, amend, format).await,
         Order::Get { id, key, strategy } => {
