@@ -316,6 +316,7 @@ impl Cluster {
             by: if report.source == Source::Bot { ReportSource::Bot } else { ReportSource::Venue },
             venue_ms,
             venue_order_id: has_venue_id.then_some(venue_order_id),
+            client_id: None,
             terms: None,
             fact,
         }
@@ -415,6 +416,7 @@ fn shown_by_hand(request: &Request) -> orders::Report {
         by: ReportSource::Venue,
         venue_ms: None,
         venue_order_id: Some(id),
+        client_id: None,
         terms: Some(Terms {
             side: side(request.side),
             order_type: None,

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use domain::orders::amendment::AmendOutcome;
-use domain::orders::command::{Amend, Cancel, Close, OrderAction, OrderAnswer, Submit};
+use domain::orders::command::{Adoption, Amend, Cancel, Close, OrderAction, OrderAnswer, Submit};
 use domain::orders::fill::Commission;
 use domain::orders::options::Options;
 use domain::orders::order::Sender;
@@ -142,6 +142,14 @@ impl Cluster {
                 round,
                 wall_ms: None,
             }),
+            Event::Adopt(label) => {
+                let adoption = Adoption {
+                    account: NAMES.account(Account::Main),
+                    strategy: NAMES.strategy(owner_of(model.orders[&label].request.position.symbol)),
+                    orders: [self.log.ids[&label]].into(),
+                };
+                OrderAction::Adopt { adoption, audit: audit(model.wall_ms()) }
+            }
             Event::Report(report) => OrderAction::Report(self.report(&report)),
             _ => return Action::Trading(Box::new(self.trading_action(event, model))),
         };
@@ -171,6 +179,7 @@ impl Cluster {
             venue_ms: shows_order.then_some(START_MS + at_ms),
             fact: self.fact(fact, &venue_id, START_MS + at_ms),
             venue_order_id: shows_order.then_some(venue_id),
+            client_id: None,
             terms: shows_order.then(|| terms(&order)),
         }
     }

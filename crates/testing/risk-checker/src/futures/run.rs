@@ -116,6 +116,7 @@ impl Run {
 
             Event::Amend(amendment) => model.orders.contains_key(&amendment.order),
             Event::Cancel(order, _) => model.orders.contains_key(&order),
+            Event::Adopt(order) => model.orders.get(&order).is_some_and(|order| order.is_adoptable()),
             Event::Report(report) => self.can_report(&report),
             Event::Difference(position, actual) => actual != Some(model.books.quantity(position)),
             Event::Accept(finding) => model.findings.contains_key(&finding),
@@ -168,6 +169,7 @@ impl Run {
                 self.follow_close(scope, request, round, reasons(answer));
             }
             (Event::Report(report), Answer::Order(answer)) => self.follow_report(&report, reasons(answer)),
+            (Event::Adopt(order), Answer::Changed(true)) => model.adopt(order),
             (_, Answer::Trading(answer)) => self.follow_trading_action(event, answer),
             _ => panic!("{event:?} was answered with {answer:?}"),
         }

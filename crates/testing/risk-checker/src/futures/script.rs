@@ -74,6 +74,10 @@ impl Run {
                 format!("amend o{} {quantity} {price} lease={lease}", amendment.order)
             }
             Event::Cancel(label, by) => self.cancel(label, by),
+            Event::Adopt(label) => {
+                let owner = owner_of(self.model.orders[&label].request.position.symbol).name();
+                format!("adopt {} strategy={owner}", in_script(self.cluster.log.ids[&label].0))
+            }
             Event::Report(report) => self.report(&report),
 
             Event::Configure { mode, cancel_after_ms, protects_positions } => {
@@ -123,12 +127,17 @@ impl Run {
     }
 
     fn cancel(&self, label: Label, by: Canceler) -> String {
+        // An adopted order has no key.
+        let request = &self.model.orders[&label].request;
+        let name = match request.origin {
+            Origin::Bot => format!("o{label}"),
+            Origin::Flatten | Origin::External => in_script(self.cluster.log.ids[&label].0).to_string(),
+        };
+
         match by {
-            Canceler::Bot => {
-                format!("cancel o{label} lease={}", self.model.orders[&label].request.position.lease().name())
-            }
-            Canceler::Operator => format!("cancel o{label} by=ann"),
-            Canceler::Cluster => format!("cancel o{label} by=cluster"),
+            Canceler::Bot => format!("cancel {name} lease={}", request.position.lease().name()),
+            Canceler::Operator => format!("cancel {name} by=ann"),
+            Canceler::Cluster => format!("cancel {name} by=cluster"),
         }
     }
 

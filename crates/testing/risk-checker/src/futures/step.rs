@@ -87,6 +87,8 @@ pub(crate) enum Event {
     Unkill(Scope),
     Mode(Scope, Mode),
     Accept(Finding),
+    /// Gives an external order to the owner of its symbol.
+    Adopt(Label),
 }
 
 /// Position of the account. `trend` owns BTCUSDT, and `maker` ETHUSDT.

@@ -98,7 +98,8 @@ impl Actors {
         // A careless bot also tries to amend stops and market orders, which must be refused.
         let is_careless = self.rng.percent(5);
         let is_limit = |order: &&Order| order.request.price.is_some() && !order.request.is_stop();
-        let order = self.rng.among(orders_of_bots(model).filter(|order| is_careless || is_limit(order)))?;
+        let submitted = model.open_orders().filter(|order| order.request.origin == Origin::Bot);
+        let order = self.rng.among(submitted.filter(|order| is_careless || is_limit(order)))?;
         let Request { label, position, side, quantity, .. } = order.request;
 
         // Some quantities lie at the edge of `position_max`, or one lot beyond it.
@@ -127,5 +128,5 @@ impl Actors {
 }
 
 pub(super) fn orders_of_bots(model: &Model) -> impl Iterator<Item = &Order> {
-    model.open_orders().filter(|order| order.request.origin == Origin::Bot)
+    model.open_orders().filter(|order| order.is_of_bot())
 }

@@ -52,7 +52,7 @@ struct Profile {
     has_external_orders: bool,
     /// Whether trades get lost, and settings change at the exchange.
     has_differences: bool,
-    /// Whether orders can have the fields of feature level 7.
+    /// Whether orders can have the fields of feature level 7, and can be adopted.
     has_extras: bool,
     /// Whether the strategies have `protect_positions`. The model knows only its effect on `position_max`, so
     /// such a run has neither switches nor cancels for a lost lease.
@@ -159,6 +159,7 @@ impl Actors {
             95 if self.profile.has_differences => return self.cause_difference(),
             96 => return Some(self.new_limits()),
             97..99 => return Some(self.pass_time()),
+            99 if self.profile.has_external_orders && self.profile.has_extras => return self.adopt(model),
             _ => {}
         }
         None

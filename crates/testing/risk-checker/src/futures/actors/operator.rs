@@ -62,6 +62,12 @@ impl Actors {
         })
     }
 
+    /// Gives an open external order to the owner of its symbol.
+    pub(super) fn adopt(&mut self, model: &Model) -> Option<Event> {
+        let order = self.rng.among(model.open_orders().filter(|order| order.is_adoptable()))?;
+        Some(Event::Adopt(order.request.label))
+    }
+
     /// Undoes a switch, or ends a restriction. Without that most runs would stop trading early.
     pub(super) fn remedy(&mut self, model: &Model) -> Option<Event> {
         // Most flattens are left to finish.

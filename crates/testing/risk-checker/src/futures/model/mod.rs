@@ -118,6 +118,10 @@ impl Model {
         self.change(label, |order| order.has_cancel = true);
     }
 
+    pub(super) fn adopt(&mut self, label: Label) {
+        self.change(label, |order| order.is_adopted = true);
+    }
+
     /// Follows a report. The first one about an external order creates it.
     pub(super) fn report(&mut self, report: &Report) {
         let Request { label, position, side, .. } = report.order;

@@ -20,6 +20,7 @@ pub(in crate::futures) struct Order {
 
     has_final_status: bool,
     pub(super) is_forced: bool,
+    pub(super) is_adopted: bool,
     pub(in crate::futures) has_cancel: bool,
 }
 
@@ -34,6 +35,7 @@ impl Order {
             announced: 0,
             has_final_status: false,
             is_forced: false,
+            is_adopted: false,
             has_cancel: false,
         }
     }
@@ -45,6 +47,18 @@ impl Order {
         // during an amendment.
         let has_known_quantity = !self.request.close_position && self.amendment.is_none();
         self.has_final_status || has_known_quantity && self.booked >= self.request.quantity
+    }
+
+    /// Returns whether the order is under its strategy's lease and kill switches.
+    pub(in crate::futures) fn is_of_bot(&self) -> bool {
+        self.request.origin == Origin::Bot || self.is_adopted
+    }
+
+    /// Returns whether an operator of a run may adopt the order. The reports of a run have no trigger, so the
+    /// log would not know an external stop as one.
+    pub(in crate::futures) fn is_adoptable(&self) -> bool {
+        let is_plain = !self.request.is_stop() && !self.is_forced;
+        self.request.origin == Origin::External && is_plain && self.is_resting() && !self.is_adopted
     }
 
     /// Returns whether the order is open, and the exchange has not shown it yet.

@@ -12,7 +12,7 @@ use domain::limits::FLATTEN_ROUNDS_MAX;
 
 use super::Model;
 use super::orders::Order;
-use crate::futures::step::{Origin, Position, Request, owner_of};
+use crate::futures::step::{Position, Request, owner_of};
 use crate::terms::{Label, Scope};
 
 #[derive(Clone, Debug)]
@@ -96,14 +96,14 @@ impl Model {
         let request = &order.request;
 
         let is_kept = is_protective(order) && !given_up.contains(&request.label);
-        request.origin == Origin::Bot && scope.covers(request.position.place()) && !is_kept
+        order.is_of_bot() && scope.covers(request.position.place()) && !is_kept
     }
 
     /// Returns whether the cluster must cancel an open order for its strategy's lost lease.
     pub(in crate::futures) fn is_abandoned(&self, order: &Order) -> bool {
         let request = &order.request;
         let is_lost = self.leases.is_lost(&self.desk, owner_of(request.position.symbol), self.now_ms);
-        request.origin == Origin::Bot && is_lost && !is_protective(order)
+        order.is_of_bot() && is_lost && !is_protective(order)
     }
 
     /// Returns whether a flatten may send an order for a position now: it has canceled the resting orders in
