@@ -81,7 +81,7 @@ fn run(input: &[u8]) -> bool {
                 std::mem::take(&mut script.state().changes) <= changes_max,
                 "a change is sent at most once"
             );
-            account.weight_budget();
+            account.venue().weight_budget();
             tokio::time::advance(Duration::from_secs(1)).await;
         }
         is_understood
@@ -101,7 +101,7 @@ async fn call(account: &dyn Exchange, selector: u8) -> bool {
         is_stop: b"CS".contains(&selector),
     };
     match selector {
-        b't' => account.measure_clock().await.is_ok(),
+        b't' => account.venue().measure_clock(venue::Purpose::Probe).await.is_ok(),
         b'o' => {
             let answer = account.place(&placement, gate).await;
             check_outcome(answer.outcome, answer.signal)

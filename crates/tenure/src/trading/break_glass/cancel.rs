@@ -21,7 +21,7 @@ use futures_util::{StreamExt, stream};
 use serde::Serialize;
 use store::{Identity, RealDisk};
 use venue::limits::CANCEL_CONNECTIONS;
-use venue::{Answer, Exchange, NotSentReason, Outcome, Signal};
+use venue::{Answer, Exchange, NotSentReason, Outcome, Purpose, Signal};
 
 use super::{NodeFile, Open, name_of, open_orders};
 use crate::args::Why;
@@ -116,7 +116,7 @@ async fn cancel_all(
     // The pause that the exchange has demanded, if any.
     let pause = OnceLock::new();
     for round in 0..=ROUNDS {
-        exchange.measure_clock().await?;
+        exchange.venue().measure_clock(Purpose::Probe).await?;
         let mut by_tag = orders_by_tag(exchange).await?;
         result.by_hand = by_tag.remove(&None).map_or(0, |orders| orders.len());
 

@@ -10,7 +10,7 @@ use domain::trading::Total;
 use domain::{AccountId, Decimal};
 use futures_util::future::join_all;
 use serde::Serialize;
-use venue::{Exchange, Holdings, ReadError, Signal};
+use venue::{Exchange, Holdings, Purpose, ReadError, Signal};
 
 use super::{NodeFile, Open, name_of, open_orders};
 
@@ -102,7 +102,7 @@ impl Account {
 
     /// Reads the lists from the exchange. Those that were read before an error stay.
     async fn fill(&mut self, exchange: &dyn Exchange) -> Result<(), ReadError> {
-        exchange.measure_clock().await?;
+        exchange.venue().measure_clock(Purpose::Probe).await?;
 
         // The orders are worth a try without the balances, but a request during a pause would lead to a ban.
         let holdings = exchange.holdings().await;
