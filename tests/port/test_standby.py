@@ -9,7 +9,6 @@ import os
 import random
 import signal
 import sqlite3
-import subprocess
 import sys
 import time
 import unittest
@@ -328,21 +327,6 @@ class Versions(StandbyTest):
         bot.stop()
         self.assertEqual(self.start("a").ask("trades"), trades)
 
-    def test_full_disk_starts_no_bot(self):
-        mount = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount -t tmpfs -o size=1m none "$PWD" && cd "$PWD" && exec "$@"', "sh"]
-        if subprocess.run([*mount, "true"], cwd=self.directory("full"), capture_output=True).returncode:
-            self.skipTest("this user cannot mount a small disk")
-
-        bot = self.start("a")
-        bot.ask("resize 2")
-        trades = [self.trade(bot)]
-        bot.stop()
-
-        full = self.start("full", "--wait 0s", launcher=mount)
-        self.assertNotEqual(full.process.wait(TIMEOUT_S), 0)
-        self.assertIn("No space left on device", full.log.read_text())
-        self.assertEqual(self.start("b").ask("trades"), trades)
-
     def test_damaged_file_is_set_aside(self):
         bot = self.start("a", JOURNAL_MODE="delete")
         trades = [self.trade(bot)]
@@ -403,6 +387,21 @@ class Versions(StandbyTest):
         run("a", "exec 3> notes; echo half >&3; exit 1")
         self.assertEqual(run("b", "cat notes"), "whole\n")
         self.assertEqual(min(self.directory("a").glob("notes.aside-*")).read_text(), "half\n")
+
+
+class FullDisk(StandbyTest):
+    def test_full_disk_starts_no_bot(self):
+        mount = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount -t tmpfs -o size=1m none "$PWD" && cd "$PWD" && exec "$@"', "sh"]
+
+        bot = self.start("a")
+        bot.ask("resize 2")
+        trades = [self.trade(bot)]
+        bot.stop()
+
+        full = self.start("full", "--wait 0s", launcher=mount)
+        self.assertNotEqual(full.process.wait(TIMEOUT_S), 0)
+        self.assertIn("No space left on device", full.log.read_text())
+        self.assertEqual(self.start("b").ask("trades"), trades)
 
 
 if __name__ == "__main__":

@@ -156,7 +156,7 @@ pub fn tool(variable: &str) -> Option<OsString> {
 
 /// Reports the present test as skipped to xtask. Fails under any other runner, which would count it as
 /// passed.
-fn skip_or_fail(why: &str) {
+pub fn skip_or_fail(why: &str) {
     let Some(directory) = env::var_os(SKIPPED) else { panic!("{why}") };
     let name = test_name();
     std::fs::write(Path::new(&directory).join(&name), why).expect("xtask has created the directory");

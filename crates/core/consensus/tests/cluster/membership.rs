@@ -40,6 +40,22 @@ async fn moved_member_is_reached_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn removed_node_causes_no_election() {
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    let removed = follower_of(leader);
+    cluster.increment(leader, "n").await;
+    let term = cluster.replica(leader).status().term;
+
+    // The removed node keeps running, and gets no heartbeat for many election timeouts.
+    cluster.replica(leader).change(Change::Remove(NodeId(removed)), audit()).await.expect("removed");
+    sleep(Duration::from_secs(10)).await;
+
+    assert_eq!(cluster.replica(leader).status().term, term);
+    assert_eq!(cluster.increment(leader, "n").await, 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn removal_ends_waiting_read() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;

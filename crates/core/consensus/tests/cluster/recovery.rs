@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use consensus::limits::DESCRIBE_WAIT;
-use consensus::{Change, Fault, ReadError, Role};
+use consensus::{AdminError, Change, Fault, ReadError, Role};
 use domain::trading::Subject;
 use domain::{Action, Answer, Key, NodeId, Token};
 use store::FaultyDisk;
@@ -277,7 +277,20 @@ async fn new_cluster_grants_greater_tokens() {
     let (granted, token) = acquire(&cluster, leader, "a").await;
     assert!(granted && token > greatest, "{token}");
 
-    let last_possible = Token::from_u64((1 << 53) - 1).expect("a token");
-    assert!(cluster.replica(1).init_above(&members, last_possible).await.is_err());
+    // A repeated command is refused, and the lease stays.
+    assert!(cluster.replica(1).init_above(&members, greatest).await.is_err());
     assert!(cluster.replica(leader).local().get(&Key::new(0, *b"desk")).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn init_refuses_token_of_last_epoch() {
+    let mut cluster = Cluster::new();
+    for id in 1..=3 {
+        cluster.start(id).await;
+    }
+    let members: Vec<_> = (1..=3).map(member).collect();
+
+    let last_possible = Token::from_u64((1 << 53) - 1).expect("a token");
+    let refused = cluster.replica(1).init_above(&members, last_possible).await;
+    assert!(matches!(&refused, Err(AdminError::Refused(why)) if why.contains("last epoch")), "{refused:?}");
 }

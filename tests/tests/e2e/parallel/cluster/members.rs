@@ -53,12 +53,9 @@ fn fourth_node_joins_votes_and_leaves() {
         ensure!(member(&cluster, node.file.id).await?.is_none(), "the removed node is still a member");
         cli.run_json(&["member", "remove", "99", "--yes"]).await?.expect(3, "NOT_FOUND")?;
 
-        // The removed node must not start an election.
-        let term = cluster.wait_ready().await?.term;
+        // A new member at the same addresses gets a new id.
         drop(node);
-        ensure!(cluster.wait_ready().await?.term == term, "an election by a removed node");
-
-        // A new member gets a new id.
+        cluster.wait_ready().await?;
         let again = cli.json(&["member", "add", "--peer", &peer, "--api", &api]).await?;
         ensure!(again["node"].as_u64().is_some_and(|again| again.to_string() != id), "{again} after {id}");
         Ok(())

@@ -52,8 +52,8 @@ fn dev_prints_a_working_order_command() {
 
 #[test]
 fn orders_are_sent_once_despite_crashes() {
-    // Every run crashes a node at each step. A crash can lose orders, and at most 5 % may be lost, so a short
-    // run still needs many orders.
+    // Every run requests a crash at each step. A crash can lose orders, and at most 5 % may be lost, so a
+    // short run still needs many orders.
     let kills = suite::rounds(KILLS).max(STEPS.len());
     let orders = suite::rounds(ORDERS).max(ORDERS_MIN);
     suite::parallel(run(orders, kills));
@@ -79,7 +79,9 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
     ];
     control.arm(&faults).await?;
 
-    let (begun, killed) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let begun = AtomicUsize::new(0);
+    let crashes_requested = AtomicUsize::new(0);
+    let crashes_missed = AtomicUsize::new(0);
     let work = (0..WORKERS).map(|_| async {
         loop {
             let number = begun.fetch_add(1, Ordering::Relaxed);
@@ -88,16 +90,16 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
             }
 
             // The crashes are spread evenly over the orders. The next node that reaches the step in this file
-            // aborts.
+            // removes the file and aborts. So a file that is still there is a crash that did not happen.
             if number % (orders / kills) == orders / kills / 2 {
-                let kill = killed.fetch_add(1, Ordering::Relaxed);
+                crashes_missed.fetch_add(usize::from(crash.exists()), Ordering::Relaxed);
+                let kill = crashes_requested.fetch_add(1, Ordering::Relaxed);
                 std::fs::write(&crash, STEPS[kill % STEPS.len()])?;
             }
             submit(&cluster, token, number).await?;
         }
     });
     futures_util::future::try_join_all(work).await?;
-    ensure!(killed.load(Ordering::Relaxed) >= kills, "too few nodes ended themselves");
 
     control.disarm().await?;
     cluster.wait_ready().await?;
@@ -111,7 +113,12 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
     });
     let verdict = verdict.await?;
     ensure!(verdict.sent * 100 >= verdict.orders * 95, "too few reached the exchange: {verdict:?}");
-    figures::record("gateway", &json!({ "kills": kills, "verdict": verdict }))
+
+    // On a slow machine the next request can replace one whose step no order has reached yet.
+    let missed = crashes_missed.load(Ordering::Relaxed) + usize::from(crash.exists());
+    let crashes = crashes_requested.load(Ordering::Relaxed).saturating_sub(missed);
+    ensure!(crashes * 2 > kills, "only {crashes} of {kills} requested crashes happened");
+    figures::record("gateway", &json!({ "kills": crashes, "verdict": verdict }))
 }
 
 /// Submits an order. Every third one rests in the book and is cancelled.

@@ -45,6 +45,16 @@ fn state_files_lose_no_version() {
 }
 
 #[test]
+fn full_disk_starts_no_bot() {
+    // Python's runner reports success for a test that skips itself, so the skip is decided here.
+    if can_mount_tmpfs() {
+        parallel("standby", &["FullDisk"]);
+    } else {
+        suite::skip_or_fail("this user cannot mount a small disk; allow user namespaces");
+    }
+}
+
+#[test]
 fn bot_cancels_its_stop_after_a_restore() {
     parallel("restore", &[]);
 }
@@ -62,6 +72,13 @@ fn ccxt_trades_futures_through_faults() {
 #[test]
 fn full_memory_ends_no_node() {
     parallel("memory", &["FullMemory"]);
+}
+
+/// Returns whether this user can mount a tmpfs in a namespace of its own, which no other process sees.
+fn can_mount_tmpfs() -> bool {
+    let mut mount = std::process::Command::new("unshare");
+    mount.args(["--map-root-user", "--mount", "mount", "-t", "tmpfs", "none"]).arg(std::env::temp_dir());
+    mount.output().is_ok_and(|output| output.status.success())
 }
 
 fn parallel(file: &str, classes: &[&str]) {
