@@ -6,6 +6,8 @@
 //!
 //! The argument `what` of the helpers names the field for the error, such as `Intent.quantity`.
 
+use bytes::Bytes;
+
 use crate::FORMAT_VERSION;
 
 /// Decoding error. The caller must neither apply nor skip the data: if one node cannot read an entry that
@@ -48,7 +50,9 @@ pub(crate) fn decode_message<M: prost::Message + Default>(
     what: &'static str,
     bytes: &[u8],
 ) -> Result<M, DecodeError> {
-    M::decode(bytes).map_err(|source| DecodeError::Unreadable { what, source })
+    // Each type of buffer needs its own build of all decoders, so this crate decodes the log from `Bytes`
+    // alone. The fields then share this copy, while from a slice each would get its own.
+    M::decode(Bytes::copy_from_slice(bytes)).map_err(|source| DecodeError::Unreadable { what, source })
 }
 
 /// Returns a required field. A kind that this version does not know also appears as missing.

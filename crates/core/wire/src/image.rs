@@ -220,7 +220,9 @@ impl StateDecoder {
     }
 
     /// Decodes the next block, which must contain complete rows, as [`encode_state`] writes them.
-    pub fn push(&mut self, mut block: &[u8]) -> Result<(), DecodeError> {
+    pub fn push(&mut self, block: &[u8]) -> Result<(), DecodeError> {
+        // `Bytes`, so that the rows use the same build of the decoders as `decode_message`.
+        let mut block = Bytes::copy_from_slice(block);
         while !block.is_empty() {
             let row = log::Row::decode_length_delimited(&mut block)
                 .map_err(|source| DecodeError::Unreadable { what: "Row", source })?;

@@ -15,6 +15,7 @@
 pub mod access;
 pub mod bot;
 mod bot_gaps;
+mod codec;
 mod command;
 pub mod error;
 pub mod fingerprint;

@@ -320,7 +320,8 @@ pub fn payload_kind(entry: &[u8]) -> Result<PayloadKind, DecodeError> {
         0 => return Err(DecodeError::new("Entry.version", "missing")),
         found => {
             // `needs` comes after the payload, so only this case decodes the whole entry.
-            let needs = log::Entry::decode(entry).map(|entry| entry.needs).unwrap_or_default();
+            let whole = decode_message::<log::Entry>("Entry", entry);
+            let needs = whole.map(|entry| entry.needs).unwrap_or_default();
             return Err(DecodeError::NewerFormat { found, needs });
         }
     }
