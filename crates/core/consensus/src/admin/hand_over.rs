@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use domain::{Action, Audit, Cause, NodeId};
+use futures_util::future::BoxFuture;
 use tokio::time::{sleep, timeout};
 
 use super::{Admin, PROMOTE_LAG_MAX};
@@ -129,27 +130,30 @@ impl Admin {
 
     /// Hands leadership to `to`, or to the first follower that takes it, the likeliest first. Returns the new
     /// leader. If no follower takes over, this node continues to lead, or there is a new election.
-    pub(crate) async fn hand_over(
-        &self,
+    pub(crate) fn hand_over<'a>(
+        &'a self,
         to: Option<NodeId>,
-        audit: Option<&Audit>,
-    ) -> Result<NodeId, AdminError> {
-        // Read before the offer, during which a successor can raise the term.
-        let own_term = self.shared.leadership.borrow().term;
-        let FailedHandOver { offered, why } = match self.offer(to, audit).await? {
-            Ok(leader) => return Ok(leader),
-            Err(failure) => failure,
-        };
+        audit: Option<&'a Audit>,
+    ) -> BoxFuture<'a, Result<NodeId, AdminError>> {
+        // Boxed, because each crate that awaits an `async fn` compiles it again, with all that it awaits.
+        Box::pin(async move {
+            // Read before the offer, during which a successor can raise the term.
+            let own_term = self.shared.leadership.borrow().term;
+            let FailedHandOver { offered, why } = match self.offer(to, audit).await? {
+                Ok(leader) => return Ok(leader),
+                Err(failure) => failure,
+            };
 
-        // After an offer this node proposes no more entries, so its term must end. If the election then
-        // brings a leader that the caller accepts, the hand-over has succeeded after all.
-        if let Some(target) = offered
-            && let Some(leader) = self.step_down(own_term, target).await
-            && to.is_none_or(|to| to == leader)
-        {
-            return Ok(leader);
-        }
-        Err(AdminError::Refused(why))
+            // After an offer this node proposes no more entries, so its term must end. If the election then
+            // brings a leader that the caller accepts, the hand-over has succeeded after all.
+            if let Some(target) = offered
+                && let Some(leader) = self.step_down(own_term, target).await
+                && to.is_none_or(|to| to == leader)
+            {
+                return Ok(leader);
+            }
+            Err(AdminError::Refused(why))
+        })
     }
 
     /// Hands leadership over without an operator, and logs the result. `reason` goes into the audit history.
@@ -182,8 +186,14 @@ impl Admin {
 
     /// Hands leadership over from a node that is about to stop. Unlike [`Self::hand_over`], it starts no
     /// election if no follower takes over.
-    pub(crate) async fn hand_over_for_stop(&self, audit: &Audit) -> Result<NodeId, AdminError> {
-        self.offer(None, Some(audit)).await?.map_err(|failure| AdminError::Refused(failure.why))
+    pub(crate) fn hand_over_for_stop<'a>(
+        &'a self,
+        audit: &'a Audit,
+    ) -> BoxFuture<'a, Result<NodeId, AdminError>> {
+        // Boxed for the same reason as `hand_over`.
+        Box::pin(async move {
+            self.offer(None, Some(audit)).await?.map_err(|failure| AdminError::Refused(failure.why))
+        })
     }
 
     /// Offers leadership to one follower after the other, and returns the new leader. With an `audit`, it is

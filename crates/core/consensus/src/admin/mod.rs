@@ -23,6 +23,7 @@ use std::sync::Arc;
 
 use domain::Audit;
 use domain::{Action, Answer, NodeId};
+use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{ChangeMembers, Instant};
 use store::Disk;
@@ -156,21 +157,24 @@ impl Admin {
 // Changes.
 impl Admin {
     /// Makes a change. Without a quorum this node can still be drained, and then it also trades no more.
-    pub(crate) async fn change(&self, change: Change, audit: Audit) -> Result<NodeId, AdminError> {
-        let attempt = self.change_with_quorum(&change, &audit);
-        let drains_this_node =
-            matches!(change, Change::Drain { node, undo: false } if node == self.shared.node);
-        if !drains_this_node {
-            return attempt.await;
-        }
+    pub(crate) fn change(&self, change: Change, audit: Audit) -> BoxFuture<'_, Result<NodeId, AdminError>> {
+        // Boxed, because each crate that awaits an `async fn` compiles it again, with all that it awaits.
+        Box::pin(async move {
+            let attempt = self.change_with_quorum(&change, &audit);
+            let drains_this_node =
+                matches!(change, Change::Drain { node, undo: false } if node == self.shared.node);
+            if !drains_this_node {
+                return attempt.await;
+            }
 
-        // `stop` is set if the attempt was slow, so that trading at this node has stopped already. If the log
-        // may lack the drain, this node obeys it alone, and the operator still gets the error.
-        let (result, stop) = TradingStop::unless_done(&self.shared, attempt).await;
-        if let Err(AdminError::NoQuorum | AdminError::Unknown) = result {
-            self.drain_alone(&audit, stop.unwrap_or_else(|| TradingStop::new(self.shared.clone())));
-        }
-        result
+            // `stop` is set if the attempt was slow, so that trading at this node has stopped already. If the
+            // log may lack the drain, this node obeys it alone, and the operator still gets the error.
+            let (result, stop) = TradingStop::unless_done(&self.shared, attempt).await;
+            if let Err(AdminError::NoQuorum | AdminError::Unknown) = result {
+                self.drain_alone(&audit, stop.unwrap_or_else(|| TradingStop::new(self.shared.clone())));
+            }
+            result
+        })
     }
 
     /// Makes the change at the node that has to make it: the node to be drained, or the leader.
