@@ -173,9 +173,12 @@ scripts! { Script, "tests/desk_log",
     restored
     restored_position_lacks_stop
     restored_purchase_can_be_sold
+    restored_stop_comes_first
+    restored_stop_covers_part
     restored_stop_gives_way
     restored_stop_has_any_trader
     restored_stop_is_kept
+    restored_stop_keeps_strategy
     rounded_amounts
     sale_by_hand
     state_goes_with_order

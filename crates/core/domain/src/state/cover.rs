@@ -18,6 +18,7 @@ use crate::orders::order::Order;
 use crate::orders::table::Row;
 use crate::trading::exit::excess_max;
 use crate::trading::position::Position;
+use crate::trading::protection::StopEnd;
 use crate::trading::{Holder, Market, PositionKey, Total};
 
 /// Cover of one position.
@@ -88,6 +89,11 @@ impl State {
         cover
     }
 
+    /// Returns the same as `cover_by`, but without a strategy's share of the restored stops.
+    pub(super) fn cover_without_share(&self, key: &PositionKey, counts: &dyn Fn(&Order) -> bool) -> Cover {
+        if key.holder == Holder::Restored { self.cover_by(key, counts) } else { self.own_cover(key, counts) }
+    }
+
     /// Returns the cover by the stops that belong to the position's holder.
     /// `counts` selects the stops.
     fn own_cover(&self, key: &PositionKey, counts: &dyn Fn(&Order) -> bool) -> Cover {
@@ -120,12 +126,15 @@ impl State {
             return Cover::default();
         }
 
-        // The tuples give the order of the strategies: `false` sorts first, and the key breaks ties.
+        // The tuples give the order of the strategies, and the key breaks ties. A stop that ends later must
+        // not take the share of one that was moved, or its loss would be hidden.
         let watches = &self.trading.protection.watches;
-        let had_no_stop = |key: &PositionKey| watches.get(key).is_none_or(|watch| watch.ended_stop.is_none());
-        let earlier = desk
-            .strategies_beside(key)
-            .filter(|other| (had_no_stop(other), *other) < (had_no_stop(key), key));
+        let rank = |key: &PositionKey| match watches.get(key).and_then(|watch| watch.ended_stop) {
+            Some(stop) if stop.end == StopEnd::Moved => 0,
+            Some(_) => 1,
+            None => 2,
+        };
+        let earlier = desk.strategies_beside(key).filter(|other| (rank(other), *other) < (rank(key), key));
         let needed_by_earlier: Total = earlier.map(|other| self.own_cover(other, counts).uncovered).sum();
         let taken = needed_by_earlier.plus(self.trading.held(&restored).max(Total::ZERO));
 

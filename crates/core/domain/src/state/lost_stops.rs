@@ -72,6 +72,7 @@ impl State {
         // a planted bug, and always holds in the product.
         let watch = self.trading.protection.watches.get(key);
         if let Some(EndedStop { order, end, .. }) = watch.and_then(|watch| watch.ended_stop)
+            && end != StopEnd::Moved
             && end != StopEnd::ByBot
             && !(end == StopEnd::AtExchange && planted::is_active(planted::Bug::ExpiredStopUnreported))
         {
@@ -134,12 +135,16 @@ impl State {
         let is_deferred =
             open.iter().any(|stop| self.position_awaiting_successor(stop).as_ref() == Some(key));
 
+        // As `ByBot` the cancel stays deferred, and as `Moved` the position keeps its share of the restored
+        // stops. Neither is a problem.
+        let own = self.cover_without_share(key, &|stop| stop.venue.is_alive());
+        let has_share = own.quantity < self.cover(key).quantity;
+        let end = if is_deferred { Some(StopEnd::ByBot) } else { has_share.then_some(StopEnd::Moved) };
+
         let serial = self.serial;
         self.drop_stop_incidents(key);
         self.change_watch(key, |watch| {
-            let deferred = watch.ended_stop.filter(|_| is_deferred);
-            // As `ByBot` the cancel stays deferred, but is no problem any more.
-            watch.ended_stop = deferred.map(|stop| EndedStop { end: StopEnd::ByBot, ..stop });
+            watch.ended_stop = watch.ended_stop.zip(end).map(|(stop, end)| EndedStop { end, ..stop });
             watch.acknowledged = Some(serial);
         });
         Ok(TradingAnswer::Switched(SwitchResult::Changed))

@@ -14,6 +14,7 @@
 use std::collections::BTreeSet;
 
 use super::State;
+use super::cover::Cover;
 use crate::Key;
 use crate::limits::FAILED_EXITS_SHOWN_MS;
 use crate::orders::intent::{Intent, OrderType};
@@ -86,7 +87,7 @@ impl State {
     /// loss uncovers only dust is ignored.
     fn note_ended_stop(&mut self, stop: &Order, end: StopEnd) {
         let Some(key) = self.position_behind(stop) else { return };
-        let cover = self.cover_by(&key, &|other| other.id != stop.id && other.venue.is_alive());
+        let remains = |other: &Order| other.id != stop.id && other.venue.is_alive();
 
         // The part that the target of its list has sold needs no stop any more.
         let sold = self.other_leg(stop).map_or(Total::ZERO, |target| target.filled_quantity().into());
@@ -94,24 +95,36 @@ impl State {
             .quantity(&stop.venue)
             .map(|quantity| Total::from(quantity).minus(stop.filled_quantity().into()));
         // A stop without a quantity of its own would have closed the whole position.
-        let lost = unfilled.map_or(cover.uncovered, |unfilled| unfilled.minus(sold).min(cover.uncovered));
+        let lost_from = |cover: Cover| {
+            unfilled.map_or(cover.uncovered, |unfilled| unfilled.minus(sold).min(cover.uncovered))
+        };
+
+        // After a restore the log can learn of the next stop before it learns that this one has ended.
+        let cover = self.cover_by(&key, &remains);
+        let is_moved = self.is_dust(&key, lost_from(cover));
+        let cover = if is_moved { self.cover_without_share(&key, &remains) } else { cover };
+        let lost = lost_from(cover);
         if self.is_dust(&key, lost) {
             return;
         }
 
         // Only confirmed cover ends the problem of a passed stop, and not its bot's cancel.
-        let end =
-            if end == StopEnd::ByBot && self.is_lost_to_market(&key, stop) { StopEnd::Passed } else { end };
+        let end = match end {
+            _ if is_moved => StopEnd::Moved,
+            StopEnd::ByBot if self.is_lost_to_market(&key, stop) => StopEnd::Passed,
+            _ => end,
+        };
 
         // The two parts of the position as they were while the stop rested.
         let covered = cover.quantity.plus(lost);
         let uncovered = cover.uncovered.minus(lost);
-        self.change_watch(&key, |watch| match &mut watch.ended_stop {
+        let ended = EndedStop { order: stop.id, end, covered, uncovered };
+        self.change_watch(&key, |watch| match watch.ended_stop.filter(|stop| stop.end != StopEnd::Moved) {
             // The first loss stays the cause, and the cover from before it the goal.
             Some(earlier) if earlier.end != StopEnd::ByBot => {}
             // The same stop again: its cancel is recorded when it is authorised, and then when it is done.
             Some(earlier) if earlier.order == stop.id && end != StopEnd::AtExchange => {}
-            ended => *ended = Some(EndedStop { order: stop.id, end, covered, uncovered }),
+            _ => watch.ended_stop = Some(ended),
         });
     }
 
@@ -257,11 +270,24 @@ impl State {
 
         // A stop is replaced when the position has as much cover as before, or has shrunk by as much.
         let ended = self.trading.protection.watches.get(key).and_then(|watch| watch.ended_stop);
-        let is_replaced = is_covered
-            || ended.is_some_and(|stop| {
+        let is_replaced_by = |cover: Cover| {
+            ended.is_some_and(|stop| {
                 let missing = stop.covered.minus(cover.quantity).min(cover.uncovered.minus(stop.uncovered));
                 self.is_dust(key, missing)
-            });
+            })
+        };
+        let is_replaced = is_covered || is_replaced_by(cover);
+
+        // A strategy gets its share of the restored stops because of its ended stop. So the record must stay
+        // until its own stops are enough.
+        let kept = match ended {
+            Some(stop) if is_replaced => {
+                let own = self.cover_without_share(key, &|other| other.venue.is_alive());
+                let needs_share = !self.is_dust(key, own.uncovered) && !is_replaced_by(own);
+                needs_share.then_some(EndedStop { end: StopEnd::Moved, ..stop })
+            }
+            _ => ended,
+        };
         if is_replaced {
             self.drop_stop_incidents(key);
         }
@@ -269,7 +295,7 @@ impl State {
         let lacks_required_stop = !is_covered && self.requires_stop(key);
         let now = self.now;
         self.change_watch(key, |watch| {
-            watch.ended_stop = watch.ended_stop.filter(|_| !is_replaced);
+            watch.ended_stop = watch.ended_stop.and(kept);
             watch.acknowledged = watch.acknowledged.filter(|_| !is_covered);
             watch.uncovered_since = lacks_required_stop.then(|| watch.uncovered_since.unwrap_or(now));
         });

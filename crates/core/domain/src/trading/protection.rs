@@ -38,7 +38,7 @@ pub struct Watch {
     pub failed_exits: Option<FailedExits>,
 }
 
-/// Stop that has ended unfilled or is being canceled, and whose cover nothing has replaced yet.
+/// Stop that has ended unfilled or is being canceled, and whose cover no stop of its holder has replaced yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndedStop {
     pub order: OrderId,
@@ -62,6 +62,9 @@ pub enum StopEnd {
     AtExchange,
     /// The market had passed its limit when its bot canceled it, so it was lost already.
     Passed,
+    /// A restored stop has taken its place, so its bot has probably moved it. That is no problem, and is
+    /// recorded only so that the restored stop keeps counting for this position.
+    Moved,
 }
 
 /// Exits of a position that have failed in a row.

@@ -22,7 +22,7 @@ use crate::trading::position::{key_of, key_row};
 use crate::{DecodeError, log};
 
 enum_conversions! {
-    StopEnd as StopEnd { ByBot, NotReplaced, ByOperator, ByCluster, AtExchange, Passed }
+    StopEnd as StopEnd { ByBot, NotReplaced, ByOperator, ByCluster, AtExchange, Passed, Moved }
 }
 
 /// Encodes the command by which an operator acknowledges that a position has lost its stop.

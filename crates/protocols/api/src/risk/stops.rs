@@ -105,6 +105,7 @@ fn ended(state: &State, order: OrderId, end: StopEnd) -> String {
         StopEnd::Passed => {
             format!("the market had passed the limit of stop {order} when its bot canceled it")
         }
+        StopEnd::Moved => format!("a restored stop has replaced stop {order}"),
         StopEnd::ByOperator => format!("an operator has canceled stop {order}"),
         StopEnd::ByCluster => format!("the cluster has canceled stop {order}"),
         StopEnd::AtExchange => {

@@ -656,9 +656,9 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
 }
 
 fn protection() -> BoxedStrategy<Protection> {
-    use StopEnd::{AtExchange, ByBot, ByCluster, ByOperator, NotReplaced, Passed};
+    use StopEnd::{AtExchange, ByBot, ByCluster, ByOperator, Moved, NotReplaced, Passed};
 
-    let end = select(vec![ByBot, NotReplaced, ByOperator, ByCluster, AtExchange, Passed]);
+    let end = select(vec![ByBot, NotReplaced, ByOperator, ByCluster, AtExchange, Passed, Moved]);
     let ended = (serial().prop_map(OrderId), end, total(), total())
         .prop_map(|(order, end, covered, uncovered)| EndedStop { order, end, covered, uncovered });
     let failed =
