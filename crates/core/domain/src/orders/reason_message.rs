@@ -35,12 +35,14 @@ impl fmt::Display for Reason {
             Self::Limit { limit: Limit::PriceCollar, scope, allowed, found } => write_collar(f, *scope, *allowed, *found),
             Self::Limit { limit: Limit::DailyLoss, scope, allowed, found } => write!(
                 f,
-                "daily_loss_max of {scope} exceeded: the loss reached {found}, limit {allowed}; only reducing orders pass until the next trading day"
+                "daily_loss_max of {} exceeded: the loss reached {found}, limit {allowed}; only reducing orders pass until the next trading day",
+                table_of(*scope)
             ),
-            Self::Limit { limit, scope, allowed, found } => write!(f, "{limit} of {scope} exceeded: {found}, limit {allowed}"),
+            Self::Limit { limit, scope, allowed, found } => write!(f, "{limit} of {} exceeded: {found}, limit {allowed}", table_of(*scope)),
             Self::LongOnly { scope, sellable } => write!(
                 f,
-                "long_only of {scope} is set, and the sale exceeds the strategy's position: {sellable} is left to sell, counting its open sales"
+                "long_only of {} is set, and the sale exceeds the strategy's position: {sellable} is left to sell, counting its open sales",
+                table_of(*scope)
             ),
             Self::Collar { scope, allowed, found, reference } => {
                 write_collar(f, *scope, *allowed, *found)?;
@@ -52,11 +54,13 @@ impl fmt::Display for Reason {
             }
             Self::MessageRate { scope, count, per_ms, retry_ms } => write!(
                 f,
-                "rate limit: message_rate of {scope} is {count} in {per_ms} ms, at most half plus one of them at once; retry in {retry_ms} ms"
+                "rate limit: message_rate of {} is {count} in {per_ms} ms, at most half plus one of them at once; retry in {retry_ms} ms",
+                table_of(*scope)
             ),
             Self::Duplicate { scope, window_ms, age_ms } => write!(
                 f,
-                "duplicate order: an identical one was authorised {age_ms} ms ago (duplicate_window_ms of {scope}: {window_ms}); retry in {} ms",
+                "duplicate order: an identical one was authorised {age_ms} ms ago (duplicate_window_ms of {}: {window_ms}); retry in {} ms",
+                table_of(*scope),
                 window_ms.saturating_sub(*age_ms)
             ),
             Self::NoReferencePrice => {
@@ -92,7 +96,21 @@ fn write_collar(
     found: Decimal,
 ) -> fmt::Result {
     let bound = if found > allowed { "at most" } else { "at least" };
-    write!(f, "price {found} is outside price_collar_bps of {scope}: {bound} {allowed} is allowed")
+    write!(
+        f,
+        "price {found} is outside price_collar_bps of {}: {bound} {allowed} is allowed",
+        table_of(scope)
+    )
+}
+
+/// Returns the place of a limit, in the words of the desk file.
+fn table_of(scope: LimitScope) -> &'static str {
+    match scope {
+        LimitScope::Account => "account",
+        LimitScope::AccountSymbol => "account's symbol_limits",
+        LimitScope::Strategy => "strategy",
+        LimitScope::StrategySymbol => "strategy's symbol_limits",
+    }
 }
 
 impl ReferencePrice {
