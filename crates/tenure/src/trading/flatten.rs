@@ -68,9 +68,19 @@ pub(super) fn all_closed(flatten: &Flatten) -> Result<(), Failure> {
         (rests, []) if rests.iter().all(|rest| rest.cause.starts_with("dust")) => {
             ("REFUSED", "nothing: no order can close dust")
         }
-        _ => ("REFUSED", "repeat the command, or close them at the exchange"),
+        (rests, _) if rests.iter().any(|rest| rest.cause.starts_with("no strategy")) => (
+            "REFUSED",
+            "assign the positions without a strategy (see `tenure reconcile report`), remove the cause in each other `left:` line and repeat the command, or close them at the exchange",
+        ),
+        _ => (
+            "REFUSED",
+            "remove the cause in each `left:` line and repeat the command, or close them at the exchange",
+        ),
     };
-    let message = format!("{} positions are not closed", flatten.rests.len() + flatten.direct.len());
+    let message = match flatten.rests.len() + flatten.direct.len() {
+        1 => "1 position is not closed".to_owned(),
+        count => format!("{count} positions are not closed"),
+    };
     Err(Failure::new(Exit::Refused, reason, message, next))
 }
 

@@ -160,7 +160,7 @@ async fn wait(client: &Client, scope: &str, progress: &mut MassCancel) -> Result
         }
         if now != *progress && printed.elapsed() >= PROGRESS_PAUSE {
             printed = Instant::now();
-            eprintln!("{}: {}", now.stage, counts(&now));
+            eprintln!("stage {}: {}", now.stage, counts(&now));
         }
         *progress = now;
     }

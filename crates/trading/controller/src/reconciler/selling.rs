@@ -162,7 +162,9 @@ impl Pass<'_> {
             quantity > Total::ZERO && self.sale_parts(key, instrument, quantity.decimal()).is_ok()
         };
         if !is_enough(sale.held) {
-            return rest("open or unassigned sales, or trades in another symbol, cover the position");
+            return rest(
+                "open or unassigned sales, or trades in another symbol, may already sell these coins",
+            );
         }
 
         // The account's net position limits the sale, because other strategies can be short.

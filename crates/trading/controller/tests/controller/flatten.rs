@@ -357,7 +357,9 @@ async fn unseen_sale_never_costs_holdings() {
 
     assert_eq!(
         harness.until_flattened().await,
-        ["A0003USDT 1.5: open or unassigned sales, or trades in another symbol, cover the position"]
+        [
+            "A0003USDT 1.5: open or unassigned sales, or trades in another symbol, may already sell these coins"
+        ]
     );
     assert_eq!(harness.spot_balance(SYMBOL, "7").await, parse("7"));
 }
