@@ -64,7 +64,9 @@ pub fn report(results: &[CheckResult], format: Format) -> Result<()> {
 fn table(results: &[CheckResult]) -> Table {
     let mut table = Table::with_head(&["node", "check", "status", "message"]);
     for CheckResult { node, check, subject, status, message, next } in results {
-        let check = subject.as_ref().map_or_else(|| check.clone(), |subject| format!("{check} {subject}"));
+        // JSON keeps the released name `way`.
+        let check = if check == "way" { "route" } else { check.as_str() };
+        let check = subject.as_ref().map_or_else(|| check.to_owned(), |subject| format!("{check} {subject}"));
         let status = format!("{status:?}").to_lowercase();
         let text = if next.is_empty() {
             message.clone()

@@ -191,7 +191,8 @@ fn verify(directory: &Path, format: Format) -> Result<()> {
     Ok(format.one(&View { points, entries, history_files, gaps, unused_files }, |_| {
         let mut table = Table::default();
         table.row([format!(
-            "sound: {points} restore points, {entries} log entries replayed, {history_files} history files"
+            "sound: {}, {entries} log entries replayed, {history_files} history files",
+            restore_points(points)
         )]);
         if gaps > 0 {
             table.row([format!("{gaps} gaps in the log: see `tenure backup list`")]);
@@ -216,12 +217,16 @@ fn prune(directory: &Path, keep: Keep, is_dry: bool, format: Format) -> Result<(
     let removed: Vec<String> = points.iter().map(|point| point.time.to_string()).collect();
     Ok(format.one(&View { removed, files, bytes, dry_run: is_dry }, |view| {
         let verb = if is_dry { "would remove" } else { "removed" };
-        let count = view.removed.len();
+        let removed = restore_points(view.removed.len() as u64);
         let size = size(bytes);
         let mut table = Table::default();
-        table.row([format!("{verb} {count} restore points and {files} files ({size})")]);
+        table.row([format!("{verb} {removed} and {files} files ({size})")]);
         table
     })?)
+}
+
+fn restore_points(count: u64) -> String {
+    if count == 1 { "1 restore point".to_owned() } else { format!("{count} restore points") }
 }
 
 /// Returns a size with a binary unit: `12.3 MiB`.
