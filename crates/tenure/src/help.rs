@@ -78,12 +78,12 @@ pub const EXAMPLES: [(&str, &str); 10] = [
   # Buy at the market. `lease exec` provides the lease and its fencing token.
   tenure lease exec manual -- tenure order submit --account main \
     --strategy manual --symbol BTCUSDT --side buy --type market \
-    --quantity 0.001 --key $(date +%s%3N)-1 --wait closed
+    --quantity 0.001 --key $(date +%s%3N)-1 --trader ann --wait closed
 
   # Place a limit order under a lease that you hold with token 22.
   tenure order submit --account main --strategy manual --symbol BTCUSDT \
     --side buy --type limit --quantity 0.001 --price 59000 \
-    --key $(date +%s%3N)-2 --lease manual --token 22",
+    --key $(date +%s%3N)-2 --trader ann --lease manual --token 22",
     ),
     (
         "tenure order list",

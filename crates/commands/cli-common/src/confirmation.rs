@@ -9,7 +9,8 @@ use crate::failure::Failure;
 pub fn ask(cluster: &str, question: &str) -> Result<(), Failure> {
     let question = format!("Cluster: {}\n{question}", text::printable(cluster));
     if !std::io::stdin().is_terminal() {
-        return Err(Failure::usage(format!("{question} Pass --yes to confirm")));
+        let message = format!("nothing was done: without a terminal, this command needs --yes\n{question}");
+        return Err(Failure { next: "repeat the command with --yes".into(), ..Failure::usage(message) });
     }
 
     eprint!("{question} [y/N] ");

@@ -164,6 +164,10 @@ impl Failure {
             },
         };
 
+        // A feature level that is too low has no reason code of its own.
+        let next =
+            if status.message().contains("needs feature level") { "tenure upgrade plan" } else { next };
+
         let reason: String = match reason {
             Some(reason) => reason.name().into(),
             None => format!("{:?}", status.code()).to_uppercase(),

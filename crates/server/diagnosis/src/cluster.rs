@@ -25,7 +25,10 @@ pub(crate) fn without_id(survey: &Survey, view: &v1::Diagnosis) -> Problem {
         survey.answers.iter().find(|answer| answer.node.as_ref().is_some_and(|node| node.data_lost));
     match lost_data {
         Some(answer) => outsider(answer, view),
-        None => Code::NotInitialized.critical("the cluster is not initialized", "tenure init"),
+        None => Code::NotInitialized.critical(
+            "the cluster is not initialized",
+            "tenure init; or, to replace a lost cluster, tenure backup restore DIR",
+        ),
     }
 }
 

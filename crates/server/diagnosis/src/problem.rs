@@ -30,7 +30,7 @@ codes! {
     cluster {
         /// The cluster is not initialised.
         /// * Severity: critical
-        /// * Next: `tenure init`
+        /// * Next: `tenure init`; or, to replace a lost cluster, `tenure backup restore DIR`
         NotInitialized => "not_initialized",
         /// No node could confirm that it leads. Nothing can be committed.
         /// * Severity: critical

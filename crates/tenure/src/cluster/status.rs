@@ -26,7 +26,10 @@ pub async fn run(client: &Client, format: Format) -> Result<()> {
 
     if !cluster.quorum {
         let (message, next) = if cluster.problems.iter().any(|problem| problem.code == "not_initialized") {
-            ("no quorum: the cluster is not initialized", "tenure init")
+            (
+                "no quorum: the cluster is not initialized",
+                "tenure init; or, to replace a lost cluster, tenure backup restore DIR",
+            )
         } else {
             (
                 "no quorum: no majority of the nodes answers, so nothing can be committed",
@@ -134,5 +137,5 @@ fn table(cluster: &Diagnosis) -> String {
 fn consequences(cluster: &Diagnosis, cause: &Problem) -> String {
     let following = cluster.problems.iter().filter(|problem| problem.caused_by.as_ref() == Some(&cause.code));
     let codes = Vec::from_iter(BTreeSet::from_iter(following.map(|problem| problem.code.as_str())));
-    if codes.is_empty() { String::new() } else { format!(" (it causes {})", codes.join(", ")) }
+    if codes.is_empty() { String::new() } else { format!(" (also reported: {})", codes.join(", ")) }
 }

@@ -245,9 +245,11 @@ async fn acquire(
         if response.acquired {
             return Ok(());
         }
-        let holder = view.holder.unwrap_or_default();
-        let message = format!("{} is held by {}", text::printable(&view.name), text::printable(&holder));
-        let next = format!("tenure lease acquire {} --holder H --ttl 10s --wait 30s", view.name);
+        let other = view.holder.unwrap_or_default();
+        let message = format!("{} is held by {}", text::printable(&view.name), text::printable(&other));
+        // A shell would split `1m 30s`.
+        let ttl = humantime::format_duration(ttl).to_string().replace(' ', "");
+        let next = format!("tenure lease acquire {name} --holder {holder} --ttl {ttl} --wait 30s");
         return Err(Failure::new(Exit::Conflict, "HELD", message, &next).into());
     }
 }

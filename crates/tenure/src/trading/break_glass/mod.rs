@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use cli_common::failure::Failure;
+use cli_common::failure::{Exit, Failure};
 use domain::orders::OrderType;
 use domain::orders::report::{Fact, Terms};
 use domain::{AccountId, Decimal, Symbol, VenueOrderId};
@@ -46,7 +46,10 @@ struct Open {
 impl NodeFile {
     /// Returns the file with the chosen accounts. Fails if there is none.
     fn open(self) -> Result<(Config, Accounts)> {
-        let config = Config::load(&self.config)?;
+        let config = Config::load(&self.config).map_err(|error| {
+            let message = format!("{:#}", anyhow::Error::from(error));
+            Failure::new(Exit::Error, "ERROR", message, "pass a node's valid config file with --config FILE")
+        })?;
         let mut accounts = Exchanges::open(&config)?.accounts();
         accounts.retain(|id, _| self.account.as_ref().is_none_or(|wanted| wanted == id));
 

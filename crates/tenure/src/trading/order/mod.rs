@@ -115,11 +115,19 @@ async fn authorize(client: &Client, order: NewOrder) -> Result<Submitted, Failur
     Ok(client.authorize(order).await.map_err(into_failure)?.into())
 }
 
-/// Adds the command that shows the order, if the outcome of its request is unknown.
+/// Gives a failure the next step for an order: above all the command that shows it, if the outcome of its
+/// request is unknown.
 fn failure_with_lookup(order: &v1::NewOrder) -> impl FnOnce(tenure_client::Error) -> Failure + use<> {
     let next = format!("tenure order get --strategy {} --key {}", order.strategy, order.key);
+    let lacks_trader = order.trader.is_empty();
     move |error| match Failure::from(error) {
         failure if failure.exit == Exit::Unknown => Failure { next, ..failure },
+        failure if failure.reason == Reason::Limit.name() => {
+            Failure { next: "tenure position list, or tenure desk show".into(), ..failure }
+        }
+        failure if lacks_trader && failure.reason == Reason::InvalidOrder.name() => {
+            Failure { next: "pass --trader NAME".into(), ..failure }
+        }
         failure => failure,
     }
 }
