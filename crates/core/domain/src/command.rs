@@ -25,7 +25,7 @@ use crate::{
 
 /// Command with an optional idempotency key. With the key it runs once, however often it is in the log.
 /// Without, it must be harmless to repeat, like ticks, checkpoints and digest reports.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Command {
     pub once: Option<IdempotencyKey>,
     pub action: Action,
@@ -35,14 +35,6 @@ impl Command {
     /// Creates a command that is harmless to repeat.
     pub fn harmless(action: Action) -> Self {
         Self { once: None, action }
-    }
-}
-
-// A derived `clone` is `#[inline]`, so each crate that proposes would compile that of `Action` again.
-impl Clone for Command {
-    #[inline(never)]
-    fn clone(&self) -> Self {
-        Self { once: self.once, action: self.action.clone() }
     }
 }
 
