@@ -86,7 +86,9 @@ impl State {
             }
         }
 
-        warnings.extend(with_spot_sales.iter().filter_map(|position| self.missing_coins(position, adoption)));
+        warnings.extend(
+            with_spot_sales.iter().filter_map(|position| self.sales_without_coins(position, adoption)),
+        );
         warnings.extend(self.cancels_by_cluster(&with_open_orders));
         warnings
     }
@@ -107,7 +109,7 @@ impl State {
     }
 
     /// Returns the warning for a position that lacks the coins of its sales.
-    fn missing_coins(&self, position: &PositionKey, adoption: &Adoption) -> Option<AdoptionWarning> {
+    fn sales_without_coins(&self, position: &PositionKey, adoption: &Adoption) -> Option<AdoptionWarning> {
         let sales = self.sales_beyond(position, adoption)?;
         let held = self.trading.held(position);
 
