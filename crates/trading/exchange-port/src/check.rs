@@ -5,7 +5,7 @@
 //!
 //! The *desk* is the cluster's configuration of accounts, strategies and their limits.
 
-use tenure_client::{Client, v1};
+use tenure_client::{Client, ORDER_OPTIONS_LEVEL, v1};
 use tokio::time::sleep;
 
 use crate::cluster::Deadline;
@@ -19,7 +19,7 @@ use crate::{Port, name, now_ms};
 impl Port {
     /// Returns the refusal that an order would get now, if there is one.
     pub(crate) async fn test_order(&self, placement: &Placement) -> Result<(), Refusal> {
-        self.require_order_options("order/test", placement.deadline).await?;
+        self.require_level("order/test", ORDER_OPTIONS_LEVEL, placement.deadline).await?;
 
         // The key is not recorded. Its own id keeps it apart from that of an order which the bot places at
         // the same time.

@@ -22,7 +22,8 @@ use crate::place::Outcome;
 use crate::placement::Placement;
 use crate::refusal::Refusal;
 
-/// The fields in which the rows of both dialects have the cluster's id of an order.
+/// The fields in which the rows of both dialects have the id of an order. An order that can be unclaimed has
+/// no former id, so for it that is the id of the log.
 const ID_FIELDS: [&str; 2] = ["orderId", "algoId"];
 
 impl Port {

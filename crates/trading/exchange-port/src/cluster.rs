@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tenure_client::v1::get_order_request::Which;
 use tenure_client::v1::{self, OrderStatus};
-use tenure_client::{Client, Error, ORDER_OPTIONS_LEVEL, OrderWatch, Reason};
+use tenure_client::{Client, Error, OrderWatch, Reason};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::group::Group;
@@ -158,8 +158,8 @@ impl Port {
     pub(crate) fn update_view(self: &Arc<Self>, order: v1::Order) {
         let Settings { account, strategy, .. } = &self.settings;
 
-        // An external order, such as a liquidation, has no strategy. On futures it counts for the owner of
-        // its symbol.
+        // An external order, such as a liquidation, has no strategy unless it is adopted. On futures it
+        // counts for the owner of its symbol.
         let is_external_in_own_symbol =
             self.dialect.shows_external_orders && order.owner.as_ref() == Some(strategy);
         let is_own = order.account == *account && (order.strategy == *strategy || is_external_in_own_symbol);
@@ -193,13 +193,12 @@ impl Port {
         matches!(order.status(), OrderStatus::Open | OrderStatus::PartiallyFilled)
     }
 
-    /// Returns whether the cluster's feature level allows OCO lists and the options of orders. A node of
-    /// 0.3.0 would ignore them, and place another order than the bot has asked for. Retries until the retry
-    /// deadline.
-    pub(crate) async fn takes_order_options(&self, deadline: Deadline) -> Result<bool, Refusal> {
+    /// Returns whether the cluster has a feature level. An older node would ignore the fields of that level,
+    /// and place another order than the bot has asked for. Retries until the retry deadline.
+    pub(crate) async fn has_level(&self, level: u32, deadline: Deadline) -> Result<bool, Refusal> {
         let ask = async {
             loop {
-                match self.client.has_level(ORDER_OPTIONS_LEVEL).await {
+                match self.client.has_level(level).await {
                     Err(error) if !error.is_permanent() => sleep(RECONCILIATION_PAUSE).await,
                     answer => return answer.map_err(Refusal::from),
                 }
@@ -209,13 +208,18 @@ impl Port {
         answer.unwrap_or_else(|_| Err(Refusal::temporary("NO_QUORUM", "the cluster does not answer")))
     }
 
-    /// Refuses a parameter or a route by its name, unless the cluster takes lists and the options of orders.
-    pub(crate) async fn require_order_options(&self, name: &str, deadline: Deadline) -> Result<(), Refusal> {
-        if self.takes_order_options(deadline).await? {
+    /// Refuses a parameter or a route by its name, unless the cluster has the feature level that it needs.
+    pub(crate) async fn require_level(
+        &self,
+        name: &str,
+        level: u32,
+        deadline: Deadline,
+    ) -> Result<(), Refusal> {
+        if self.has_level(level, deadline).await? {
             return Ok(());
         }
         Err(Refusal::unsupported(format_args!(
-            "{name} needs feature level {ORDER_OPTIONS_LEVEL}; upgrade all nodes, and run `tenure upgrade finish`"
+            "{name} needs feature level {level}; upgrade all nodes, and run `tenure upgrade finish`"
         )))
     }
 

@@ -9,6 +9,7 @@
 //! - An error in answer to an order means that the order is not placed. If that is not certain, the answer is
 //!   `NEW`, or there is none.
 //! - A cancel succeeds, or reports its order as gone, only on the exchange's evidence.
+//! - The bot sees an order only under its *known id*, and the cluster gets only the id of the log.
 //! - A request that is not in the table of routes is never forwarded.
 //!
 //! | modules, in reading order | subject |
@@ -21,7 +22,7 @@
 //! | `place`, `check`, `disowned` | new orders; test orders; those that the bot does not know of |
 //! | `cancel`, `query` | cancels; the search for orders and trades |
 //! | `claims`, `traffic` | the orders of a bot with state files; what its requests show to its watchdog |
-//! | `lost_ids` | queries of orders whose ids a restore has lost |
+//! | `former_ids` | adopted and restored orders, which the bot knows under other ids than the log |
 //! | `cluster`, `view`, `order`, `group` | the strategy's orders and lists as the log has them |
 //! | `relay`, `public`, `rules` | signed reads through the leader; market data from the exchange; the desk's rules in it |
 //! | `json`, `refusal`, `limits` | building blocks of answers; errors; every limit with its reason |
@@ -35,11 +36,11 @@ mod dialect;
 mod disowned;
 mod events;
 mod filter;
+mod former_ids;
 mod group;
 mod json;
 mod key;
 mod limits;
-mod lost_ids;
 mod name;
 mod order;
 mod params;

@@ -84,6 +84,10 @@ pub(crate) const CLOSED_KEPT_MAX: usize = 10_000;
 /// The newest orders of a symbol that a list or a query by client order id searches in the log.
 pub(crate) const SEARCHED_ORDERS_MAX: usize = 10_000;
 
+/// Pages of the log that a query by an unknown id searches for adopted orders. It bounds the cost of a query
+/// for an order that does not exist.
+pub(crate) const ADOPTED_PAGES_MAX: usize = 10;
+
 /// Difference between the clocks of the exchange, the leader and this machine that a search by time allows
 /// for.
 pub(crate) const CLOCK_DIFFERENCE_MS_MAX: i64 = 60_000;

@@ -11,7 +11,8 @@ use tenure_client::v1::ForcedCause;
 /// Digits of the timestamp with which an order key begins.
 const KEY_TIME_DIGITS: usize = 13;
 
-/// An id that the bot has chosen. At most one open order or list has it.
+/// An id by which the bot finds an order, beside that of the log. At most one open order or list has an id
+/// that the bot has chosen.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Name {
     Order {
@@ -22,6 +23,9 @@ pub(crate) enum Name {
     List(String),
     /// Queries of stops on futures have no symbol either.
     Stop(String),
+    /// The former id of an adopted or restored order, or that of its list. The exchange counts by symbol, so
+    /// several orders can have it.
+    Former(u64),
 }
 
 /// The newest timestamp of each client order id that has one of this millisecond or a later one.
@@ -56,7 +60,7 @@ pub(crate) fn key(time_ms: i64, client_id: &str) -> String {
     format!("{time_ms:0KEY_TIME_DIGITS$}-{client_id}")
 }
 
-/// Returns a client order id for an external order: the log does not keep the exchange's.
+/// Returns a made-up client id for an external order or list.
 ///
 /// A forced order does not get Binance's `autoclose-`: NautilusTrader 1 books such an order as a new
 /// position, and keeps the one that it has closed.

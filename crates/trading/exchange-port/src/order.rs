@@ -4,14 +4,15 @@
 //! The executed quantity is always the sum of the fills. While fills are missing the order stays open,
 //! because a bot computes its price and its fees when the order closes, and never again.
 //!
-//! An *external* order was placed without the cluster. A *flatten* is an operator's command that closes
-//! positions. A *version* is an order as of one change.
+//! An *external* order was placed without the cluster, or the log has lost its placement. A *flatten* is an
+//! operator's command that closes positions. A *version* is an order as of one change.
 
 use std::collections::HashSet;
 
 use rust_decimal::Decimal;
-use tenure_client::v1::{self, AmendmentState, ForcedCause, OrderStatus, PositionSide};
+use tenure_client::v1::{self, AmendmentState, ForcedCause, OrderStatus, OrderType};
 
+use crate::former_ids::{as_stop, former_id};
 use crate::name::{self, Name};
 use crate::terms::Terms;
 
@@ -20,21 +21,22 @@ pub(crate) const NO_TRADE: i64 = -1;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Order {
+    /// Its id in the log, for commands and for the view. The bot must get `known_id` instead.
     pub(crate) id: u64,
+    /// The id under which the bot knows it: the former id of an adopted or restored order, and else `id`.
+    pub(crate) known_id: u64,
+    /// The id under which the bot knows its list, if it is in one.
+    pub(crate) known_list_id: Option<u64>,
     /// The idempotency key: a timestamp, a hyphen, and the bot's client order id. An external order has a
-    /// made-up id here.
+    /// made-up key here.
     pub(crate) key: String,
     /// The sequence number of its last change.
     pub(crate) serial: u64,
     pub(crate) terms: Terms,
-    /// Its place in a list, if it is in one.
+    /// Its place in a list, if it is in one. An adopted leg has it once the view has both legs.
     pub(crate) leg: Option<Leg>,
     pub(crate) stage: Stage,
-    /// Whether it was placed without the cluster, by hand or by the exchange.
-    pub(crate) is_external: bool,
-    /// Whether it is external only because the cluster was restored from an earlier backup. The lease covers
-    /// it.
-    pub(crate) is_restored: bool,
+    pub(crate) origin: Origin,
     /// Whether a flatten has placed it.
     pub(crate) is_closing: bool,
     /// The reason why the exchange itself has placed it, if it has.
@@ -51,7 +53,20 @@ pub(crate) struct Order {
     pub(crate) reason: String,
 }
 
-/// The ids that tie an order to its list.
+/// The way in which an order has come to the strategy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// It was submitted to the cluster.
+    Submitted,
+    /// It is external, and an operator has given it to the strategy.
+    Adopted,
+    /// It is external only because the cluster was restored from an earlier backup.
+    Restored,
+    /// It was placed by hand or by the exchange. Only such an order is not covered by the lease.
+    Foreign,
+}
+
+/// The ids of the log that tie an order to its list.
 #[derive(Clone, Debug)]
 pub(crate) struct Leg {
     pub(crate) list_id: u64,
@@ -104,42 +119,23 @@ pub(crate) struct Executed {
 
 impl Order {
     /// Converts an order of the cluster's API. Returns `None` for the abridged orders in the replies to
-    /// writes, for an order without a status, and for an external stop before its trigger. A restored stop is
-    /// the bot's own, and is shown if the log has its trigger price.
+    /// writes, and for an order without a status.
     pub(crate) fn from_api(order: v1::Order) -> Option<Self> {
         if has_flag(&order, "fills_omitted") && order.fills.is_empty() {
             return None;
         }
 
-        // An external order has no key. On futures it has an `owner`, the strategy that owns its symbol, and
-        // only then counts as external here.
-        let is_external = order.owner.is_some() && order.key.is_empty();
-        let is_restored = has_flag(&order, "restored");
-        let is_closing = has_flag(&order, "closing");
-        let is_waiting_stop = order.venue_stop_id.is_some() && order.venue_order_id.is_none();
-        if is_external && is_waiting_stop && !(is_restored && order.stop_price.is_some()) {
-            return None;
-        }
-
+        // The log can lack the trigger of an external stop on futures. The bot must see it as a stop all the
+        // same.
+        let order = if order.venue_stop_id.is_some() { as_stop(order) } else { order };
         let stage = Stage::from_api(&order)?;
-        let terms = Terms {
-            symbol: order.symbol.clone(),
-            side: order.side(),
-            kind: order.r#type(),
-            time_in_force: order.time_in_force(),
-            quantity: decimal(&order.quantity),
-            quote_quantity: order.quote_quantity.as_deref().map(decimal),
-            price: order.price.as_deref().map(decimal),
-            stop_price: order.stop_price.as_deref().map(decimal),
-            trailing_delta_bps: order.trailing_delta_bps,
-            self_trade_prevention: order.self_trade_prevention(),
-            strategy_id: order.venue_strategy_id,
-            strategy_type: order.venue_strategy_type,
-            // An unspecified side becomes `Both`: only `Unspecified` sorts before that.
-            position_side: order.position_side().max(PositionSide::Both),
-            reduce_only: order.reduce_only,
-            working_type: order.working_type(),
-            close_position: order.close_position,
+        let terms = Terms::from_api(&order);
+
+        let origin = Origin::from_api(&order);
+        let known_id = former_id(&order).unwrap_or(order.order_id);
+        let known_list_id = match origin {
+            Origin::Adopted => order.venue_list_id.as_deref().and_then(|id| id.parse().ok()),
+            Origin::Submitted | Origin::Restored | Origin::Foreign => order.list_id,
         };
         let leg = order.list_id.zip(order.other_leg_id).map(|(list_id, other_id)| Leg {
             list_id,
@@ -152,23 +148,26 @@ impl Order {
         let is_quantity_known = !order.close_position || stage.is_closed();
         let fills = if is_quantity_known { fills(&order, stage) } else { Vec::new() };
 
-        // A stop has the id of an order only after its trigger. The order of an external stop is an external
+        // A stop has the id of an order only after its trigger. The order of a foreign stop is a foreign
         // order of its own.
         let has_order = order.venue_order_id.is_some() || !fills.is_empty();
         let has_triggered = terms.has_trigger() && has_order && is_quantity_known;
 
+        let is_closing = has_flag(&order, "closing");
         let forced = order.forced();
-        let key = if is_external { name::of_external(order.order_id, forced) } else { order.key };
+        let key =
+            if origin == Origin::Submitted { order.key } else { external_key(&order, origin, known_id) };
 
         Some(Self {
             id: order.order_id,
+            known_id,
+            known_list_id,
             key,
             serial: order.serial,
             terms,
             leg,
             stage,
-            is_external,
-            is_restored,
+            origin,
             is_closing,
             forced,
             has_triggered,
@@ -185,8 +184,8 @@ impl Order {
         name::client_id(&self.key)
     }
 
-    /// Returns the names by which the bot finds the order: its own, also as that of a stop, and for a stop
-    /// leg that of its list.
+    /// Returns the names by which the bot finds the order: its own, also as that of a stop, for a stop leg
+    /// that of its list, and its former ids.
     pub(crate) fn names(&self) -> Vec<Name> {
         let mut names = vec![Name::order(&self.terms.symbol, self.client_id())];
         if self.terms.has_trigger() {
@@ -195,7 +194,34 @@ impl Order {
         if let Some(leg) = self.leg.as_ref().filter(|leg| leg.list_id == self.id) {
             names.push(Name::List(leg.list_client_id.clone()));
         }
+
+        if matches!(self.origin, Origin::Adopted | Origin::Restored) {
+            names.push(Name::Former(self.known_id));
+            names.extend(self.known_list_id.map(Name::Former));
+        }
         names
+    }
+
+    /// Returns its place in a list, if it and the other order are the two legs of an adopted OCO list. The
+    /// log has only the exchange's id of such a list, and other kinds of list have that too.
+    pub(crate) fn leg_beside(&self, other: &Self) -> Option<Leg> {
+        let known_list_id = self.known_list_id.filter(|_| self.origin == Origin::Adopted)?;
+        let is_in_list = other.origin == Origin::Adopted
+            && other.known_list_id == Some(known_list_id)
+            && other.terms.symbol == self.terms.symbol
+            && other.terms.side == self.terms.side;
+
+        let is_stop =
+            |order: &Self| matches!(order.terms.kind, OrderType::StopLoss | OrderType::StopLossLimit);
+        if !is_in_list || is_stop(self) == is_stop(other) {
+            return None;
+        }
+
+        Some(Leg {
+            list_id: if is_stop(self) { self.id } else { other.id },
+            list_client_id: name::of_external(known_list_id, ForcedCause::Unspecified),
+            other_id: other.id,
+        })
     }
 
     /// Returns the id of the order's group: that of its list, or else its own.
@@ -245,6 +271,17 @@ impl Order {
             Stage::Canceled => "CANCELED",
             Stage::Expired | Stage::Rejected | Stage::Denied | Stage::NeverPlaced => "EXPIRED",
         }
+    }
+}
+
+impl Origin {
+    fn from_api(order: &v1::Order) -> Self {
+        // An order with one of these flags can also have those that follow it.
+        let flags = [("adopted", Self::Adopted), ("restored", Self::Restored), ("external", Self::Foreign)];
+        flags
+            .into_iter()
+            .find(|(flag, _)| has_flag(order, flag))
+            .map_or(Self::Submitted, |(_, origin)| origin)
     }
 }
 
@@ -314,6 +351,15 @@ impl Executed {
             quantity: self.quantity.saturating_add(fill.quantity),
             quote: self.quote.saturating_add(fill.quote()),
         }
+    }
+}
+
+/// Makes up the key of an external order. Only an adopted one shows its client order id at the exchange: a
+/// bot would take any other order with an id of its own format for one that it can cancel.
+fn external_key(order: &v1::Order, origin: Origin, known_id: u64) -> String {
+    match &order.external_client_order_id {
+        Some(client_id) if origin == Origin::Adopted => name::key(0, client_id),
+        _ => name::of_external(known_id, order.forced()),
     }
 }
 

@@ -340,7 +340,7 @@ impl Port {
         }
     }
 
-    /// Translates the error of an order or an amendment that was certainly not executed.
+    /// Translates the error of an order, an amendment or added margin that was certainly not executed.
     pub(crate) fn refusal_of_order(&self, error: Error) -> Refusal {
         match error.denials().as_slice() {
             [] => error.into(),
@@ -437,17 +437,11 @@ impl Port {
         placement: &Placement,
         key: String,
     ) -> Result<v1::NewOrder, Refusal> {
-        let terms = &placement.order.terms;
-        // Lists and some options need a feature level that not every cluster has. `option` is the name for
-        // the refusal.
-        let option = match placement.kind {
-            Kind::List { .. } => Some("an order list (OCO)"),
-            Kind::Order | Kind::Stop | Kind::Replacement(_) => terms.first_option(),
-        };
-        if let Some(name) = option {
-            self.require_order_options(name, placement.deadline).await?;
+        if let Some((name, level)) = placement.needed_level() {
+            self.require_level(name, level, placement.deadline).await?;
         }
 
+        let terms = &placement.order.terms;
         let settings = &self.settings;
         // An order by quote quantity gets its amount, and a quantity, in `by_amount` below. A replacement
         // cannot be held.
@@ -473,6 +467,9 @@ impl Port {
             reduce_only: terms.reduce_only,
             working_type: terms.working_type.into(),
             close_position: terms.close_position,
+            price_protect: terms.price_protect,
+            expires_with_position: terms.expires_with_position,
+            expires_at_ms: terms.expires_at_ms,
             lease: settings.lease.clone(),
             token: self.token,
             hold_ms: if placement.replaced().is_some() { 0 } else { HOLD_MS },

@@ -4,8 +4,8 @@
 //! Open and recent orders come from the *view*, the port's copy of them in memory, so their queries need no
 //! leader. Older ones are read from the cluster's log.
 //!
-//! A *group* is a single order, or both legs of an OCO list. A *restored* order has lost the id that the bot
-//! knows, because the cluster was restored from an earlier backup.
+//! A *group* is a single order, or both legs of an OCO list. The bot knows an adopted or a restored order
+//! under a *former id*, which is not its id in the log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,10 +19,11 @@ use crate::cluster::Deadline;
 use crate::group::Group;
 use crate::limits::{CLOCK_DIFFERENCE_MS_MAX, SEARCHED_ORDERS_MAX};
 use crate::name::Name;
-use crate::order::{Fill, Order, Stage};
+use crate::order::{Fill, Order, Origin, Stage};
 use crate::params::Params;
 use crate::place::Outcome;
 use crate::refusal::Refusal;
+use crate::view::View;
 
 /// The statuses of the closed orders that a bot may know.
 const CLOSED: [OrderStatus; 4] =
@@ -36,9 +37,12 @@ pub(crate) struct Selector<'a> {
     pub(crate) name: Option<Name>,
     /// Whether the route of the request shows an order at all.
     pub(crate) is_shown: fn(&Order) -> bool,
+    /// Returns the id under which the route shows an order: its own, or that of its list.
+    pub(crate) shown_id: fn(&Order) -> Option<u64>,
 }
 
 /// The rows of a list that a request asks for.
+#[derive(Clone, Copy)]
 pub(crate) struct Range {
     from_id: Option<u64>,
     from_ms: Option<i64>,
@@ -47,6 +51,11 @@ pub(crate) struct Range {
 }
 
 impl<'a> Selector<'a> {
+    /// Returns the selector of any order in one symbol or in all, to which the caller adds an id.
+    pub(crate) fn in_symbol(symbol: Option<&'a str>) -> Self {
+        Self { symbol, id: None, name: None, is_shown: |_| true, shown_id: |order| Some(order.known_id) }
+    }
+
     /// Parses the symbol, and the ids in the parameters with these names.
     pub(crate) fn parse(params: &'a Params, id_name: &str, client_id_name: &str) -> Result<Self, Refusal> {
         let symbol = params.required("symbol")?;
@@ -57,15 +66,31 @@ impl<'a> Selector<'a> {
             return Err(Refusal::missing_either(client_id_name, id_name));
         }
         let name = client_id.map(|client_id| Name::order(symbol, client_id));
-        Ok(Self { symbol: Some(symbol), id, name, is_shown: |_| true })
+        Ok(Self { id, name, ..Self::in_symbol(Some(symbol)) })
     }
 
     /// Whether an order has the id, the symbol and the name, as far as they are set.
+    ///
+    /// The id of the log counts too: a bot that has seen an order before its adoption must not be told that
+    /// it is gone.
     pub(crate) fn selects(&self, order: &Order) -> bool {
-        self.id.is_none_or(|id| id == order.id)
+        self.id.is_none_or(|id| id == order.id || Some(id) == (self.shown_id)(order))
             && self.symbol.is_none_or(|symbol| symbol == order.terms.symbol)
             && self.name.as_ref().is_none_or(|name| order.names().contains(name))
             && (self.is_shown)(order)
+    }
+
+    /// Returns the order in the view that the selector's id means, unless it still waits for its
+    /// authorisation.
+    ///
+    /// A former id can equal an id of the log. An order that the bot is shown under the id goes first, then
+    /// one that the lease covers, then an open one, then the newest.
+    fn by_id_in(&self, view: &View) -> Option<Arc<Order>> {
+        let orders = view.with_id(self.id?).into_iter();
+        orders.filter(|order| order.stage != Stage::Held && self.selects(order)).max_by_key(|order| {
+            let is_known_by_id = self.id == (self.shown_id)(order);
+            (is_known_by_id, order.origin != Origin::Foreign, !order.stage.is_closed(), order.created_ms)
+        })
     }
 }
 
@@ -78,6 +103,19 @@ impl Range {
             from_id: params.number(from_id_name)?,
             limit: params.limit()?,
         })
+    }
+
+    /// Returns the range with its first id as the log has it, because orders are listed by that id. `rows`
+    /// selects the orders of the answer.
+    ///
+    /// A bot begins with an id that it has seen, or with the next number. Either can stem from a former id.
+    pub(crate) fn in_log(self, view: &View, rows: &Selector<'_>) -> Self {
+        let Some(from_id) = self.from_id else { return self };
+        let translated = [0, 1].into_iter().find_map(|distance| {
+            let seen = Selector { id: Some(from_id.checked_sub(distance)?), name: None, ..*rows };
+            Some(seen.by_id_in(view)?.id + distance)
+        });
+        Self { from_id: Some(translated.unwrap_or(from_id)), ..self }
     }
 
     /// Returns whether the request names a first id or a first time.
@@ -126,10 +164,7 @@ impl Port {
         let order = group.iter().flat_map(Group::orders).find(|order| selector.selects(order));
         match order {
             Some(order) => Ok(order.clone()),
-            None => {
-                let restored = self.find_restored(selector, deadline).await?;
-                restored.map(|restored| restored.order).ok_or_else(Refusal::no_such_order)
-            }
+            None => self.find_restored(selector, deadline).await?.ok_or_else(Refusal::no_such_order),
         }
     }
 
@@ -141,8 +176,9 @@ impl Port {
         is_shown: fn(&Order) -> bool,
         deadline: Deadline,
     ) -> Result<Vec<Arc<Order>>, Refusal> {
+        let range = range.in_log(&self.view, &Selector { is_shown, ..Selector::in_symbol(symbol) });
         let is_enough = |orders: &[Arc<Order>]| range.is_covered(orders, is_shown);
-        let orders = self.search(symbol, Some(range), deadline, is_enough).await?;
+        let orders = self.search(symbol, Some(&range), deadline, is_enough).await?;
 
         let shown = orders.into_values().filter(|order| is_shown(order));
         Ok(range.select(shown.map(|order| (order.id.cast_signed(), order.created_ms, order))).collect())
@@ -168,14 +204,10 @@ impl Port {
         // The fills come from one order, from the view alone, or from a search of the log.
         let orders = match params.number("orderId")? {
             Some(id) => {
-                let selector =
-                    Selector { symbol: Some(symbol), id: Some(id), name: None, is_shown: |_| true };
+                let selector = Selector { id: Some(id), ..Selector::in_symbol(Some(symbol)) };
                 match self.find(&selector, deadline).await? {
                     Some(order) => vec![order],
-                    None => {
-                        let restored = self.find_restored(&selector, deadline).await?;
-                        Vec::from_iter(restored.map(|restored| restored.order))
-                    }
+                    None => Vec::from_iter(self.find_restored(&selector, deadline).await?),
                 }
             }
             None if is_within_view => self.view.list(Some(symbol), |order| !order.fills.is_empty()),
@@ -208,7 +240,7 @@ impl Port {
 
         // This reads whatever the view lacks of the group, so that a missing leg is never taken for a missing
         // order.
-        self.find_by_id(order.id, deadline).await?;
+        self.complete_group(order.id, deadline).await?;
         Ok(self.view.group(order.id))
     }
 
@@ -219,23 +251,37 @@ impl Port {
         deadline: Deadline,
     ) -> Result<Option<Arc<Order>>, Refusal> {
         let order = match (selector.id, &selector.name) {
-            (Some(id), _) => self.find_by_id(id, deadline).await?,
+            (Some(id), _) => self.find_by_id(id, selector, deadline).await?,
             (None, Some(name)) => self.find_by_name(name).await?,
             (None, None) => None,
         };
         Ok(order.filter(|order| selector.selects(order)))
     }
 
-    /// Returns an order from the view or else from the log, unless it still waits for its authorisation.
+    /// Returns the order that the selector's id means, from the view or else from the log.
     async fn find_by_id(
         self: &Arc<Self>,
         id: u64,
+        selector: &Selector<'_>,
         deadline: Deadline,
     ) -> Result<Option<Arc<Order>>, Refusal> {
+        let in_view = || selector.by_id_in(&self.view);
+
+        // An id that the view lacks is first taken for one of the log, and then for a former one.
+        let id_in_log = in_view().map_or(id, |order| order.id);
+        self.complete_group(id_in_log, deadline).await?;
+        if in_view().is_none_or(|order| (selector.shown_id)(&order) != Some(id)) {
+            self.read_adopted(selector.symbol, deadline).await?;
+        }
+        Ok(in_view())
+    }
+
+    /// Reads the group of an order from the log, unless the view has all of it.
+    async fn complete_group(self: &Arc<Self>, id: u64, deadline: Deadline) -> Result<(), Refusal> {
         if self.view.group(id).is_none() {
             self.read_group(Which::OrderId(id), deadline).await?;
         }
-        Ok(self.view.get(id).filter(|order| order.stage != Stage::Held))
+        Ok(())
     }
 
     /// Returns the newest order in the view with this name.
@@ -293,9 +339,70 @@ impl Port {
             request.before = page.next_before;
         }
 
+        // Only the view joins the legs of an adopted list.
+        for order in closed.iter().filter(|order| order.origin == Origin::Adopted) {
+            self.view.apply(Order::clone(order));
+        }
+
         // The view's version of an order replaces the log's, so that no list is ahead of the user data
         // stream.
         let orders = closed.into_iter().chain(self.view.list(symbol, |_| true));
         Ok(orders.map(|order| (order.id, order)).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tenure_client::v1;
+
+    use super::*;
+    use crate::spot::DIALECT;
+
+    /// Returns a view of orders, each given by its id, its former id if it is adopted, and its status. A
+    /// higher id is newer.
+    fn view(orders: &[(u64, Option<u64>, OrderStatus)]) -> View {
+        let view = View::new(DIALECT.order_events);
+        for &(id, former_id, status) in orders {
+            let order = v1::Order {
+                order_id: id,
+                former_order_id: former_id.map(|id| id.to_string()),
+                flags: Vec::from_iter(former_id.map(|_| "adopted".to_owned())),
+                status: status.into(),
+                updated_at_ms: id.cast_signed(),
+                ..v1::Order::default()
+            };
+            view.apply(Order::from_api(order).unwrap());
+        }
+        view
+    }
+
+    fn found(view: &View, id: u64) -> Option<u64> {
+        Selector { id: Some(id), ..Selector::in_symbol(None) }.by_id_in(view).map(|order| order.id)
+    }
+
+    /// The adopted order 7 has the former id 9, which the log has later given to an order of the bot.
+    #[test]
+    fn shared_id_means_the_open_order() {
+        use OrderStatus::{Filled, Open};
+        for (adopted, submitted, expected) in [(Open, Filled, 7), (Filled, Open, 9), (Filled, Filled, 9)] {
+            assert_eq!(found(&view(&[(7, Some(9), adopted), (9, None, submitted)]), 9), Some(expected));
+        }
+    }
+
+    /// The former id of order 7 is the id of order 8 in the log, which the bot knows as 900.
+    #[test]
+    fn known_id_precedes_id_of_log() {
+        let view = view(&[(7, Some(8), OrderStatus::Filled), (8, Some(900), OrderStatus::Open)]);
+        assert_eq!([7, 8, 900, 901].map(|id| found(&view, id)), [Some(7), Some(7), Some(8), None]);
+    }
+
+    #[test]
+    fn range_begins_at_former_id() {
+        let view = view(&[(7, Some(900), OrderStatus::Open), (9, None, OrderStatus::Open)]);
+        let first = |id| {
+            let range = Range { from_id: Some(id), from_ms: None, to_ms: None, limit: 1 };
+            range.in_log(&view, &Selector::in_symbol(None)).from_id.unwrap()
+        };
+        assert_eq!([0, 9, 10, 900, 901, 902].map(first), [0, 9, 10, 7, 8, 902]);
     }
 }

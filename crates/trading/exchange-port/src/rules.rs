@@ -227,7 +227,7 @@ mod tests {
             ]})
         };
         let types = ["LIMIT", "STOP", "STOP_MARKET", "TRAILING_STOP_MARKET"];
-        let listed = symbol(&types, &["GTC", "GTX", "GTD"], ["0.10", "0.001", "0.001", "120", "5"]);
+        let listed = symbol(&types, &["GTC", "GTX", "GTD", "RPI"], ["0.10", "0.001", "0.001", "120", "5"]);
         let answer = RawAnswer { body: json!({"symbols": [listed]}).to_string().into(), ..answer() };
         let rules = rules(|desk| {
             desk.tick = "0.5".into();
@@ -238,7 +238,8 @@ mod tests {
 
         let info: Value =
             serde_json::from_slice(&tightened_body(&answer, &rules, &usdm::DIALECT).unwrap()).unwrap();
-        let tightened = symbol(&["LIMIT", "STOP_MARKET"], &["GTC"], ["0.50", "0.010", "0.010", "2", "20"]);
+        let types = ["LIMIT", "STOP_MARKET", "TRAILING_STOP_MARKET"];
+        let tightened = symbol(&types, &["GTC", "GTD"], ["0.50", "0.010", "0.010", "2", "20"]);
         assert_eq!(info["symbols"][0], tightened);
     }
 

@@ -1,8 +1,9 @@
 //! The terms of an order, and the parameters that all dialects parse alike.
 
 use rust_decimal::Decimal;
-use tenure_client::v1::{OrderType, PositionSide, SelfTradePrevention, Side, TimeInForce, WorkingType};
+use tenure_client::v1::{self, OrderType, PositionSide, SelfTradePrevention, Side, TimeInForce, WorkingType};
 
+use crate::order::decimal;
 use crate::params::Params;
 use crate::refusal::Refusal;
 
@@ -32,25 +33,47 @@ pub(crate) struct Terms {
     pub(crate) working_type: WorkingType,
     /// Whether a stop closes the whole position, whatever its size is at the trigger.
     pub(crate) close_position: bool,
+    /// Whether a stop on futures waits while the last price and the mark price are far apart.
+    pub(crate) price_protect: bool,
+    /// Whether a stop on futures expires with its position. One with `close_position` always does, and never
+    /// has this flag.
+    pub(crate) expires_with_position: bool,
+    /// The time at which an order on futures expires.
+    pub(crate) expires_at_ms: Option<i64>,
 }
 
 impl Terms {
+    /// Returns the terms of an order of the cluster's API.
+    pub(crate) fn from_api(order: &v1::Order) -> Self {
+        Self {
+            symbol: order.symbol.clone(),
+            side: order.side(),
+            kind: order.r#type(),
+            time_in_force: order.time_in_force(),
+            quantity: decimal(&order.quantity),
+            quote_quantity: order.quote_quantity.as_deref().map(decimal),
+            price: order.price.as_deref().map(decimal),
+            stop_price: order.stop_price.as_deref().map(decimal),
+            trailing_delta_bps: order.trailing_delta_bps,
+            self_trade_prevention: order.self_trade_prevention(),
+            strategy_id: order.venue_strategy_id,
+            strategy_type: order.venue_strategy_type,
+            // An unspecified side becomes `Both`: only `Unspecified` sorts before that.
+            position_side: order.position_side().max(PositionSide::Both),
+            reduce_only: order.reduce_only,
+            working_type: order.working_type(),
+            close_position: order.close_position,
+            price_protect: order.price_protect,
+            expires_with_position: order.expires_with_position && !order.close_position,
+            expires_at_ms: order.expires_at_ms,
+        }
+    }
+
     /// Returns the terms of an order of the log as a request has them: one by quote quantity names no
     /// quantity.
     pub(crate) fn as_requested(&self) -> Self {
         let quantity = if self.quote_quantity.is_some() { Decimal::ZERO } else { self.quantity };
         Self { quantity, ..self.clone() }
-    }
-
-    /// Returns the first parameter of a single order that a cluster takes only from feature level 6 on.
-    pub(crate) fn first_option(&self) -> Option<&'static str> {
-        let options = [
-            ("trailingDelta", self.trailing_delta_bps.is_some()),
-            ("selfTradePreventionMode", self.self_trade_prevention != SelfTradePrevention::Unspecified),
-            ("strategyId", self.strategy_id.is_some()),
-            ("strategyType", self.strategy_type.is_some()),
-        ];
-        options.into_iter().find_map(|(name, is_set)| is_set.then_some(name))
     }
 
     /// Whether the order enters the book only when the market triggers it.

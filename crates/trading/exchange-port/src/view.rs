@@ -8,8 +8,9 @@
 //! view, because the bot may still get an error for it. The legs of a list become visible together, and have
 //! no events while one of them is missing here.
 //!
-//! A *group* is a single order, or both legs of an OCO list. A *name* is an id that the bot has chosen, and a
-//! *key* is the idempotency key that the port makes of it.
+//! A *group* is a single order, or both legs of an OCO list. A *name* is an id that the bot has chosen, or
+//! the former id of an adopted or restored order. A *key* is the idempotency key that the port makes of a
+//! chosen name.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::events::Events;
 use crate::group::Group;
 use crate::limits::CLOSED_KEPT_MAX;
 use crate::name::Name;
-use crate::order::{Order, Stage};
+use crate::order::{Order, Origin, Stage};
 use crate::terms::Terms;
 
 pub(crate) struct View {
@@ -81,18 +82,15 @@ impl View {
     }
 
     /// Stores a version of an order and publishes its changes, unless that version or a newer one is known.
-    pub(crate) fn apply(&self, order: Order) {
+    pub(crate) fn apply(&self, mut order: Order) {
         let mut orders = self.orders.lock();
-        let order = Arc::new(order);
+        if orders.by_id.get(&order.id).is_some_and(|entry| entry.order.serial >= order.serial) {
+            return;
+        }
 
-        let previous = match orders.by_id.get_mut(&order.id) {
-            Some(entry) if entry.order.serial >= order.serial => return,
-            Some(entry) => Some(std::mem::replace(&mut entry.order, order.clone())),
-            None => {
-                orders.insert(order.clone());
-                None
-            }
-        };
+        orders.join_adopted_legs(&mut order);
+        let order = Arc::new(order);
+        let previous = orders.store(order.clone());
         self.publish_if_placed(&mut orders, order.id);
 
         let was_closed = previous.is_some_and(|previous| previous.stage.is_closed());
@@ -192,6 +190,14 @@ impl View {
         self.orders.lock().get(id)
     }
 
+    /// Returns the orders that a bot can mean by an id, visible or not: the one with that id in the log, and
+    /// those of which it is a former id.
+    pub(crate) fn with_id(&self, id: u64) -> Vec<Arc<Order>> {
+        let orders = self.orders.lock();
+        let former = orders.with_name(&Name::Former(id)).map(|entry| entry.order.clone());
+        former.chain(orders.get(id)).collect()
+    }
+
     /// Returns the group of an order, visible or not, if all of it is here.
     pub(crate) fn group(&self, id: u64) -> Option<Group> {
         self.orders.lock().group(id)
@@ -210,7 +216,7 @@ impl View {
         let group = orders.group(entry.order.id)?;
 
         let is_closed = match name {
-            Name::Order { .. } | Name::Stop(_) => entry.order.stage.is_closed(),
+            Name::Order { .. } | Name::Stop(_) | Name::Former(_) => entry.order.stage.is_closed(),
             Name::List(_) => group.is_closed(),
         };
         if is_closed && !entry.is_undelivered {
@@ -279,6 +285,36 @@ impl Entry {
 }
 
 impl Orders {
+    /// Makes a version the newest of its order, and returns the previous one.
+    fn store(&mut self, order: Arc<Order>) -> Option<Arc<Order>> {
+        let Some(entry) = self.by_id.get_mut(&order.id) else {
+            self.insert(order);
+            return None;
+        };
+        let previous = std::mem::replace(&mut entry.order, order.clone());
+
+        // An adoption gives an order other names.
+        if order.origin == Origin::Adopted {
+            for name in previous.names() {
+                self.by_name.remove(&(name, order.id));
+            }
+            self.by_name.extend(order.names().into_iter().map(|name| (name, order.id)));
+        }
+        Some(previous)
+    }
+
+    /// Ties a leg of an adopted OCO list and the other leg to each other, if that is here.
+    fn join_adopted_legs(&mut self, order: &mut Order) {
+        let Some(list_id) = order.known_list_id.filter(|_| order.origin == Origin::Adopted) else { return };
+        let found =
+            self.with_name(&Name::Former(list_id)).find(|entry| order.leg_beside(&entry.order).is_some());
+        let Some(mut other) = found.map(|entry| Order::clone(&entry.order)) else { return };
+
+        order.leg = order.leg_beside(&other);
+        other.leg = other.leg_beside(order);
+        self.store(Arc::new(other));
+    }
+
     /// Adds an order that the view does not have yet.
     fn insert(&mut self, order: Arc<Order>) {
         // Loading an order of the past is no change, and has no events. An earlier holder's port may have
@@ -368,7 +404,7 @@ impl Orders {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
-    use tenure_client::v1::{self, OrderStatus};
+    use tenure_client::v1::{self, OrderStatus, OrderType, Side};
 
     use super::*;
     use crate::events::Subscription;
@@ -405,6 +441,16 @@ mod tests {
             // Each of 7 and 8 names the other.
             other_leg_id: Some(15 - id),
             ..version(id, serial, status, trades)
+        }
+    }
+
+    /// Returns a version of an open order that is adopted. Its former id is its id plus 900.
+    fn adopted(id: u64, serial: u64) -> v1::Order {
+        v1::Order {
+            flags: vec!["external".into(), "adopted".into()],
+            former_order_id: Some((id + 900).to_string()),
+            external_client_order_id: Some(format!("old{id}")),
+            ..version(id, serial, OrderStatus::Open, &[])
         }
     }
 
@@ -524,6 +570,37 @@ mod tests {
         let early = v1::Order { filled_quantity: "1".into(), ..early };
         let expected = ["NEW NEW 0", "TRADE PARTIALLY_FILLED 1", "CANCELED CANCELED 1"];
         assert_eq!(events(&[], &[early, version(7, 9, OrderStatus::Canceled, &[1])]), expected);
+    }
+
+    #[test]
+    fn adoption_renames_an_order() {
+        let view = View::new(DIALECT.order_events);
+        let has_name = |client_id: &str| view.newest(&Name::order("", client_id)).is_some();
+
+        apply(&view, &v1::Order { flags: vec!["external".into()], ..version(7, 7, OrderStatus::Open, &[]) });
+        assert_eq!((has_name("external-7"), has_name("old7"), view.with_id(907).len()), (true, false, 0));
+
+        apply(&view, &adopted(7, 8));
+        assert_eq!((has_name("external-7"), has_name("old7"), view.with_id(907).len()), (false, true, 1));
+    }
+
+    /// The exchange's list 40 has an entry (6), a target (7) and a stop (8). Only the last two cancel each
+    /// other, also after a further version of one of them.
+    #[test]
+    fn adopted_legs_become_a_list() {
+        let view = View::new(DIALECT.order_events);
+        let leg = |id, serial, side: Side, kind: OrderType| v1::Order {
+            venue_list_id: Some("40".into()),
+            side: side.into(),
+            r#type: kind.into(),
+            ..adopted(id, serial)
+        };
+        apply(&view, &leg(6, 9, Side::Buy, OrderType::Limit));
+        apply(&view, &leg(7, 9, Side::Sell, OrderType::LimitMaker));
+        apply(&view, &leg(8, 9, Side::Sell, OrderType::StopLoss));
+        apply(&view, &leg(7, 10, Side::Sell, OrderType::LimitMaker));
+
+        assert_eq!([6, 7, 8].map(|id| view.group(id).unwrap().open_ids()), [vec![6], vec![8, 7], vec![8, 7]]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Orders, lists, trades and events in the JSON of Binance Spot. `orderId` is the cluster's id, and
+//! Orders, lists, trades and events in the JSON of Binance Spot. `orderId` is the id that the bot knows, and
 //! `clientOrderId` the bot's own.
 //!
 //! The log does not know when a stop order is triggered, so such an order counts as working from its first
@@ -127,11 +127,11 @@ pub(super) fn list(group: &Group) -> Option<Value> {
     let (status_type, status) = list_words(group.is_closed());
     let legs = group.orders().iter();
     let legs: Value = legs
-        .map(|leg| json!({"symbol": symbol, "orderId": leg.id, "clientOrderId": leg.client_id()}))
+        .map(|leg| json!({"symbol": symbol, "orderId": leg.known_id, "clientOrderId": leg.client_id()}))
         .collect();
 
     Some(json!({
-        "orderListId": list.list_id,
+        "orderListId": list_id(group.first()),
         "contingencyType": "OCO",
         "listStatusType": status_type,
         "listOrderStatus": status,
@@ -148,11 +148,14 @@ pub(super) fn list_status(group: &Group, is_done: bool) -> Option<Value> {
     let symbol = &group.first().terms.symbol;
     let (status_type, status) = list_words(is_done);
     let time_ms = if is_done { group.updated_ms() } else { group.first().created_ms };
-    let legs: Value =
-        group.orders().iter().map(|leg| json!({"s": symbol, "i": leg.id, "c": leg.client_id()})).collect();
+    let legs: Value = group
+        .orders()
+        .iter()
+        .map(|leg| json!({"s": symbol, "i": leg.known_id, "c": leg.client_id()}))
+        .collect();
 
     Some(json!({
-        "e": "listStatus", "E": now_ms(), "T": time_ms, "s": symbol, "g": list.list_id, "C": list.list_client_id,
+        "e": "listStatus", "E": now_ms(), "T": time_ms, "s": symbol, "g": list_id(group.first()), "C": list.list_client_id,
         "c": "OCO", "l": status_type, "L": status, "r": "NONE", "O": legs,
     }))
 }
@@ -180,7 +183,7 @@ pub(super) fn trade(order: &Order, fill: &Fill) -> Value {
     json!({
         "symbol": order.terms.symbol,
         "id": fill.trade_id,
-        "orderId": order.id,
+        "orderId": order.known_id,
         "orderListId": list_id(order),
         "price": amount(fill.price),
         "qty": amount(fill.quantity),
@@ -225,7 +228,7 @@ pub(super) fn report(order: &Order, execution: &Execution<'_>, executed: Execute
         "e": "executionReport", "E": now_ms(), "T": time_ms, "O": order.created_ms, "I": order.serial,
         // The order: its terms and ids, then its quantities and prices.
         "s": order.terms.symbol, "S": side, "o": order_type, "f": time_in_force, "V": order.terms.self_trade_word(),
-        "i": order.id, "g": list_id(order), "c": client_id, "C": original_client_id,
+        "i": order.known_id, "g": list_id(order), "c": client_id, "C": original_client_id,
         "q": amount(order.terms.quantity), "Q": quote_quantity(order), "F": ZERO,
         "p": amount(order.terms.price.unwrap_or_default()), "P": amount(order.terms.stop_price.unwrap_or_default()),
         // The kind of the change, and the status and sums after it.
@@ -272,7 +275,7 @@ pub(super) fn balances(account: &Value) -> Option<Value> {
 
 /// Returns the fields that name an order.
 fn ids(order: &Order) -> Value {
-    json!({"symbol": order.terms.symbol, "orderId": order.id, "orderListId": list_id(order), "clientOrderId": order.client_id()})
+    json!({"symbol": order.terms.symbol, "orderId": order.known_id, "orderListId": list_id(order), "clientOrderId": order.client_id()})
 }
 
 /// Returns the ids, terms and status of an order: the fields that the answers to orders, cancels and queries
@@ -308,7 +311,7 @@ fn result(order: &Order) -> Value {
 
 /// Returns the id of the order's list, or Binance's value for none.
 fn list_id(order: &Order) -> Value {
-    order.leg.as_ref().map_or(NO_LIST.into(), |leg| leg.list_id.into())
+    order.known_list_id.map_or(NO_LIST.into(), Value::from)
 }
 
 fn quote_quantity(order: &Order) -> String {

@@ -1,6 +1,6 @@
 //! Queries of orders and lists.
 //!
-//! A *list* is an OCO order with two legs. It has the id of its stop leg.
+//! A *list* is an OCO order with two legs. In the log it has the id of its stop leg.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -54,7 +54,7 @@ pub(super) fn open_lists(port: &Port) -> Value {
 
 /// Answers `allOrderList`: the open and closed lists of all symbols in a range.
 pub(super) async fn all_lists(port: &Port, params: &Params, deadline: Deadline) -> Result<Value, Refusal> {
-    let range = Range::parse(params, "fromId")?;
+    let range = Range::parse(params, "fromId")?.in_log(&port.view, &lists_in(None));
     let is_enough = |orders: &[Arc<Order>]| range.is_covered(orders, is_stop_leg);
     let orders = port.search(None, Some(&range), deadline, is_enough).await?;
 
@@ -76,7 +76,12 @@ pub(super) fn list_selector<'a>(
     if id.is_none() && name.is_none() {
         return Err(Refusal::missing_either(client_id_name, "orderListId"));
     }
-    Ok(Selector { symbol, id, name, is_shown: is_stop_leg })
+    Ok(Selector { id, name, ..lists_in(symbol) })
+}
+
+/// Returns the selector of any list in one symbol or in all.
+fn lists_in(symbol: Option<&str>) -> Selector<'_> {
+    Selector { is_shown: is_stop_leg, shown_id: |order| order.known_list_id, ..Selector::in_symbol(symbol) }
 }
 
 /// Returns whether an order is the leg that stands for its list.

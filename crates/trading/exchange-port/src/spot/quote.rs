@@ -6,6 +6,7 @@
 //! order below feature level 6 are *converted* to a quantity.
 
 use rust_decimal::Decimal;
+use tenure_client::ORDER_OPTIONS_LEVEL;
 use tenure_client::v1::{self, Side};
 use tokio::time::timeout_at;
 
@@ -26,7 +27,7 @@ impl Port {
         amount: Decimal,
         deadline: Deadline,
     ) -> Result<v1::NewOrder, Refusal> {
-        if order.side() == Side::Sell || !self.takes_order_options(deadline).await? {
+        if order.side() == Side::Sell || !self.has_level(ORDER_OPTIONS_LEVEL, deadline).await? {
             return self.converted(order, amount, deadline).await;
         }
 

@@ -206,21 +206,48 @@ mod tests {
         assert_eq!(summary, "NEW NEW, TRADE PARTIALLY_FILLED, TRADE FILLED");
     }
 
-    /// A stop that was placed without the cluster is hidden before its trigger. After it, the bot sees an
-    /// ordinary order.
+    /// Below feature level 7 the log lacks the trigger price. The bot must not take the stop for an order.
     #[test]
-    fn external_stop_is_no_open_order() {
+    fn external_stop_shows_without_its_trigger() {
         let external =
-            |order| v1::Order { key: String::new(), owner: Some("grid".into()), stop_price: None, ..order };
-        assert!(Order::from_api(external(stop(OrderStatus::Open, &[]))).is_none());
-        assert_eq!(summary(&[external(triggered(OrderStatus::Open, &[]))]), "NEW NEW");
+            v1::Order { flags: vec!["external".into()], stop_price: None, ..stop(OrderStatus::Open, &[]) };
+        let contents = contents(&[external]);
+        assert_eq!(contents.len(), 1);
+        assert_eq!(["caid", "o", "tp"].map(|field| &contents[0][field]), ["external-7", "STOP_MARKET", "0"]);
+    }
+
+    /// The events of the stop have its id in `aid`, and those of its order in `i`.
+    #[test]
+    fn adopted_stop_keeps_its_former_id() {
+        let adopted = v1::Order {
+            flags: vec!["external".into(), "adopted".into()],
+            former_order_id: Some("900".into()),
+            ..triggered(OrderStatus::Filled, &[1, 2])
+        };
+        let contents = contents(&[adopted]);
+        assert!(contents.iter().all(|content| content["aid"] == 900 || content["i"] == 900));
+        assert_eq!(contents[6]["ai"], "900");
+    }
+
+    /// The stop has its expiry and no trigger price. Its market order has the rate and the activation price.
+    #[test]
+    fn trailing_stop_has_binances_fields() {
+        let trailing = v1::Order {
+            trailing_delta_bps: Some(150),
+            expires_at_ms: Some(5_000),
+            ..triggered(OrderStatus::Open, &[])
+        };
+        let contents = contents(&[trailing]);
+
+        assert_eq!(["o", "f", "tp"].map(|field| &contents[0][field]), ["TRAILING_STOP_MARKET", "GTD", "0"]);
+        assert_eq!(contents[0]["gtd"], 5_000);
+        assert_eq!(["o", "f", "cr", "AP"].map(|field| &contents[3][field]), ["MARKET", "GTC", "1.5", "9"]);
     }
 
     #[test]
     fn liquidation_shows_its_cause() {
         let forced = v1::Order {
-            key: String::new(),
-            owner: Some("grid".into()),
+            flags: vec!["external".into()],
             forced: ForcedCause::Liquidation.into(),
             ..order(OrderStatus::Filled, &[1, 2])
         };

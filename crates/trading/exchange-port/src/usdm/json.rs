@@ -1,11 +1,11 @@
 //! Orders, stops, trades and events in the JSON of Binance USD-M. `orderId`, `algoId` and `actualOrderId` are
-//! all the cluster's id, and the client ids are the bot's own.
+//! all the one id that the bot knows, and the client ids are the bot's own.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};
 use tenure_client::v1::{ForcedCause, OrderType, PositionSide, Side, WorkingType};
 
-use super::terms::{ALGO_TYPE, type_word};
+use super::terms::{ALGO_TYPE, TRAILING_TYPE, type_word};
 use crate::json::{merged, present};
 use crate::now_ms;
 use crate::order::{Executed, Fill, Order, Stage};
@@ -28,9 +28,11 @@ pub(super) fn order(order: &Order) -> Value {
     let terms = &order.terms;
     let words = Words::of_order(order);
     let executed = order.executed();
+    let trailing = Trailing::of_terms(terms);
+    let lifetime = Lifetime::of_order(terms);
 
-    json!({
-        "orderId": order.id,
+    present(json!({
+        "orderId": order.known_id,
         "clientOrderId": order.client_id(),
         "symbol": terms.symbol,
         "status": order.status(),
@@ -38,10 +40,12 @@ pub(super) fn order(order: &Order) -> Value {
         "positionSide": words.position_side,
         "type": words.placed_type,
         "origType": words.original_type,
-        "timeInForce": words.time_in_force,
+        "timeInForce": lifetime.time_in_force,
         "origQty": quantity(order),
         "price": amount(terms.price.unwrap_or_default()),
-        "stopPrice": amount(terms.stop_price.unwrap_or_default()),
+        "stopPrice": trigger_price(terms),
+        "activatePrice": trailing.activation_price,
+        "priceRate": trailing.callback_rate,
         "executedQty": amount(executed.quantity),
         "cumQty": amount(executed.quantity),
         "cumQuote": amount(executed.quote),
@@ -49,13 +53,13 @@ pub(super) fn order(order: &Order) -> Value {
         "reduceOnly": is_reducing(terms),
         "closePosition": terms.close_position,
         "workingType": words.working_type,
-        "priceProtect": false,
+        "priceProtect": terms.price_protect,
         "priceMatch": "NONE",
         "selfTradePreventionMode": terms.self_trade_word(),
-        "goodTillDate": 0,
+        "goodTillDate": lifetime.good_till_ms,
         "time": order.created_ms,
         "updateTime": order.updated_ms,
-    })
+    }))
 }
 
 /// Returns a stop as the routes of algo orders show it.
@@ -63,9 +67,11 @@ pub(super) fn stop(order: &Order) -> Value {
     let terms = &order.terms;
     let words = Words::of_order(order);
     let executed = order.executed();
+    let trailing = Trailing::of_terms(terms);
+    let lifetime = Lifetime::of_request(terms);
 
-    let stop = json!({
-        "algoId": order.id,
+    let stop = present(json!({
+        "algoId": order.known_id,
         "clientAlgoId": order.client_id(),
         "algoType": ALGO_TYPE,
         "symbol": terms.symbol,
@@ -73,23 +79,25 @@ pub(super) fn stop(order: &Order) -> Value {
         "side": words.side,
         "positionSide": words.position_side,
         "orderType": words.original_type,
-        "timeInForce": words.time_in_force,
+        "timeInForce": lifetime.time_in_force,
         "quantity": quantity(order),
         "price": amount(terms.price.unwrap_or_default()),
-        "triggerPrice": amount(terms.stop_price.unwrap_or_default()),
-        "actualOrderId": if order.has_triggered { order.id.to_string() } else { String::new() },
+        "triggerPrice": trigger_price(terms),
+        "activatePrice": trailing.activation_price,
+        "callbackRate": trailing.callback_rate,
+        "actualOrderId": if order.has_triggered { order.known_id.to_string() } else { String::new() },
         "actualPrice": average_price(executed),
         "reduceOnly": is_reducing(terms),
         "closePosition": terms.close_position,
         "workingType": words.working_type,
-        "priceProtect": false,
+        "priceProtect": terms.price_protect,
         "priceMatch": "NONE",
         "selfTradePreventionMode": terms.self_trade_word(),
-        "goodTillDate": 0,
+        "goodTillDate": lifetime.good_till_ms,
         "createTime": order.created_ms,
         "updateTime": order.updated_ms,
         "triggerTime": trigger_ms(order).unwrap_or_default(),
-    });
+    }));
 
     let placed = json!({"actualType": words.placed_type, "actualQty": amount(executed.quantity)});
     if order.has_triggered { merged(stop, placed) } else { stop }
@@ -111,7 +119,7 @@ pub(super) fn trade(order: &Order, fill: &Fill) -> Value {
     json!({
         "symbol": order.terms.symbol,
         "id": fill.trade_id,
-        "orderId": order.id,
+        "orderId": order.known_id,
         "side": words.side,
         "positionSide": words.position_side,
         "price": amount(fill.price),
@@ -138,16 +146,19 @@ pub(super) fn order_update(order: &Order, execution: &Execution<'_>, executed: E
     };
     let terms = &order.terms;
     let words = Words::of_order(order);
+    let trailing = Trailing::of_terms(terms);
+    let lifetime = Lifetime::of_order(terms);
 
-    let described = json!({
-        "s": terms.symbol, "i": order.id, "c": order.client_id(), "S": words.side, "ps": words.position_side,
-        "o": words.placed_type, "ot": words.original_type, "f": words.time_in_force, "q": quantity(order),
-        "p": amount(terms.price.unwrap_or_default()), "sp": amount(terms.stop_price.unwrap_or_default()),
+    let described = present(json!({
+        "s": terms.symbol, "i": order.known_id, "c": order.client_id(), "S": words.side, "ps": words.position_side,
+        "o": words.placed_type, "ot": words.original_type, "f": lifetime.time_in_force, "q": quantity(order),
+        "p": amount(terms.price.unwrap_or_default()), "sp": trigger_price(terms), "AP": trailing.activation_price, "cr": trailing.callback_rate,
         "R": is_reducing(terms), "cp": terms.close_position, "wt": words.working_type, "V": terms.self_trade_word(),
+        "pP": terms.price_protect, "gtd": lifetime.good_till_ms,
         // Options that the port does not take, and the notionals of the account's bids and asks, which the
         // log does not have.
-        "pP": false, "pm": "NONE", "gtd": 0, "si": 0, "ss": 0, "b": "0", "a": "0",
-    });
+        "pm": "NONE", "si": 0, "ss": 0, "b": "0", "a": "0",
+    }));
 
     let of_fill = |field: fn(&Fill) -> Decimal| amount(fill.map(field).unwrap_or_default());
     let changed = present(json!({
@@ -162,10 +173,12 @@ pub(super) fn order_update(order: &Order, execution: &Execution<'_>, executed: E
     json!({"e": "ORDER_TRADE_UPDATE", "E": now_ms(), "T": time_ms, "o": merged(described, changed)})
 }
 
-/// Returns an `ALGO_UPDATE`, the event of a stop's change to this status.
+/// Returns an `ALGO_UPDATE`, the event of a stop's change to this status. As at Binance, it has neither the
+/// rate nor the activation price of a trailing stop.
 pub(super) fn stop_update(order: &Order, status: &str) -> Value {
     let terms = &order.terms;
     let words = Words::of_order(order);
+    let lifetime = Lifetime::of_request(terms);
     let time_ms = match status {
         "NEW" => order.created_ms,
         "TRIGGERING" | "TRIGGERED" => trigger_ms(order).unwrap_or(order.updated_ms),
@@ -173,11 +186,11 @@ pub(super) fn stop_update(order: &Order, status: &str) -> Value {
     };
 
     let described = json!({
-        "s": terms.symbol, "aid": order.id, "caid": order.client_id(), "at": ALGO_TYPE, "X": status,
-        "S": words.side, "ps": words.position_side, "o": words.original_type, "f": words.time_in_force, "q": quantity(order),
-        "p": amount(terms.price.unwrap_or_default()), "tp": amount(terms.stop_price.unwrap_or_default()),
+        "s": terms.symbol, "aid": order.known_id, "caid": order.client_id(), "at": ALGO_TYPE, "X": status,
+        "S": words.side, "ps": words.position_side, "o": words.original_type, "f": lifetime.time_in_force, "q": quantity(order),
+        "p": amount(terms.price.unwrap_or_default()), "tp": trigger_price(terms),
         "R": is_reducing(terms), "cp": terms.close_position, "wt": words.working_type, "V": terms.self_trade_word(),
-        "pP": false, "pm": "NONE", "gtd": 0, "ai": "", "tt": 0,
+        "pP": terms.price_protect, "pm": "NONE", "gtd": lifetime.good_till_ms, "ai": "", "tt": 0,
     });
 
     // The bot NautilusTrader makes up a fill from this price if it has not processed the real one yet. It
@@ -188,7 +201,7 @@ pub(super) fn stop_update(order: &Order, status: &str) -> Value {
     // The order that the stop has placed, or the reason why it has placed none.
     let result = match status {
         "TRIGGERED" | "FINISHED" => json!({
-            "ai": order.id.to_string(), "act": words.placed_type, "tt": trigger_ms(order),
+            "ai": order.known_id.to_string(), "act": words.placed_type, "tt": trigger_ms(order),
             "aq": amount(executed.quantity), "ap": price,
         }),
         "EXPIRED" if order.stage == Stage::Expired => json!({"rm": order.reason}),
@@ -205,26 +218,80 @@ struct Words {
     original_type: &'static str,
     /// The type in the book, which for a stop is that of the order that it places.
     placed_type: &'static str,
-    time_in_force: &'static str,
     working_type: &'static str,
+}
+
+/// The time in force as Binance shows it, and the time of expiry, which is 0 without `GTD`.
+struct Lifetime {
+    time_in_force: &'static str,
+    good_till_ms: i64,
+}
+
+/// The fields that only a trailing stop has. The log lacks the activation price of one that trails at once.
+struct Trailing {
+    /// The trailing delta in percent.
+    callback_rate: Option<String>,
+    activation_price: Option<String>,
 }
 
 impl Words {
     fn of_order(order: &Order) -> Self {
         let terms = &order.terms;
-        let (side, _, time_in_force) = terms.words();
+        let (side, ..) = terms.words();
 
         // An unspecified working type becomes Binance's default: only `Unspecified` sorts before that.
         let working_type = terms.working_type.max(WorkingType::ContractPrice);
         Self {
             side,
             position_side: terms.position_side.as_str_name().trim_start_matches("POSITION_SIDE_"),
-            original_type: type_word(terms.kind),
+            original_type: if terms.trailing_delta_bps.is_some() {
+                TRAILING_TYPE
+            } else {
+                type_word(terms.kind)
+            },
             placed_type: if terms.price.is_some() { "LIMIT" } else { "MARKET" },
-            time_in_force: if terms.kind == OrderType::LimitMaker { "GTX" } else { time_in_force },
             working_type: working_type.as_str_name().trim_start_matches("WORKING_TYPE_"),
         }
     }
+}
+
+impl Lifetime {
+    /// Returns the lifetime of an order or a stop as it was requested. Binance gives `GTE_GTC` to every stop
+    /// that closes the position.
+    fn of_request(terms: &Terms) -> Self {
+        let (.., plain) = terms.words();
+        let time_in_force = match terms.expires_at_ms {
+            Some(_) => "GTD",
+            None if terms.expires_with_position || terms.close_position => "GTE_GTC",
+            None if terms.kind == OrderType::LimitMaker => "GTX",
+            None => plain,
+        };
+        Self { time_in_force, good_till_ms: terms.expires_at_ms.unwrap_or_default() }
+    }
+
+    /// Returns the lifetime of the order in the book. The market order of a stop has no expiry.
+    fn of_order(terms: &Terms) -> Self {
+        if terms.has_trigger() && terms.price.is_none() {
+            Self { time_in_force: "GTC", good_till_ms: 0 }
+        } else {
+            Self::of_request(terms)
+        }
+    }
+}
+
+impl Trailing {
+    fn of_terms(terms: &Terms) -> Self {
+        let delta_bps = terms.trailing_delta_bps;
+        Self {
+            callback_rate: delta_bps.map(|bps| amount(Decimal::from(bps) / Decimal::ONE_HUNDRED)),
+            activation_price: delta_bps.and(terms.stop_price).map(amount),
+        }
+    }
+}
+
+/// Returns the trigger price of a stop; 0 for an ordinary order, and for a trailing stop.
+fn trigger_price(terms: &Terms) -> String {
+    amount(terms.stop_price.filter(|_| terms.trailing_delta_bps.is_none()).unwrap_or_default())
 }
 
 /// Returns the quantity of an order. The exchange cuts a reducing order to the position, and a stop that

@@ -10,7 +10,7 @@
 //! | `terms`, `place`, `amend`, `batch` | the parameters of an order or a stop; their placement; amendments; several in one request |
 //! | `cancel`, `query` | cancels; queries of orders and stops |
 //! | `changes`, `json` | the events of orders and stops; Binance's formats |
-//! | `account`, `settings` | positions and income of the strategy's symbols; leverage, margin type and position mode |
+//! | `account`, `settings`, `margin` | positions and income of the strategy's symbols; leverage, margin type and position mode; added margin |
 //! | `rules`, `streams` | the rules of a symbol; the URLs of streams |
 //! | `ccxt`, `closed_trade` | ccxt's repeated parameters, and refusals that it understands; Freqtrade's stop whose position is gone |
 
@@ -22,6 +22,7 @@ mod ccxt;
 mod changes;
 mod closed_trade;
 mod json;
+mod margin;
 mod place;
 mod query;
 mod refused;

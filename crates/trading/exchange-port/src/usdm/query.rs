@@ -40,7 +40,7 @@ impl Family {
                 if id.is_none() && name.is_none() {
                     return Err(Refusal::missing_either("algoId", "clientAlgoId"));
                 }
-                Ok(Selector { symbol: params.text("symbol")?, id, name, is_shown })
+                Ok(Selector { id, name, is_shown, ..Selector::in_symbol(params.text("symbol")?) })
             }
         }
     }
@@ -104,10 +104,10 @@ pub(super) fn open(port: &Port, family: Family, params: &Params) -> Result<Value
     if params.text("algoType")?.is_some_and(|kind| kind != ALGO_TYPE) {
         return Err(Refusal::invalid("algoType"));
     }
-    let id = params.number("algoId")?;
+    let selector = Selector { id: params.number("algoId")?, ..Selector::in_symbol(params.text("symbol")?) };
 
-    let is_wanted = |order: &Order| family.is_open(order) && id.is_none_or(|id| id == order.id);
-    Ok(port.view.list(params.text("symbol")?, is_wanted).iter().map(|order| family.row(order)).collect())
+    let is_wanted = |order: &Order| family.is_open(order) && selector.selects(order);
+    Ok(port.view.list(selector.symbol, is_wanted).iter().map(|order| family.row(order)).collect())
 }
 
 /// Answers `allOrders` and `allAlgoOrders`: the open and closed ones in a range.

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use serde_json::json;
 
 use self::Handling::{
-    All, Amend, AmendBatch, Cancel, CancelAll, CancelBatch, CloseListenKey, Empty, Forced, ListenKey, Open,
-    Place, PlaceBatch, Query, QueryOpen, Relay, RelayOwnPart, SetAssetMode, SetLeverage, SetMarginType,
-    SetPositionMode, Test, Trades,
+    AddMargin, All, Amend, AmendBatch, Cancel, CancelAll, CancelBatch, CloseListenKey, Empty, Forced,
+    ListenKey, Open, Place, PlaceBatch, Query, QueryOpen, Relay, RelayOwnPart, SetAssetMode, SetLeverage,
+    SetMarginType, SetPositionMode, Test, Trades,
 };
 use super::query::Family::{self, Orders, Stops};
-use super::{account, amend, batch, cancel, ccxt, json, place, query, settings};
+use super::{account, amend, batch, cancel, ccxt, json, margin, place, query, settings};
 use crate::Port;
 use crate::refusal::Refusal;
 use crate::routes::Handling::{Public, Rules, Time, Usdm};
@@ -18,6 +18,7 @@ use crate::routes::{Names, Reply, Request, Route, Security, relayed};
 
 /// This version also lists the positions that are zero.
 pub(super) const ACCOUNT: &str = "/fapi/v2/account";
+pub(super) const POSITION_MARGIN: &str = "/fapi/v1/positionMargin";
 pub(super) const SYMBOL_CONFIG: &str = "/fapi/v1/symbolConfig";
 
 #[rustfmt::skip]
@@ -67,6 +68,7 @@ pub(super) const ROUTES: &[Route] = &[
     Route("POST", "/fapi/v1/marginType", "", Usdm(SetMarginType), &[SYMBOL, &["marginType"]]),
     Route("POST", "/fapi/v1/positionSide/dual", "", Usdm(SetPositionMode), &[&["dualSidePosition"]]),
     Route("POST", "/fapi/v1/multiAssetsMargin", "", Usdm(SetAssetMode), &[&["multiAssetsMargin"]]),
+    Route("POST", POSITION_MARGIN, "", Usdm(AddMargin), &[SYMBOL, &["positionSide", "amount", "type"]]),
 
     Route("POST", "/fapi/v1/listenKey", "userDataStream.start", Usdm(ListenKey), &[]),
     Route("PUT", "/fapi/v1/listenKey", "userDataStream.ping", Usdm(ListenKey), &[&["listenKey"]]),
@@ -128,13 +130,14 @@ const SYMBOL: Names = &["symbol"];
 const IDS: Names = &["orderId", "origClientOrderId"];
 const STOP_IDS: Names = &["algoId", "clientAlgoId"];
 const ROWS: Names = &["startTime", "endTime", "limit"];
-const STOP: Names = &["algoType", "clientAlgoId", "triggerPrice"];
+const STOP: Names = &["algoType", "clientAlgoId", "triggerPrice", "callbackRate", "activatePrice"];
 const TERMS: Names = &[
     "symbol",
     "side",
     "positionSide",
     "type",
     "timeInForce",
+    "goodTillDate",
     "quantity",
     "price",
     "reduceOnly",
@@ -171,6 +174,7 @@ pub(crate) enum Handling {
     SetMarginType,
     SetPositionMode,
     SetAssetMode,
+    AddMargin,
     ListenKey,
     CloseListenKey,
     /// A read of the Spot wallet, which a futures account lacks. The answer is an empty list.
@@ -210,6 +214,7 @@ impl Handling {
             SetMarginType => settings::set_margin_type(&*port.current_desk().await, params)?,
             SetPositionMode => settings::set_position_mode(&*port.current_desk().await, params)?,
             SetAssetMode => settings::set_asset_mode(params)?,
+            AddMargin => margin::add(port, params, deadline).await?.into(),
             // The listen key lasts as long as the port, so a request to extend or close it does nothing.
             ListenKey => json!({"listenKey": port.key.listen_key}).into(),
             CloseListenKey => json!({}).into(),

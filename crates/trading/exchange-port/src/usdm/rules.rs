@@ -3,7 +3,7 @@
 use serde_json::Value;
 use tenure_client::v1::{Denial, Instrument, OrderType};
 
-use super::terms::type_word;
+use super::terms::{INVALID_CALLBACK_RATE, TRAILING_TYPE, type_word};
 use crate::order::decimal;
 use crate::refusal::Refusal;
 use crate::rules::{raise, tighten_filter, tighten_quantities};
@@ -12,13 +12,17 @@ use crate::rules::{raise, tighten_filter, tighten_quantities};
 /// and the desk.
 pub(super) fn tighten(symbol: &mut Value, desk: &Instrument) {
     if let Some(Value::Array(types)) = symbol.get_mut("orderTypes") {
-        types.retain(|word| desk.order_types().any(|kind| word == type_word(kind)));
+        types.retain(|word| match word.as_str() {
+            // In the log a trailing stop is a stop-loss, or a take-profit if it has an activation price.
+            Some(TRAILING_TYPE) => desk.order_types().any(|kind| kind == OrderType::StopLoss),
+            word => desk.order_types().any(|kind| word == Some(type_word(kind))),
+        });
     }
 
     if let Some(Value::Array(times_in_force)) = symbol.get_mut("timeInForce") {
         times_in_force.retain(|word| match word.as_str() {
             Some("GTX") => desk.order_types().any(|kind| kind == OrderType::LimitMaker),
-            word => matches!(word, Some("GTC" | "IOC" | "FOK")),
+            word => matches!(word, Some("GTC" | "IOC" | "FOK" | "GTD")),
         });
     }
 
@@ -40,6 +44,8 @@ pub(super) fn broken_rule(field: &str, denial: &Denial) -> Option<Refusal> {
         "price" | "stop_price" => Refusal::new(-4014, "Price not increased by tick size."),
         "quantity" => Refusal::new(-4023, own_text()),
         "notional" => Refusal::new(-4164, own_text()),
+        "trailing_delta_bps" => Refusal::new(INVALID_CALLBACK_RATE, own_text()),
+        "expires_at_ms" => Refusal::new(-5040, own_text()),
         "position_side" => Refusal::new(-4061, "Order's position side does not match user's setting."),
         "reduce_only" => Refusal::new(-1106, "Parameter 'reduceonly' sent when not required."),
         _ => return None,

@@ -85,7 +85,7 @@ pub(super) fn set_asset_mode(params: &Params) -> Result<Reply, Refusal> {
 }
 
 /// Returns the leverage and the margin type of one of the strategy's symbols.
-fn margin_of(desk: &Desk, symbol: &str) -> Result<(u32, MarginType), Refusal> {
+pub(super) fn margin_of(desk: &Desk, symbol: &str) -> Result<(u32, MarginType), Refusal> {
     if !desk.symbols.contains(symbol) {
         let cause = format!("the desk file does not give {} to the strategy", quoted(symbol));
         return Err(Refusal { cause: Some(cause), ..Refusal::bad_symbol() });

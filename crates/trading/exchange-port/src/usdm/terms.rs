@@ -1,6 +1,7 @@
 //! The terms of an order or a stop, parsed from a request. An option that the log cannot keep is refused by
 //! name.
 
+use rust_decimal::Decimal;
 use tenure_client::v1::{OrderType, PositionSide, TimeInForce, WorkingType};
 
 use super::ccxt;
@@ -24,6 +25,13 @@ const TYPES: [(&str, OrderType); 7] = [
     ("TAKE_PROFIT", OrderType::TakeProfitLimit),
     ("TAKE_PROFIT_MARKET", OrderType::TakeProfit),
 ];
+
+/// Binance's type of a trailing stop. The log has it as a stop-loss with a trailing delta, or as a
+/// take-profit if it waits for an activation price.
+pub(super) const TRAILING_TYPE: &str = "TRAILING_STOP_MARKET";
+
+/// Binance's code for a `callbackRate` that is out of range.
+pub(super) const INVALID_CALLBACK_RATE: i64 = -2007;
 
 /// The only kind of algo order.
 pub(super) const ALGO_TYPE: &str = "CONDITIONAL";
@@ -67,6 +75,7 @@ fn order(params: &Params) -> Result<Terms, Refusal> {
     }
 
     // Libraries send the defaults of a stop's options with every order, so only other values are refused.
+    // `priceProtect` has no effect without a trigger, and passes as at Binance.
     // `amount` refuses its parameter if the last argument is false, and else requires it.
     amount(params, "stopPrice", false)?;
     if working_type(params)? != WorkingType::ContractPrice {
@@ -75,6 +84,7 @@ fn order(params: &Params) -> Result<Terms, Refusal> {
     if params.flag("closePosition")? {
         return Err(not_required("closePosition"));
     }
+    params.flag("priceProtect")?;
 
     // The log has a post-only order (`GTX`) as a type of its own, without a time in force.
     let (kind, time_in_force) = match kind {
@@ -108,15 +118,23 @@ fn stop(params: &Params) -> Result<Terms, Refusal> {
         _ => return Err(invalid_type()),
     };
 
-    let time_in_force = match params.text("timeInForce")?.unwrap_or("GTC") {
-        word if has_price => time_in_force(word, "stops")?,
-        "GTC" => TimeInForce::Unspecified,
-        _ => return Err(Refusal::unsupported("timeInForce of a stop without a price must be GTC")),
+    // `GTD` and `GTE_GTC` limit the life of the stop itself, so a stop without a price can have them too.
+    let word = params.text("timeInForce")?.unwrap_or("GTC");
+    let time_in_force = match word {
+        "GTE_GTC" if has_price => TimeInForce::Gtc,
+        _ if has_price => time_in_force(word, "stops")?,
+        "GTC" | "GTD" | "GTE_GTC" => TimeInForce::Unspecified,
+        _ => {
+            return Err(Refusal::unsupported(
+                "timeInForce of a stop without a price must be GTC, GTD or GTE_GTC",
+            ));
+        }
     };
 
-    // Only a stop that triggers a market order can close the whole position. It then has no quantity.
+    // Only a fixed stop that triggers a market order can close the whole position. It then has no quantity.
+    let (stop_price, trailing_delta_bps) = trigger(params)?;
     let close_position = params.flag("closePosition")?;
-    if close_position && has_price {
+    if close_position && (has_price || trailing_delta_bps.is_some()) {
         return Err(not_required("closePosition"));
     }
 
@@ -125,9 +143,12 @@ fn stop(params: &Params) -> Result<Terms, Refusal> {
         time_in_force,
         quantity: amount(params, "quantity", !close_position)?.unwrap_or_default(),
         price: amount(params, "price", has_price)?,
-        stop_price: amount(params, "triggerPrice", true)?,
+        stop_price,
+        trailing_delta_bps,
         working_type: working_type(params)?,
         close_position,
+        price_protect: params.flag("priceProtect")?,
+        expires_with_position: word == "GTE_GTC" && !close_position,
         ..shared_terms(params)?
     })
 }
@@ -135,9 +156,6 @@ fn stop(params: &Params) -> Result<Terms, Refusal> {
 /// Parses the parameters that orders and stops have alike.
 fn shared_terms(params: &Params) -> Result<Terms, Refusal> {
     check_price_match(params)?;
-    if params.flag("priceProtect")? {
-        return Err(Refusal::unsupported("priceProtect must be false"));
-    }
 
     // Both answers have the same fields.
     if !matches!(params.text("newOrderRespType")?, None | Some("ACK" | "RESULT")) {
@@ -150,6 +168,7 @@ fn shared_terms(params: &Params) -> Result<Terms, Refusal> {
         position_side: position_side(params)?,
         reduce_only: params.flag("reduceOnly")?,
         self_trade_prevention: self_trade_prevention(params)?,
+        expires_at_ms: good_till_ms(params)?,
         ..Terms::default()
     })
 }
@@ -157,27 +176,63 @@ fn shared_terms(params: &Params) -> Result<Terms, Refusal> {
 /// Parses the order type. `LIMIT` gives a plain limit order: only its time in force can make it post-only.
 fn order_type(params: &Params) -> Result<OrderType, Refusal> {
     let word = params.required("type")?;
-    if word == "TRAILING_STOP_MARKET" {
-        return Err(Refusal::unsupported("the exchange port does not take the type TRAILING_STOP_MARKET"));
+    if word == TRAILING_TYPE {
+        return Ok(if params.has("activatePrice") { OrderType::TakeProfit } else { OrderType::StopLoss });
     }
     TYPES.iter().find(|(listed, _)| *listed == word).map(|(_, kind)| *kind).ok_or_else(invalid_type)
 }
 
-/// Parses the time in force of a price. `subject` names the orders in a refusal.
+/// Parses the time in force of a price. `subject` names the orders in a refusal. The log has `GTD` as `GTC`
+/// with an expiry.
 fn time_in_force(word: &str, subject: &str) -> Result<TimeInForce, Refusal> {
     match word {
-        "GTC" => Ok(TimeInForce::Gtc),
+        "GTC" | "GTD" => Ok(TimeInForce::Gtc),
         "IOC" => Ok(TimeInForce::Ioc),
         "FOK" => Ok(TimeInForce::Fok),
-        "GTX" | "GTD" | "GTE_GTC" | "RPI" => Err(Refusal::unsupported(format_args!(
+        "GTX" | "GTE_GTC" | "RPI" => Err(Refusal::unsupported(format_args!(
             "the exchange port does not take {subject} with timeInForce {word}"
         ))),
         _ => Err(Refusal::new(-1115, "Invalid timeInForce.")),
     }
 }
 
+/// Parses `goodTillDate`, which exactly the orders with `GTD` have. Binance drops its milliseconds.
+fn good_till_ms(params: &Params) -> Result<Option<i64>, Refusal> {
+    let is_dated = params.text("timeInForce")? == Some("GTD");
+    match (params.number("goodTillDate")?, is_dated) {
+        (Some(time_ms), true) => Ok(Some((time_ms - time_ms % 1_000).cast_signed())),
+        (None, true) => Err(Refusal::missing("goodTillDate")),
+        (Some(_), false) => Err(not_required("goodTillDate")),
+        (None, false) => Ok(None),
+    }
+}
+
+/// Parses the stop price and the trailing delta of a stop. The stop price of a trailing stop is its
+/// activation price, which is optional.
+fn trigger(params: &Params) -> Result<(Option<Decimal>, Option<u32>), Refusal> {
+    let is_trailing = params.required("type")? == TRAILING_TYPE;
+
+    // `amount` requires a parameter if its last argument is true, and refuses it otherwise.
+    let trigger_price = amount(params, "triggerPrice", !is_trailing)?;
+    let activation_price = amount(params, "activatePrice", is_trailing && params.has("activatePrice"))?;
+    let delta_bps = match (params.amount("callbackRate")?, is_trailing) {
+        (Some(percent), true) => Some(callback_rate_bps(percent)?),
+        (None, true) => return Err(Refusal::missing("callbackRate")),
+        (Some(_), false) => return Err(not_required("callbackRate")),
+        (None, false) => None,
+    };
+    Ok((trigger_price.or(activation_price), delta_bps))
+}
+
+/// Converts a `callbackRate` from percent to whole basis points. The cluster checks its maximum and its step.
+fn callback_rate_bps(percent: Decimal) -> Result<u32, Refusal> {
+    let bps = percent.saturating_mul(Decimal::ONE_HUNDRED);
+    let whole = u32::try_from(bps).ok().filter(|whole| *whole > 0 && bps.fract().is_zero());
+    whole.ok_or_else(|| Refusal::new(INVALID_CALLBACK_RATE, "Invalid callBack rate."))
+}
+
 /// Parses the position side of hedge mode. The default is that of one-way mode.
-fn position_side(params: &Params) -> Result<PositionSide, Refusal> {
+pub(super) fn position_side(params: &Params) -> Result<PositionSide, Refusal> {
     if !params.has("positionSide") {
         return Ok(PositionSide::Both);
     }
@@ -233,6 +288,44 @@ mod tests {
         }
     }
 
+    #[test]
+    fn activation_price_makes_a_take_profit() {
+        let trailing = |more: &str| {
+            let query = format!("algoType=CONDITIONAL&type=TRAILING_STOP_MARKET&quantity=1&{more}");
+            let terms = parse(Family::Stops, &query).map_err(|refusal| refusal.code);
+            terms.map(|terms| (terms.kind, terms.stop_price, terms.trailing_delta_bps))
+        };
+
+        assert_eq!(trailing("callbackRate=0.5"), Ok((OrderType::StopLoss, None, Some(50))));
+        let waiting = (OrderType::TakeProfit, Some(Decimal::from(3)), Some(200));
+        assert_eq!(trailing("callbackRate=2&activatePrice=3"), Ok(waiting));
+        for (more, code) in
+            [("callbackRate=0", -2007), ("callbackRate=0.125", -2007), ("activatePrice=3", -1102)]
+        {
+            assert_eq!(trailing(more), Err(code), "{more}");
+        }
+    }
+
+    /// `GTE_GTC` adds nothing to `closePosition`, nor `priceProtect` to an order without a trigger.
+    #[test]
+    fn new_options_need_level_7() {
+        let stop = "algoType=CONDITIONAL&type=STOP_MARKET&triggerPrice=2";
+        let trailing = "algoType=CONDITIONAL&type=TRAILING_STOP_MARKET&callbackRate=1";
+        let limit = "type=LIMIT&quantity=1&price=2";
+        for (family, kind, more, name) in [
+            (Family::Stops, trailing, "quantity=1&selfTradePreventionMode=EXPIRE_MAKER", Some(TRAILING_TYPE)),
+            (Family::Stops, stop, "quantity=1&priceProtect=TRUE", Some("priceProtect")),
+            (Family::Stops, stop, "quantity=1&timeInForce=GTE_GTC", Some("GTE_GTC")),
+            (Family::Orders, limit, "timeInForce=GTD&goodTillDate=1000", Some("GTD")),
+            (Family::Stops, stop, "closePosition=true&timeInForce=GTE_GTC", None),
+            (Family::Orders, limit, "timeInForce=GTC&priceProtect=true", None),
+        ] {
+            let params = Params::of_rest(&format!("symbol=BTCUSDT&side=SELL&{kind}&{more}"), "").unwrap();
+            let needed = placement(family, &params, Deadline::from_now()).unwrap().needed_level();
+            assert_eq!(needed, name.map(|name| (name, 7)), "{more}");
+        }
+    }
+
     /// A quantity beside `closePosition` gets -1106, "sent when not required".
     #[test]
     fn closing_stop_has_no_quantity() {
@@ -249,7 +342,10 @@ mod tests {
     fn order_with_other_options_is_refused() {
         for (query, code, text) in [
             ("type=STOP_MARKET&stopPrice=2", -4120, "Algo Order"),
-            ("type=LIMIT&price=2&timeInForce=GTD", -1020, "GTD"),
+            ("type=TRAILING_STOP_MARKET", -4120, "Algo Order"),
+            ("type=LIMIT&price=2&timeInForce=GTE_GTC", -1020, "GTE_GTC"),
+            ("type=LIMIT&price=2&timeInForce=GTD", -1102, "goodTillDate"),
+            ("type=LIMIT&price=2&timeInForce=GTC&goodTillDate=1000", -1106, "goodTillDate"),
             ("type=LIMIT&timeInForce=GTC", -1102, "price"),
             ("type=MARKET&priceMatch=QUEUE", -1020, "priceMatch"),
             ("type=MARKET&closePosition=true", -1106, "closePosition"),
@@ -266,10 +362,12 @@ mod tests {
     fn stop_with_other_options_is_refused() {
         for (query, code, text) in [
             ("type=MARKET", -1116, "orderType"),
-            ("type=TRAILING_STOP_MARKET", -1020, "TRAILING_STOP_MARKET"),
+            ("type=TRAILING_STOP_MARKET&callbackRate=1", -1106, "triggerPrice"),
+            ("type=STOP_MARKET&callbackRate=1", -1106, "callbackRate"),
+            ("type=STOP_MARKET&activatePrice=3", -1106, "activatePrice"),
             ("type=STOP&price=2&timeInForce=GTX", -1020, "GTX"),
             ("type=STOP_MARKET&timeInForce=IOC", -1020, "timeInForce"),
-            ("type=STOP_MARKET&priceProtect=TRUE", -1020, "priceProtect"),
+            ("type=STOP_MARKET&priceProtect=maybe", -1130, "priceProtect"),
         ] {
             let query = format!("algoType=CONDITIONAL&quantity=1&triggerPrice=2&{query}");
             let refusal = parse(Family::Stops, &query).unwrap_err();
