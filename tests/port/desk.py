@@ -90,9 +90,9 @@ class Exchange:
     def end_faults(self):
         self.control("faults", method="DELETE")
 
-    def client(self):
-        """Returns a client that sends straight to the exchange, for the account `main`."""
-        identity = next(it for it in self.control("identity")["accounts"] if it["account"] == "main")
+    def client(self, account="main"):
+        """Returns a client that sends straight to the exchange."""
+        identity = next(it for it in self.control("identity")["accounts"] if it["account"] == account)
         return Rest(f"http://127.0.0.1:{self.port}", identity["api_key"], identity["secret"])
 
     def placed(self):
@@ -158,6 +158,12 @@ class Desk(Exchange):
     def orders(self, strategy="grid"):
         """Returns the strategy's orders in the log, by id."""
         return {order["order_id"]: order for order in self.run(f"order list --strategy {strategy}")}
+
+    def adopt(self, strategy, count):
+        """Waits until the log has this many open external orders, and gives them to a strategy. Returns their ids in the log."""
+        command = f"order adopt --account {self.account} --strategy {strategy} --symbol BTCUSDT"
+        eventually(lambda: len(self.run(f"{command} --dry-run")) == count)
+        return [order["order_id"] for order in self.run(f"{command} --reason test --yes")]
 
     def fill(self, order_id, **more):
         order = self.run(f"order get {order_id}")

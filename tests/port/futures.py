@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from decimal import Decimal
 from typing import Any, NamedTuple, Protocol, TypeVar
 
-from desk import ASK, AT_EXCHANGE, BID, HERE, Desk, DeskTest, Holder, eventually
+from desk import ASK, AT_EXCHANGE, BID, HERE, TENURE, Desk, DeskTest, Holder, eventually
 
 Row = dict[str, Any]
 
@@ -30,8 +30,8 @@ class FuturesDesk(Desk):
     account = "hedge"
     flags = ("--futures",)
 
-    def __init__(self, test: type[DeskTest]) -> None:
-        super().__init__(test)
+    def __init__(self, test: type[DeskTest], program: str = TENURE) -> None:
+        super().__init__(test, program)
         self.control("price", {"product": "futures", "symbol": "BTCUSDT", "price": "60000"})
         for side, price in (("BUY", BID), ("SELL", ASK)):
             quote = {"side": side, "type": "LIMIT", "timeInForce": "GTC", "quantity": "5", "price": str(price)}

@@ -67,6 +67,11 @@ class Market:
         self.control("price", price=str(price))
         self.price = price
 
+    def key(self) -> tuple[str, str]:
+        """Returns the account's API key and secret."""
+        (identity,) = (account for account in http("GET", CONTROL_PORT, "identity")["accounts"] if account["account"] == ACCOUNT)
+        return identity["api_key"], identity["secret"]
+
     def stops(self) -> list[Stop]:
         """Returns the account's stops that wait for their trigger."""
         if self.product == "futures":
@@ -99,12 +104,12 @@ class Market:
 class SecuredDesk:
     """Three nodes with the account `main` at the venue `sim`, and the strategy and login of one bot.
 
-    With TENURE_KEEP set, the directory with all logs stays.
+    Without `is_installed` only the exchange runs, until `install`. With TENURE_KEEP set, the directory with all logs stays.
     """
 
     account = ACCOUNT
 
-    def __init__(self, test: unittest.TestCase, product: str) -> None:
+    def __init__(self, test: unittest.TestCase, product: str, is_installed: bool = True) -> None:
         self.test = test
         self.directory = Path(tempfile.mkdtemp(prefix=f"tenure-{product}-"))
         if "TENURE_KEEP" not in os.environ:
@@ -115,16 +120,19 @@ class SecuredDesk:
         self.spawn("exchange", f"venue-sim {listeners} --futures-account {ACCOUNT},isolated,leverage=5")
         self.market = Market(product)
 
-        self.write_folder(product)
+        # The strategy that owns a futures account has the account's name.
+        self.strategy = ACCOUNT if product == "futures" else "trend"
+        self.bot_login = {"TENURE_TOKEN_FILE": f"desk/bots/{self.strategy}/token"}
         self.nodes: dict[str, subprocess.Popen[bytes]] = {}
+        if is_installed:
+            self.install()
+
+    def install(self) -> None:
+        self.write_folder(self.market.product)
         self.start(*HOSTS)
         eventually(lambda: self.command("init").returncode in (0, 6))
         self.retry("desk apply desk/desk.toml --reason first")
-
-        # The strategy that owns a futures account has the account's name.
-        self.strategy = ACCOUNT if product == "futures" else "trend"
         self.retry(f"setup bot desk {self.strategy} --account {ACCOUNT} --exchange-port 0 --preset freqtrade -- freqtrade trade")
-        self.bot_login = {"TENURE_TOKEN_FILE": f"desk/bots/{self.strategy}/token"}
         self.wait_until_reconciled()
 
     def write_folder(self, product: str) -> None:
@@ -132,8 +140,8 @@ class SecuredDesk:
         ports = ",".join(f"{listener}={port}" for listener, port in PORTS.items())
         self.run(f"setup create desk {nodes} --port {ports} --data data --profile robust")
 
-        (identity,) = (account for account in http("GET", CONTROL_PORT, "identity")["accounts"] if account["account"] == ACCOUNT)
-        (self.directory / "key").write_text(f"{identity['api_key']}\n{identity['secret']}\n")
+        api_key, secret = self.market.key()
+        (self.directory / "key").write_text(f"{api_key}\n{secret}\n")
         futures = "--exchange binance-usdm-testnet --position-mode one-way --leverage 5 --margin-type isolated" if product == "futures" else ""
         self.run(f"setup account desk {ACCOUNT} --venue sim --url http://127.0.0.1:{EXCHANGE_PORT} --key-file key --symbols {SYMBOL} {futures}")
 

@@ -26,7 +26,10 @@ class FreqtradeBot:
         self.want()
         (self.directory / "user_data").mkdir(exist_ok=True)
         program = [sys.executable, "-B", "-m", "freqtrade", "trade", "--config", HERE / "bots/freqtrade.json", "--strategy-path", HERE / "bots"]
-        self.holder = Holder(test, test.desk, program, self.strategy, f"{self.flags} --preset freqtrade", self.directory, **self.environment)
+        self.holder = self.start(test, program)
+
+    def start(self, test, program):
+        return Holder(test, test.desk, program, self.strategy, f"{self.flags} --preset freqtrade", self.directory, **self.environment)
 
     def want(self, **changes):
         self.wanted |= changes

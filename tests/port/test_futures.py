@@ -27,11 +27,17 @@ class Ccxt(FuturesScenario):
 class Requests(FuturesScenario):
     @classmethod
     def setUpClass(cls) -> None:
-        """Gives ETHUSDT to another strategy."""
+        """Gives ETHUSDT to another strategy, with isolated margin."""
         super().setUpClass()
         symbols = {"hedge": "BTCUSDT", "eth": "ETHUSDT"}
         strategies = {name: {"accounts": ["hedge"], "lease": name, "symbols": [symbol]} for name, symbol in symbols.items()}
         cls.desk.configure(lambda desk: desk["strategies"].update(strategies))
+        cls.desk.configure(lambda desk: desk["accounts"]["hedge"].update(symbols={"ETHUSDT": {"margin_type": "isolated"}}))
+        cls.desk.run("venue configure usdm --account hedge --yes --reason test")
+        eventually(lambda: not cls.desk.run("status")["problems"])
+
+        quote = {"side": "SELL", "type": "LIMIT", "timeInForce": "GTC", "quantity": "1", "price": "3000"}
+        cls.desk.control("orders", {"product": "futures", "symbol": "ETHUSDT", **quote})
 
     def setUp(self) -> None:
         super().setUp()
@@ -82,10 +88,11 @@ class Requests(FuturesScenario):
     def test_unsupported_requests_are_never_forwarded(self) -> None:
         self.ok("GET /fapi/v3/balance")
         before = self.writes_at_exchange()
-        for request in ("POST countdownCancelAll", "POST positionMargin", "POST /sapi/v1/asset/transfer"):
+        for request in ("POST countdownCancelAll", "POST /sapi/v1/asset/transfer"):
             self.assert_refused(self.send(request), -1020, request.split()[1])
         self.assert_refused(self.send("POST /api/v3/order", RESTING), -1020, "only Binance USD-M futures")
-        self.assert_refused(self.send("POST order", RESTING, goodTillDate=1), -1020, "goodTillDate")
+        self.assert_refused(self.send("POST positionMargin", symbol="BTCUSDT", amount=1, type=2), -1020, "liquidation")
+        self.assert_refused(self.send("POST order", RESTING, icebergQty=1), -1020, "icebergQty")
         self.assert_refused(self.send("POST order", MARKET, type="STOP_MARKET", stopPrice=61000), -4120)
         self.assert_refused(self.send("POST order", MARKET, positionSide="BOTH"), -4061)
         self.assert_refused(self.send("POST order", MARKET, side="SELL", reduceOnly="true"), -1106)
@@ -162,6 +169,46 @@ class Requests(FuturesScenario):
         for name in ("id", "qty", "price", "commission", "realizedPnl"):
             self.assertEqual(Decimal(trade[name]), Decimal(at_exchange[name]), name)
 
+    def test_trailing_stop_is_as_at_exchange(self) -> None:
+        trailing = {**LONG, "side": "SELL", "algoType": "CONDITIONAL", "type": "TRAILING_STOP_MARKET", "quantity": "0.002", "callbackRate": "1.5"}
+        self.assert_refused(self.send("POST algoOrder", trailing, callbackRate="0.15"), -2007)
+
+        self.ok("POST order", MARKET)
+        options = {"activatePrice": "61000", "priceProtect": "true", "timeInForce": "GTE_GTC"}
+        stop = Socket(self, self.port, "/ws-fapi/v1").send("algoOrder.place", trailing | options).body
+        (at_exchange,) = self.desk.waiting_stops()
+        for name in ("orderType", "timeInForce", "priceProtect"):
+            self.assertEqual(stop[name], at_exchange[name], name)
+        for name in ("callbackRate", "activatePrice", "triggerPrice"):
+            self.assertEqual(Decimal(stop[name]), Decimal(at_exchange[name]), name)
+        self.assertEqual(self.changes(3), ["NEW NEW", "TRADE FILLED", "stop NEW"])
+
+        self.ok("POST order", MARKET, side="SELL")
+        self.assertCountEqual(self.changes(3), ["NEW NEW", "TRADE FILLED", "stop EXPIRED"])
+
+    def test_dated_order_keeps_whole_seconds(self) -> None:
+        until_ms = now_ms() // 1000 * 1000 + 3_600_000
+        dated = {**RESTING, "timeInForce": "GTD", "goodTillDate": until_ms + 999}
+        order, too_early = self.ok("POST batchOrders", batchOrders=json.dumps([dated, {**dated, "goodTillDate": now_ms()}]))
+        self.assertEqual(too_early["code"], -5040)
+
+        event = self.event("ORDER_TRADE_UPDATE")["o"]
+        shown = [(it["timeInForce"], it["goodTillDate"]) for it in (order, *self.desk.resting())]
+        self.assertEqual([*shown, (event["f"], event["gtd"])], [("GTD", until_ms)] * 3)
+
+    def test_margin_is_added_at_most_once(self) -> None:
+        margin = {"symbol": "ETHUSDT", "positionSide": "LONG", "amount": "2.5", "type": 1}
+        self.assert_refused(self.send("POST positionMargin", margin), -1121)
+        self.assert_refused(self.send("POST positionMargin", margin, symbol="BTCUSDT"), -4049)
+
+        owner = Port(self, self.desk, strategy="eth")
+        owner.ok("POST /fapi/v1/order", MARKET, symbol="ETHUSDT", quantity="0.1")
+        self.assertEqual(owner.ok("POST /fapi/v1/positionMargin", margin)["amount"], 2.5)
+        self.assert_refused(owner.send("POST /fapi/v1/positionMargin", margin, amount="1000000000"), -4050)
+        with self.lost_answers("POST positionMargin"):
+            self.assert_refused(owner.send("POST /fapi/v1/positionMargin", margin), -1007, "read the position", status=408)
+        self.assertEqual([Decimal(change["amount"]) for change in self.desk.ledger("margin_changes")], [Decimal("2.5")] * 2)
+
     def test_failed_trigger_expires_the_stop(self) -> None:
         self.ok("POST algoOrder", STOP, side="BUY", triggerPrice="61000", quantity="0.002")
         self.desk.on_account("futures/trigger", algo_id=self.desk.waiting_stops()[0]["algoId"], fail=True)
@@ -235,8 +282,6 @@ class Requests(FuturesScenario):
         self.assertEqual((rows[0]["status"], rows[1]["code"]), ("CANCELED", -2011))
 
     def test_bot_sees_only_its_own_symbols(self) -> None:
-        quote = {"side": "SELL", "type": "LIMIT", "timeInForce": "GTC", "quantity": "1", "price": "3000"}
-        self.desk.control("orders", {"product": "futures", "symbol": "ETHUSDT", **quote})
         other = Port(self, self.desk, strategy="eth")
         other.ok("POST /fapi/v1/order", MARKET, symbol="ETHUSDT", quantity="0.1")
         self.desk.control("futures/funding", {"symbol": "ETHUSDT", "rate": "0.001"})
@@ -254,9 +299,34 @@ class Requests(FuturesScenario):
         self.assertEqual((order["c"], order["ps"], order["q"]), (f"external-{order['i']}", "LONG", "0.002"))
 
         self.assert_refused(self.send("DELETE order", symbol="BTCUSDT", orderId=order["i"]), -2010)
-        self.ok("DELETE allOpenOrders", symbol="BTCUSDT")
+        self.assert_refused(self.send("DELETE allOpenOrders", symbol="BTCUSDT"), -2010, f"order {order['i']} stays")
         self.desk.on_account("expire", product="futures", order_id=by_hand["orderId"])
         self.assertEqual(self.changes(1), ["EXPIRED EXPIRED"])
+
+    def test_cancel_all_covers_a_stop_once_adopted(self) -> None:
+        direct = self.desk.client("hedge").ok("POST /fapi/v1/algoOrder", STOP, quantity="0.002", clientAlgoId="earlier")
+        self.assertEqual(self.changes(1), ["stop NEW"])
+        self.ok("POST algoOrder", STOP, quantity="0.001")
+
+        self.assert_refused(self.send("DELETE algoOpenOrders", symbol="BTCUSDT"), -2010, "tenure order adopt --account hedge --strategy hedge")
+        (stop,) = self.ok("GET openAlgoOrders")
+        self.assertEqual((stop["clientAlgoId"], stop["triggerPrice"]), (f"external-{stop['algoId']}", "57000"))
+
+        self.desk.adopt("hedge", 1)
+        eventually(lambda: [(it["algoId"], it["clientAlgoId"]) for it in self.ok("GET openAlgoOrders")] == [(direct["algoId"], "earlier")])
+        self.ok("DELETE algoOpenOrders", symbol="BTCUSDT")
+        self.assertEqual((self.desk.waiting_stops(), self.ok("GET algoOrder", algoId=direct["algoId"])["algoStatus"]), ([], "CANCELED"))
+
+    def test_adopted_stop_trades_under_its_id(self) -> None:
+        self.ok("POST order", MARKET)
+        stop_id = self.desk.client("hedge").ok("POST /fapi/v1/algoOrder", STOP, closePosition="true")["algoId"]
+        self.assertEqual(self.changes(3), ["NEW NEW", "TRADE FILLED", "stop NEW"])
+        self.desk.adopt("hedge", 1)
+
+        self.desk.on_account("futures/trigger", algo_id=stop_id)
+        self.assertEqual(self.changes(5), ["stop TRIGGERING", "stop TRIGGERED", "NEW NEW", "TRADE FILLED", "stop FINISHED"])
+        self.assertEqual(self.ok("GET algoOrder", algoId=stop_id)["actualOrderId"], str(stop_id))
+        self.assertEqual([(it["orderId"], it["qty"]) for it in self.ok("GET userTrades", symbol="BTCUSDT", orderId=stop_id)], [(stop_id, "0.002")])
 
     def test_websocket_api_and_market_data_work(self) -> None:
         socket = Socket(self, self.port, "/ws-fapi/v1")
@@ -264,7 +334,7 @@ class Requests(FuturesScenario):
         self.assert_refused(socket.send("userDataStream.subscribe.signature"), -1020)
 
         (symbol,) = [it for it in self.port.raw("GET", "/fapi/v1/exchangeInfo").body["symbols"] if it["symbol"] == "BTCUSDT"]
-        self.assertEqual(("STOP_MARKET" in symbol["orderTypes"], "TRAILING_STOP_MARKET" in symbol["orderTypes"]), (True, False))
+        self.assertEqual(("TRAILING_STOP_MARKET" in symbol["orderTypes"], "GTD" in symbol["timeInForce"]), (True, True))
         with self.port.open("/stream?streams=btcusdt@markPrice@1s") as marks:
             self.assertEqual(json.loads(marks.recv(TIMEOUT_S))["data"]["e"], "markPriceUpdate")
 

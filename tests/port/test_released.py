@@ -5,7 +5,8 @@ import unittest
 from decimal import Decimal
 
 from desk import Desk, DeskTest, Port
-from rest import MARKET, OCO, RESTING
+from futures import FuturesDesk
+from rest import MARKET, OCO, RESTING, now_ms
 
 
 class ReleasedNodes(DeskTest):
@@ -35,6 +36,26 @@ class ReleasedNodes(DeskTest):
         for name, limit in {"duplicate_window_ms": 60_000, "message_rate": {"count": 2, "per_ms": 3_600_000}}.items():
             self.desk.configure(lambda desk, limits={name: limit}: desk["strategies"]["other"].update(limits=limits))
             self.assert_refused([port.send("POST order", RESTING) for _ in range(3)][-1], -1008, name)
+
+
+class ReleasedFuturesNodes(DeskTest):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.desk = FuturesDesk(cls, os.environ["TENURE_RELEASED"])
+
+    def test_new_requests_name_their_level(self) -> None:
+        """The nodes would skip the new fields, and place another order."""
+        port = Port(self, self.desk, strategy="hedge")
+        stop = MARKET | {"algoType": "CONDITIONAL", "type": "STOP_MARKET", "triggerPrice": 61000}
+        for name, route, params in (
+            ("TRAILING_STOP_MARKET", "algoOrder", MARKET | {"algoType": "CONDITIONAL", "type": "TRAILING_STOP_MARKET", "callbackRate": 1}),
+            ("priceProtect", "algoOrder", stop | {"priceProtect": "true"}),
+            ("GTE_GTC", "algoOrder", stop | {"timeInForce": "GTE_GTC"}),
+            ("GTD", "order", RESTING | {"timeInForce": "GTD", "goodTillDate": now_ms() + 3_600_000}),
+            ("positionMargin", "positionMargin", {"symbol": "BTCUSDT", "amount": 10, "type": 1}),
+        ):
+            self.assert_refused(port.send(f"POST /fapi/v1/{route}", params, positionSide="LONG"), -1020, f"{name} needs feature level 7")
+        self.assertEqual(self.desk.logged(), [])
 
 
 if __name__ == "__main__":

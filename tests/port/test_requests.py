@@ -204,6 +204,36 @@ class Requests(DeskTest):
         self.assertEqual(port.ok("GET myTrades", symbol="BTCUSDT", limit=1)[0]["orderId"], filled["orderId"])
         self.assertEqual(port.ok("DELETE order", symbol="BTCUSDT", orderId=resting["orderId"])["status"], "CANCELED")
 
+    def test_adopted_order_keeps_its_ids(self):
+        stream = Socket(self, self.port).subscribe()
+        direct = self.desk.client().ok("POST order", RESTING, newClientOrderId="earlier")
+        ids = {"symbol": "BTCUSDT", "orderId": direct["orderId"]}
+        self.desk.adopt("grid", 1)
+
+        self.assertEqual(self.port.ok("GET order", ids)["clientOrderId"], "earlier")
+        self.assertEqual([order["orderId"] for order in self.port.ok("GET openOrders")], [direct["orderId"]])
+        self.desk.control("fill", {"account": "main", "symbol": "BTCUSDT", "client_order_id": "earlier", "quantity": "0.001"})
+        while (event := stream.event())["x"] != "TRADE":
+            pass
+        self.assertEqual((event["i"], event["c"]), (direct["orderId"], "earlier"))
+        self.assertEqual(self.port.ok("DELETE order", symbol="BTCUSDT", origClientOrderId="earlier")["orderId"], direct["orderId"])
+
+        # The next port starts without the closed order.
+        self.port.holder.stop()
+        self.port = Port(self, self.desk)
+        self.assertEqual([trade["orderId"] for trade in self.port.ok("GET myTrades", ids)], [direct["orderId"]])
+        self.assertEqual(self.port.ok("GET allOrders", ids)[0]["clientOrderId"], "earlier")
+
+    def test_adopted_list_keeps_its_ids(self):
+        direct = self.desk.client().ok("POST order/oco", OCO)
+        ids = {"orderListId": direct["orderListId"]}
+        self.desk.adopt("grid", 2)
+
+        self.assertCountEqual(self.port.ok("GET orderList", ids)["orders"], direct["orders"])
+        self.assertEqual([order["orderListId"] for order in self.port.ok("GET openOrders")], [direct["orderListId"]] * 2)
+        self.assertEqual(self.port.ok("DELETE orderList", ids, symbol="BTCUSDT")["listOrderStatus"], "ALL_DONE")
+        self.assertEqual([order["status"] for order in self.desk.placed()[-2:]], ["CANCELED"] * 2)
+
     def test_strategies_see_only_their_orders(self):
         other = Port(self, self.desk, strategy="other")
         mine, theirs = self.port.ok("POST order", RESTING), other.ok("POST order", RESTING, newClientOrderId="theirs")

@@ -118,7 +118,7 @@ pub(crate) enum Task {
     /// Run Freqtrade, NautilusTrader, Hummingbot's connector and Binance libraries through the exchange port
     /// under faults; needs Python 3.12 and namespaces (40 minutes)
     Bots {
-        /// Run only the tests whose name has this text, such as trailing_stop, libraries or methods
+        /// Run only the tests whose name has this text, such as trailing_stop, moving_in or methods
         #[arg(long, value_name = "TEXT")]
         only: Option<String>,
         /// Test this program instead of a new build

@@ -1,6 +1,7 @@
 //! `cargo xtask bots`: unmodified bots and libraries trade through the exchange port, on Spot and on futures,
-//! in a network with only loopback. Freqtrade also meets each obstacle before a fall of the market, and takes
-//! over from itself. Then every futures method of three libraries is called.
+//! in a network with only loopback. Freqtrade also meets each obstacle before a fall of the market, takes
+//! over from itself, and moves behind the port with an open trade. Then every futures method of three
+//! libraries is called, and a bot gets its fills although the exchange's stream is silent.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,8 +13,15 @@ use crate::libraries;
 use crate::run::{quietly, root, succeeds, target};
 
 /// The files with the tests, below `tests/port`.
-const MODULES: [&str; 5] =
-    ["test_bots", "test_trailing_stop", "test_take_over", "test_futures_libraries", "test_methods"];
+const MODULES: [&str; 7] = [
+    "test_bots",
+    "test_trailing_stop",
+    "test_take_over",
+    "test_moving_in",
+    "test_futures_libraries",
+    "test_methods",
+    "test_silent_stream",
+];
 
 /// Installs the bots and runs their tests with `program`: all, or those whose name contains `only`. Returns
 /// whether they passed.
