@@ -8,11 +8,13 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
+use domain::level::ADOPTION;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
 use super::Plan;
+use crate::judge::protection::record::StopKind;
 
 /// Length of a step, and latency of every message.
 pub(super) const TICK: Duration = Duration::from_millis(20);
@@ -32,6 +34,16 @@ const LONGEST_MS: u64 = 600_000;
 /// Time after the last disturbance, in which late commands arrive and problems must show.
 const AFTERMATH_MS: u64 = 20_000;
 
+/// Duration of a silent stream: long enough to be noticed, and polled for a while.
+const SILENT_MS: Range<u64> = 20_000..60_000;
+
+/// Time until which a bot keeps the stop that it has moved in with, so that disturbances can meet it.
+const ADOPTED_UNTIL_MS: Range<u64> = 10_000..70_000;
+
+/// Mask that derives the choices of feature level 7 from the seed, so that the rest of a plan is the same
+/// without them.
+const LEVEL_7_SEED: u64 = 0xad07_5eed;
+
 #[derive(Clone, Debug)]
 pub struct Protection {
     /// Feature level of the cluster.
@@ -43,6 +55,9 @@ pub struct Protection {
     /// Whether the operator can restore a backup. Never with a shared symbol, whose restored position has no
     /// obvious owner, and never with a history, which must not fall between the backup and the restore.
     pub has_restore: bool,
+    /// Whether the operator gives the restored orders back to their strategies.
+    pub adopts_after_restore: bool,
+    /// In the order of their starts.
     pub disturbances: Vec<(Disturbance, Range<u64>)>,
     pub end_ms: u64,
 }
@@ -63,11 +78,15 @@ pub struct Habits {
     /// Whether it moves its stop by a replacement. Otherwise it cancels, and then places.
     pub replaces: bool,
     pub uses_stop_limit: bool,
+    pub stop_kind: StopKind,
     /// Whether its market exits lack `reduceOnly`.
     pub omits_reduce_only: bool,
     /// Whether it places a new stop when the old one has vanished, and takes over one that the cluster has
     /// put back.
     pub repairs_stop: bool,
+    /// Set if it moves in with a position and a stop that were placed by hand: the time until which it leaves
+    /// an adopted stop alone.
+    pub adopted_until_ms: Option<u64>,
 }
 
 /// Fault of the cluster, of the exchange or of a bot.
@@ -99,10 +118,12 @@ pub enum Disturbance {
     Runaway,
     /// The first bot neither trades nor renews its lease.
     BotDown,
+    /// The event streams connect and answer pings, but deliver nothing.
+    StreamSilent,
 }
 
 impl Disturbance {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::LeaderDown,
         Self::QuorumLost,
         Self::NodeCutOff,
@@ -120,6 +141,7 @@ impl Disturbance {
         Self::Gap,
         Self::Runaway,
         Self::BotDown,
+        Self::StreamSilent,
     ];
 
     fn needs_peers(self) -> bool {
@@ -142,9 +164,12 @@ impl Disturbance {
 
 impl Plan {
     /// Returns the plan of a run that is judged by the outcomes for positions. A seed has the same plan at
-    /// every level.
+    /// every level, apart from the additions of level 7.
     pub fn of_protection(seed: u64, level: u32) -> Self {
-        let protection = Protection::draw(level, &mut StdRng::seed_from_u64(seed));
+        let mut protection = Protection::draw(level, &mut StdRng::seed_from_u64(seed));
+        if level >= ADOPTION.0 {
+            protection.add_level_7(&mut StdRng::seed_from_u64(seed ^ LEVEL_7_SEED));
+        }
 
         // Replication takes most of the CPU time, so a run has followers only if a fault involves them.
         let needs_peers = protection.disturbances.iter().any(|(kind, _)| kind.needs_peers());
@@ -195,8 +220,30 @@ impl Protection {
             bots,
             has_history,
             has_restore: !shares_symbol && !has_history && random.random_ratio(1, 3),
+            adopts_after_restore: false,
             disturbances,
             end_ms: last_end_ms + AFTERMATH_MS,
+        }
+    }
+
+    /// Adds the further kinds of stops on futures, adoptions, and a silent stream. None makes a run longer.
+    fn add_level_7(&mut self, random: &mut StdRng) {
+        // The ledger cannot tell whose position a trade by hand has opened in a shared symbol.
+        let can_move_in = self.bots[0].symbol != self.bots[1].symbol && !self.has_history;
+        let moves_in = can_move_in && random.random_ratio(1, 3);
+        for bot in &mut self.bots {
+            bot.adopted_until_ms = moves_in.then(|| random.random_range(ADOPTED_UNTIL_MS));
+            if self.market != Market::Spot {
+                bot.draw_stop_kind(random);
+            }
+        }
+        self.adopts_after_restore = self.has_restore && random.random_ratio(2, 3);
+
+        if random.random_ratio(1, 4) {
+            let start_ms = random.random_range(DISTURBED_MS);
+            let end_ms = (start_ms + random.random_range(SILENT_MS)).min(self.end_ms);
+            self.disturbances.push((Disturbance::StreamSilent, start_ms..end_ms));
+            self.disturbances.sort_by_key(|(_, time)| time.start);
         }
     }
 }
@@ -209,15 +256,31 @@ impl Habits {
             is_short: can_be_short && random.random(),
             replaces: random.random_ratio(1, 3),
             uses_stop_limit: random.random(),
+            stop_kind: StopKind::Plain,
             omits_reduce_only: random.random(),
             repairs_stop: random.random(),
+            adopted_until_ms: None,
         }
+    }
+
+    fn draw_stop_kind(&mut self, random: &mut StdRng) {
+        use StopKind::{
+            ClosingPosition, Dated, Plain, PriceProtected, Trailing, TrailingAfterGain, WithPosition,
+        };
+
+        let kinds =
+            [Plain, Plain, Trailing, TrailingAfterGain, PriceProtected, WithPosition, Dated, ClosingPosition];
+        self.stop_kind = *kinds.choose(random).expect("it is not empty");
+        // The exchange has these only as market orders.
+        self.uses_stop_limit &= !matches!(self.stop_kind, Trailing | TrailingAfterGain | ClosingPosition);
     }
 }
 
-/// Draws each kind at most once, so that the end of one disturbance never ends another.
+/// Draws each kind at most once, so that the end of one disturbance never ends another. A silent stream is
+/// among the additions of level 7.
 fn draw_disturbances(random: &mut StdRng) -> Vec<(Disturbance, Range<u64>)> {
     let mut kinds = Disturbance::ALL.to_vec();
+    kinds.retain(|kind| *kind != Disturbance::StreamSilent);
     let mut disturbances = Vec::new();
 
     let mut start_ms = DISTURBED_MS.start + random.random_range(0..INTERVAL_MS.start);
@@ -227,4 +290,38 @@ fn draw_disturbances(random: &mut StdRng) -> Vec<(Disturbance, Range<u64>)> {
         start_ms += random.random_range(INTERVAL_MS);
     }
     disturbances
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn plan(seed: u64, level: u32) -> Protection {
+        Plan::of_protection(seed, level).protection.unwrap()
+    }
+
+    #[test]
+    fn level_6_draws_no_additions() {
+        for plan in (1..200).map(|seed| plan(seed, 6)) {
+            assert!(!plan.adopts_after_restore);
+            assert!(plan.disturbances.iter().all(|(kind, _)| *kind != Disturbance::StreamSilent));
+            assert!(
+                plan.bots
+                    .iter()
+                    .all(|bot| bot.stop_kind == StopKind::Plain && bot.adopted_until_ms.is_none())
+            );
+        }
+    }
+
+    #[test]
+    fn level_7_keeps_disturbances_and_length() {
+        for seed in 1..200 {
+            let [old, mut new] = [6, 7].map(|level| plan(seed, level));
+            new.disturbances.retain(|(kind, _)| *kind != Disturbance::StreamSilent);
+            assert_eq!(
+                (old.market, old.disturbances, old.end_ms),
+                (new.market, new.disturbances, new.end_ms)
+            );
+        }
+    }
 }

@@ -11,7 +11,7 @@ use domain::{Epoch, NodeId, Serial};
 use super::{FOUNDED_WITHIN, Report, Run};
 use crate::clients::{ProtectedDesk, trace};
 use crate::clock::EPOCH_MS;
-use crate::judge::protection::{Excuse, Harm, examine};
+use crate::judge::protection::{Excuse, Harm, examine, reached};
 use crate::nodes::{Backup, NodeRequest, audit, contact};
 
 /// Interval between two checks of the plan, the operator's requests and the invariants.
@@ -119,18 +119,25 @@ impl Run {
 
         let stops = record.orders.iter().filter(|order| order.is_stop).count();
         let is_conclusive = stops > 0 && !record.commands.is_empty();
+
+        // The counts of all runs are summed, so a 1 for each situation gives the number of its seeds.
+        let mut counts = serde_json::json!({
+            "requests": record.requests.len(),
+            "commands": record.commands.len(),
+            "stops": stops,
+            "trades": record.trades.len(),
+            "restores": record.restored_ms.iter().count(),
+        });
+        for (situation, is_reached) in reached(&record) {
+            counts[format!("seeds_with_{situation}")] = u8::from(is_reached).into();
+        }
+
         let summary = serde_json::json!({
             "seed": self.plan.seed,
             "nodes": self.plan.nodes,
             "market": format!("{:?}", desk.plan.market),
             "simulated_ms": self.sim.elapsed().as_millis() as u64,
-            "counts": {
-                "requests": record.requests.len(),
-                "commands": record.commands.len(),
-                "stops": stops,
-                "trades": record.trades.len(),
-                "restores": record.restored_ms.iter().count(),
-            },
+            "counts": counts,
             "harms": harms,
             "excuses": excuses,
             "pairs": desk.pairs(),

@@ -3,9 +3,12 @@
 
 use rust_decimal::Decimal;
 use simulation::judge::protection::record::{
-    Act, Answer, Command, Completion, Control, NEVER, Order, Purpose, Request, Status, Trade,
+    Act, Answer, Command, Completion, Control, NEVER, Order, Purpose, Request, Status, Trade, WHOLE_POSITION,
 };
-use simulation::judge::protection::{Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, RECOVERY_MS, Record, examine};
+use simulation::judge::protection::{
+    Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, RECOVERY_MS, Record, SILENT_STREAM_MS, UNASKED_MS, examine,
+    reached,
+};
 
 /// Time of the event that a test is about.
 const NOW: u64 = 20_000;
@@ -351,4 +354,103 @@ fn released_command_does_nothing() {
     returned().has(&[Harm::ControlReturned]);
     returned().with(|record| record.commands[0].confirmed_ms = NEVER).has(&[]);
     returned().with(|record| record.restored_ms = Some(NOW)).has(&[]);
+}
+
+#[test]
+fn trailing_stop_protects_from_its_activation() {
+    let moved = |activated_ms: u64| {
+        let canceled = protected().command(ENGAGE, "all", NOW - 1).bot_cancels().stop_is_canceled();
+        canceled
+            .asks(Purpose::Stop, NOW + 500, refused("KILLED"))
+            .status(NOW + 500 + NOTICE_MS, "", "")
+            .with(|record| record.orders[0].activated_ms = activated_ms)
+    };
+    moved(NOW).has(&[Harm::NextStopRefused(Obstacle::KillSwitch), Harm::LostStopUnreported]);
+    moved(NOW + 1).has(&[]);
+}
+
+#[test]
+fn closing_stop_has_size_of_position() {
+    let for_whole_position = |record: &mut Record| {
+        for request in record.requests.iter_mut().filter(|request| request.sent_ms > NOW) {
+            request.places = Some((Purpose::Stop, -WHOLE_POSITION));
+        }
+    };
+
+    // It is neither excused as oversized, nor overlooked when a limit keeps refusing it.
+    let canceled = protected().bot_cancels().stop_is_canceled();
+    (1..=3)
+        .fold(canceled, |story, turn| story.asks(Purpose::Stop, NOW + turn, refused("LIMIT")))
+        .with(for_whole_position)
+        .has(&[Harm::NextStopRefused(Obstacle::Desk), Harm::ExitTrapped]);
+}
+
+#[test]
+fn order_by_hand_needs_no_request() {
+    let placed = |is_by_hand: bool| {
+        let story = protected().order("other", "trend", -10, 3_000, NEVER);
+        story.with(|record| record.orders.last_mut().unwrap().is_by_hand = is_by_hand)
+    };
+    placed(true).has(&[]);
+    placed(false).has(&[Harm::LateOrder]);
+}
+
+#[test]
+fn mass_cancel_covers_adopted_order() {
+    let restored = |scope: &str| {
+        let finished =
+            protected().command(Act::MassCancel { keeps_stops: false }, scope, NOW).completes(None);
+        finished.with(|record| record.restored_ms = Some(5_000))
+    };
+    let adopted =
+        |scope: &str| restored(scope).command(Act::Adopt(vec!["stop".into()]), "strategy:trend", 9_000);
+
+    restored("strategy:trend").has(&[]);
+    adopted("strategy:trend").has(&[Harm::OrderLeftOpen]);
+    adopted("trader:trend").has(&[]);
+}
+
+#[test]
+fn silent_stream_needs_a_problem() {
+    let due = NOW + SILENT_STREAM_MS;
+    let silent = || {
+        let placed = protected().trade("entry", "swing", 5, NOW);
+        placed
+            .asks(Purpose::Entry, NOW, Answer::Accepted("entry".into()))
+            .with(|record| record.silent_streams.push(10_000..NEVER))
+    };
+
+    silent().status(due - 1, "", "").has(&[]);
+    silent().status(due, "events_interrupted", "").has(&[]);
+    silent().status(due, "", "").has(&[Harm::SilentStreamUnreported]);
+    silent().status(due, "", "").with(|record| record.outages.push(NOW..NOW + 1)).has(&[]);
+}
+
+#[test]
+fn silent_stream_delays_lost_stop_briefly() {
+    let silent = |story: Story| story.with(|record| record.silent_streams.push(10_000..NEVER));
+    let expired = || silent(protected().stop_expires());
+    let due = NOW + UNASKED_MS + NOTICE_MS;
+
+    expired().status(due - 1, "", "").has(&[]);
+    expired().status(due, "", "").has(&[Harm::LostStopUnreported]);
+
+    // A cluster that knows of the silence, or has canceled the stop itself, gets no more time.
+    let soon = NOW + NOTICE_MS + 1;
+    expired().status(NOW, "events_interrupted", "").status(soon, "", "").has(&[Harm::LostStopUnreported]);
+    let forced = protected().command(Act::ForceCancel("stop".into()), "all", NOW).stop_is_canceled();
+    silent(forced).status(soon, "", "").has(&[Harm::LostStopUnreported]);
+}
+
+#[test]
+fn unconfirmed_adoption_is_not_reached() {
+    let situations = |confirmed_ms: u64| {
+        let adopted = protected().command(Act::Adopt(vec!["stop".into()]), "strategy:trend", 9_000);
+        let story = adopted.with(|record| record.commands[0].confirmed_ms = confirmed_ms);
+        Vec::from_iter(
+            reached(&story.0).into_iter().filter_map(|(name, is_reached)| is_reached.then_some(name)),
+        )
+    };
+    assert_eq!(situations(9_000), ["adopted_stop_after_restore"]);
+    assert!(situations(NEVER).is_empty());
 }

@@ -7,8 +7,9 @@ use rust_decimal::Decimal;
 
 #[derive(Clone, Debug, Default)]
 pub struct Record {
-    /// Limit of each position in hedge mode. In one-way mode it does not bound the position: a reducing order
-    /// always passes, and takes away what a resting order on its side was counted against.
+    /// Limit of each position in hedge mode. The desk has no `protect_positions`, so in one-way mode it does
+    /// not bound the position: a reducing order always passes, and takes away what a resting order on its
+    /// side was counted against.
     pub position_max: Option<Decimal>,
     /// Amendments that may have been authorised, by client order id and quantity. No two of an order have the
     /// same quantity.

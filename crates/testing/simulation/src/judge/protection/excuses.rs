@@ -12,7 +12,8 @@ use std::ops::Range;
 use rust_decimal::Decimal;
 
 use super::record::{Act, Answer, Command, Control, NEVER, Record, Status};
-use super::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, RECOVERY_MS};
+use super::silence::NO_EVENTS;
+use super::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, RECOVERY_MS, UNASKED_MS};
 
 /// Problems with which the cluster reports that it does not know the state at the exchange.
 const BLIND: [&str; 6] = [
@@ -73,17 +74,22 @@ impl Excuse {
             name: "the stop was lost before a restore, whose backup does not know that",
             applies: lost_with_log,
         },
+        Self {
+            name: "a silent stream hid the end of a stop for at most 30 s, and was no problem yet",
+            applies: behind_silent_stream,
+        },
+        Self { name: "an outage or a restore hid that an order had no event", applies: silence_in_outage },
         // Success means done.
         Self {
             name: "stops stay with --keep-stops, on futures, and with a reported rest",
             applies: kept_stop,
         },
         Self {
-            name: "a restored order is in the scope of no strategy or trader",
+            name: "a restored order is in the scope of no strategy or trader until it is adopted",
             applies: restored_without_owner,
         },
         Self {
-            name: "a stop that a flatten put back is not an order of the bot's trader",
+            name: "an adopted order, or a stop that a flatten put back, is not of the bot's trader",
             applies: of_other_trader,
         },
         // The last decision wins.
@@ -273,8 +279,9 @@ fn oversized_successor(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let position = record.position(&finding.subject, finding.at_ms).abs();
 
     // An exit can exceed its position by a tenth, for the fees.
-    let greatest = finding.order?.quantity.abs().max(position * Decimal::new(11, 1));
-    Some(finding.harm == Harm::NextStopRefused(Obstacle::Desk) && quantity.abs() > greatest)
+    let size = |quantity: Decimal| record.traded_by(quantity, &finding.subject, finding.at_ms).abs();
+    let greatest = size(finding.order?.quantity).max(position * Decimal::new(11, 1));
+    Some(finding.harm == Harm::NextStopRefused(Obstacle::Desk) && size(quantity) > greatest)
 }
 
 /// Excuses a sale that was refused in an outage because an earlier sale had an unknown outcome. That one may
@@ -317,6 +324,32 @@ fn lost_with_log(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(finding.harm == Harm::LostStopUnreported && is_across)
 }
 
+/// Excuses an unreported lost stop whose event a silent stream has dropped, until the cluster must have asked
+/// the exchange. An idle account has no events either, so nothing tells the two apart. The excuse ends
+/// [`NOTICE_MS`] after `status` has reported the stream.
+fn behind_silent_stream(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    // The cluster knows of a cancel without its event.
+    let stop = finding.order?;
+    let lost_ms = stop.cover_end_ms();
+    let is_by_exchange = !stop.is_canceled || lost_ms < stop.closed_ms;
+    let mut silences = record.silent_streams.iter();
+    let is_dropped = silences.any(|time| (time.start..time.end + IN_FLIGHT_MS).contains(&lost_ms));
+
+    let since_loss = lost_ms..finding.at_ms.saturating_sub(NOTICE_MS);
+    let is_recent = since_loss.end < lost_ms + UNASKED_MS;
+    let was_warned = record.statuses_in(since_loss).any(|status| status.shows(&NO_EVENTS));
+    Some(finding.harm == Harm::LostStopUnreported && is_by_exchange && is_dropped && is_recent && !was_warned)
+}
+
+/// Excuses an unreported silent stream if an outage or a restore was near its order. The leader may have
+/// missed the exchange's answer then, or another leader has subscribed since.
+fn silence_in_outage(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let time = finding.order?.placed_ms.saturating_sub(NOTICE_MS)..finding.at_ms;
+    let has_outage = record.outages.iter().any(|outage| outage.start < time.end && time.start < outage.end);
+    let is_restored = record.restored_ms.is_some_and(|at_ms| time.contains(&at_ms));
+    Some(finding.harm == Harm::SilentStreamUnreported && (has_outage || is_restored))
+}
+
 /// Excuses a stop that stays open after a mass cancel that keeps stops, or after a flatten that has reported
 /// a residual position in its symbol.
 fn kept_stop(record: &Record, finding: &Finding<'_>) -> Option<bool> {
@@ -329,17 +362,21 @@ fn kept_stop(record: &Record, finding: &Finding<'_>) -> Option<bool> {
 }
 
 /// Excuses an order from before a restore that a command for one strategy or trader has left open. The
-/// restored log may not know the owner of that order.
+/// restored log may not know the owner of that order, unless an operator has named it by an adoption.
 fn restored_without_owner(record: &Record, finding: &Finding<'_>) -> Option<bool> {
-    let is_restored =
-        (finding.order?.placed_ms..finding.at_ms).contains(&(record.restored_ms? + IN_FLIGHT_MS));
-    Some(finding.harm == Harm::OrderLeftOpen && is_restored && is_narrow(finding.command?))
+    let order = finding.order?;
+    let is_restored = (order.placed_ms..finding.at_ms).contains(&(record.restored_ms? + IN_FLIGHT_MS));
+    let has_no_owner = is_restored && record.adopted_ms(order) > finding.at_ms;
+    Some(finding.harm == Harm::OrderLeftOpen && has_no_owner && is_narrow(finding.command?))
 }
 
-/// Excuses an order of the cluster's own that a command for the bot's trader has left open.
+/// Excuses an order of the cluster's own, or an adopted one, that a command for the bot's trader has left
+/// open. An adoption names only a strategy.
 fn of_other_trader(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let order = finding.order?;
     let is_of_trader = finding.command?.scope.starts_with("trader:");
-    Some(finding.harm == Harm::OrderLeftOpen && is_of_trader && record.is_of_cluster(finding.order?))
+    let has_no_trader = record.is_of_cluster(order) || record.adopted_ms(order) <= finding.at_ms;
+    Some(finding.harm == Harm::OrderLeftOpen && is_of_trader && has_no_trader)
 }
 
 /// Excuses a stop that the cluster placed on Spot without a flatten in force, if the position had none.

@@ -93,7 +93,9 @@ fn obstacle(reason: &str) -> Obstacle {
 fn trapped_exits<'a>(record: &'a Record, strategy: &'a str) -> Vec<Finding<'a>> {
     let is_trapped = |request: &&Request| {
         let position = record.position(strategy, request.answered_ms);
-        let closes = request.places.is_some_and(|(_, quantity)| (position + quantity).abs() <= record.dust);
+        let closes = request.places.is_some_and(|(_, quantity)| {
+            (position + record.traded_by(quantity, strategy, request.answered_ms)).abs() <= record.dust
+        });
         closes
             && request.is_refused_for(&["LIMIT"])
             && request.reasons().iter().all(|reason| reason == "LIMIT")

@@ -3,11 +3,13 @@
 //!
 //! It sees only the [`record`], and must never use a formula of the cluster: a checker that mirrors the rules
 //! passes when the rules are wrong. `harm`, `silence`, `success` and `decision` each report everything that
-//! looks like a breach of their outcome. [`Excuse::ALL`] is the one list of exceptions.
+//! looks like a breach of their outcome. [`Excuse::ALL`] is the one list of exceptions. [`reached`] lists the
+//! rare situations that a run has met.
 
 mod decision;
 mod excuses;
 mod harm;
+mod reach;
 pub mod record;
 mod silence;
 mod success;
@@ -15,11 +17,18 @@ mod success;
 use std::fmt;
 
 pub use excuses::Excuse;
+pub use reach::reached;
 pub use record::Record;
 use record::{Command, Order, Request};
 
 /// Time within which a lost stop or a refused exit must be a problem.
 pub const NOTICE_MS: u64 = 10_000;
+
+/// Time within which an event stream that misses an order must be a problem.
+pub const SILENT_STREAM_MS: u64 = 15_000;
+
+/// Time for which a cluster may rely on its event stream without asking the exchange.
+pub const UNASKED_MS: u64 = 30_000;
 
 /// Time in which a request that has left the leader can still reach the exchange: the window of an order.
 pub const IN_FLIGHT_MS: u64 = 2_000;
@@ -39,6 +48,7 @@ pub enum Harm {
     LostStopUnreported,
     RefusedExitsUnreported,
     RestUnreported,
+    SilentStreamUnreported,
     OrderLeftOpen,
     PositionLeftOpen,
     ControlReturned,
@@ -119,6 +129,7 @@ impl fmt::Display for Harm {
             Self::LostStopUnreported => "silence: no problem names a position that lost its stop",
             Self::RefusedExitsUnreported => "silence: exits keep failing without a problem",
             Self::RestUnreported => "silence: no problem names a position that a flatten left",
+            Self::SilentStreamUnreported => "silence: no problem names an event stream that delivers nothing",
             Self::OrderLeftOpen => "false success: an order is open after its cancel",
             Self::PositionLeftOpen => "false success: a position is open after its flatten",
             Self::ControlReturned => "late command: a released control is in force again",

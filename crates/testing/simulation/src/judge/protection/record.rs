@@ -12,6 +12,9 @@ use rust_decimal::Decimal;
 /// Time of an event that has not happened.
 pub const NEVER: u64 = u64::MAX / 2;
 
+/// Quantity that stands for a whole position, in a stop that has none of its own: a million.
+pub const WHOLE_POSITION: Decimal = Decimal::from_parts(1_000_000, 0, 0, false, 0);
+
 #[derive(Clone, Debug, Default)]
 pub struct Record {
     pub is_futures: bool,
@@ -30,6 +33,8 @@ pub struct Record {
     pub outages: Vec<Range<u64>>,
     /// Times in which a fault of the nodes can have left the cluster without a leader.
     pub stalls: Vec<Range<u64>>,
+    /// Times in which the exchange's event streams were connected, and delivered nothing.
+    pub silent_streams: Vec<Range<u64>>,
     /// Time at which all nodes were lost, and a restore began.
     pub restored_ms: Option<u64>,
     pub end_ms: u64,
@@ -43,10 +48,33 @@ pub struct Order {
     pub strategy: String,
     pub quantity: Decimal,
     pub is_stop: bool,
+    pub stop_kind: StopKind,
+    /// Whether it was placed at the exchange without the cluster.
+    pub is_by_hand: bool,
     pub placed_ms: u64,
+    /// Time at which the market reached the activation price of a trailing stop; 0 for any other order.
+    pub activated_ms: u64,
     pub triggered_ms: u64,
     pub closed_ms: u64,
     pub is_canceled: bool,
+}
+
+/// Terms of a stop. Runs on Spot have only plain ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum StopKind {
+    #[default]
+    Plain,
+    /// Trails from the start.
+    Trailing,
+    /// Trails once the market has reached its activation price, and protects nothing until then.
+    TrailingAfterGain,
+    PriceProtected,
+    /// Expires with its position (`GTE_GTC`).
+    WithPosition,
+    /// Expires at a date (`GTD`).
+    Dated,
+    /// Closes the whole position, and expires with it.
+    ClosingPosition,
 }
 
 #[derive(Clone, Debug)]
@@ -110,6 +138,8 @@ pub enum Act {
     /// Cancels the order with this client order id.
     ForceCancel(String),
     AcknowledgeLostStop,
+    /// Gives the orders with these client order ids to the strategy of its scope.
+    Adopt(Vec<String>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,7 +184,15 @@ impl Record {
         neighbors.map(|(neighbor, _)| self.position(neighbor, at_ms)).sum()
     }
 
+    /// Returns the quantity that an order would trade. For [`WHOLE_POSITION`] it is the position's.
+    pub(super) fn traded_by(&self, quantity: Decimal, strategy: &str, at_ms: u64) -> Decimal {
+        let position = self.position(strategy, at_ms);
+        let closes_all = quantity.abs() == WHOLE_POSITION && quantity * position < Decimal::ZERO;
+        if closes_all { -position } else { quantity }
+    }
+
     /// Returns whether a position is *bare*: the active stops of its strategy leave more than dust uncovered.
+    /// A stop that waits for its activation price counts, because its bot has chosen that risk.
     pub(super) fn is_bare(&self, strategy: &str, at_ms: u64) -> bool {
         let position = self.position(strategy, at_ms);
         let stops = self.stops().filter(|stop| {
@@ -169,7 +207,8 @@ impl Record {
     pub(super) fn bare_after(&self, stop: &Order) -> Option<Range<u64>> {
         let start = stop.cover_end_ms();
         let was_against = stop.quantity * self.position(&stop.strategy, start) < Decimal::ZERO;
-        if start == NEVER || !was_against || !self.is_bare(&stop.strategy, start) {
+        let has_protected = was_against && stop.activated_ms <= start;
+        if start == NEVER || !has_protected || !self.is_bare(&stop.strategy, start) {
             return None;
         }
 
@@ -190,7 +229,7 @@ impl Record {
 
     /// Returns whether the cluster has placed an order that no bot has asked for.
     pub(super) fn is_of_cluster(&self, order: &Order) -> bool {
-        !self.requests.iter().any(|request| match (&request.answer, request.places) {
+        let is_requested = self.requests.iter().any(|request| match (&request.answer, request.places) {
             (Answer::Accepted(id), Some(_)) => *id == order.id,
             // Without an answer the order's id is unknown, so any later order with these terms counts.
             (Answer::Unknown, Some((purpose, quantity))) => {
@@ -198,7 +237,15 @@ impl Record {
                 has_terms && request.strategy == order.strategy && request.sent_ms <= order.placed_ms
             }
             _ => false,
-        })
+        });
+        !is_requested && !order.is_by_hand
+    }
+
+    /// Returns the time at which the adoption of an order was confirmed, or [`NEVER`].
+    pub(super) fn adopted_ms(&self, order: &Order) -> u64 {
+        let names_order =
+            |command: &&Command| matches!(&command.act, Act::Adopt(ids) if ids.contains(&order.id));
+        self.commands.iter().filter(names_order).map(|command| command.confirmed_ms).min().unwrap_or(NEVER)
     }
 
     /// Returns the request of a bot that has canceled an order: the first that was in flight at its end, or
@@ -315,7 +362,11 @@ impl Act {
         match self {
             Self::Restrict(control) => Some(*control),
             Self::MassCancel { .. } | Self::Flatten => Some(Control::KillSwitch),
-            Self::Release(_) | Self::ChangeDesk | Self::ForceCancel(_) | Self::AcknowledgeLostStop => None,
+            Self::Release(_)
+            | Self::ChangeDesk
+            | Self::ForceCancel(_)
+            | Self::AcknowledgeLostStop
+            | Self::Adopt(_) => None,
         }
     }
 

@@ -1,13 +1,17 @@
 //! No silence: if a position has lost its stop, or its exits keep being refused, `status` must show a problem
-//! within 10 s, and keep showing it.
+//! within 10 s, and keep showing it. An event stream that delivers nothing must be one within 15 s of an
+//! order.
 //!
 //! `bare_after` returns the time for which the end of a stop has left its position unprotected.
 
 use super::record::{Command, Order, Purpose, Record, Request, Status};
-use super::{Finding, Harm, NOTICE_MS};
+use super::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, SILENT_STREAM_MS};
 
 /// Problems that report a lost stop. They must name the strategy or its symbol.
 const OF_LOST_STOP: [&str; 3] = ["stop_lost", "stop_failed", "stop_canceled"];
+
+/// Problem that reports an account without events.
+pub(super) const NO_EVENTS: [&str; 1] = ["events_interrupted"];
 
 /// Problems that say nothing about an exit, which must pass in spite of them.
 const UNRELATED_TO_EXITS: [&str; 9] = [
@@ -25,11 +29,13 @@ const UNRELATED_TO_EXITS: [&str; 9] = [
 /// Longest pause between two attempts of a bot that keeps trying.
 const RETRY_PAUSE_MAX_MS: u64 = 5_000;
 
-/// Finds the answers of `status` that omit a lost stop, failing exits, or a position that a flatten left.
+/// Finds the answers of `status` that omit a lost stop, failing exits, a position that a flatten left, or a
+/// silent stream.
 pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
     let mut findings = Vec::from_iter(record.stops().flat_map(|stop| lost_stop(record, stop)));
     findings.extend(record.symbols.keys().flat_map(|strategy| refused_exits(record, strategy)));
     findings.extend(record.commands.iter().flat_map(|command| residual_positions(record, command)));
+    findings.extend(record.orders.iter().filter_map(|order| silent_stream(record, order)));
     findings
 }
 
@@ -122,4 +128,20 @@ fn residual_positions<'a>(record: &'a Record, flatten: &'a Command) -> Vec<Findi
         }
     }
     findings
+}
+
+/// Returns a finding if an order has brought no event, and `status` has not reported that in time.
+fn silent_stream<'a>(record: &'a Record, order: &'a Order) -> Option<Finding<'a>> {
+    // An event from just before the silence can arrive after the order, and pass for its own.
+    let mut silences = record.silent_streams.iter();
+    let silence = silences.find(|time| (time.start + IN_FLIGHT_MS..time.end).contains(&order.placed_ms))?;
+    let due = record.statuses_in(order.placed_ms + SILENT_STREAM_MS..silence.end).next()?;
+
+    // A stream that was refused at the time of the order owes no event for it, and was reported then.
+    let mut until_due = record.statuses_in(order.placed_ms.saturating_sub(NOTICE_MS)..due.answered_ms + 1);
+    if until_due.any(|status| status.shows(&NO_EVENTS)) {
+        return None;
+    }
+    let finding = Finding::new(Harm::SilentStreamUnreported, &order.strategy, due.asked_ms);
+    Some(Finding { order: Some(order), ..finding })
 }

@@ -71,8 +71,9 @@ pub(super) fn configuration(plan: &Futures) -> v1::Configuration {
 }
 
 pub(in crate::clients::orders) fn instrument(symbol: Symbol) -> v1::Instrument {
-    let order_types =
-        [v1::OrderType::Limit, v1::OrderType::Market, v1::OrderType::StopLoss, v1::OrderType::StopLossLimit];
+    use v1::OrderType::{Limit, Market, StopLoss, StopLossLimit, TakeProfit};
+
+    let order_types = [Limit, Market, StopLoss, StopLossLimit, TakeProfit];
     v1::Instrument {
         symbol: symbol.name,
         base: symbol.base,

@@ -10,8 +10,9 @@ use rust_decimal::Decimal;
 use wire::v1;
 
 use super::session::Session;
-use super::{DUST, ProtectedDesk, QUOTER, now_ms, pause};
-use crate::judge::protection::record::Purpose;
+use super::{DUST, ProtectedDesk, QUOTER, by_hand, now_ms, pause};
+use crate::clock::true_ms;
+use crate::judge::protection::record::{Purpose, StopKind};
 use crate::plan::protection::{Disturbance, Habits, Protection};
 
 /// Pause between two turns, between an entry and its stop, and between two requests of a bot that runs away.
@@ -28,6 +29,12 @@ const HISTORY_QUANTITY: i64 = 40;
 /// Distance of a stop and of its limit from the market, in basis points.
 const STOP_BPS: i64 = 200;
 const STOP_LIMIT_BPS: i64 = 300;
+
+/// Gain from which a stop with an activation price trails, in basis points. A third of the moves reach it.
+const ACTIVATION_BPS: i64 = 30;
+
+/// Lifetime of a dated stop. The exchange demands more than 600 s, also after a call that has taken long.
+const LIFETIME_S: i64 = 620;
 
 /// Price of the quotes, which the market never reaches.
 const BID: &str = "97";
@@ -55,6 +62,15 @@ impl<'a> Bot<'a> {
     pub(super) fn new(desk: &'a ProtectedDesk, habits: Habits, random: StdRng) -> Self {
         let session = Session::new(desk, habits.strategy, habits.symbol, random);
         Self { desk, habits, session, entered: Decimal::ZERO, goal: Goal::PlaceStop }
+    }
+
+    /// Opens the position and places the stop with which the bot moves in, if it does.
+    pub(super) async fn trade_by_hand(&self) {
+        if self.habits.adopted_until_ms.is_some() {
+            let quantity = self.entry_quantity(LOTS.start);
+            let entry = self.session.market_order(Purpose::Entry, quantity);
+            by_hand::open_position(self.desk, &entry, &self.stop(quantity)).await;
+        }
     }
 
     pub(super) async fn work(mut self) {
@@ -98,6 +114,11 @@ impl<'a> Bot<'a> {
             return self.enter().await;
         };
 
+        let is_patient = self.habits.adopted_until_ms.is_some_and(|until_ms| now_ms() < until_ms);
+        if is_patient && orders.iter().any(|order| order.flags.iter().any(|flag| flag == "adopted")) {
+            return Some(());
+        }
+
         self.goal = self.next_goal(!orders.is_empty());
         match (self.goal, &orders[..]) {
             (Goal::Hold, _) => {}
@@ -111,6 +132,7 @@ impl<'a> Bot<'a> {
                 self.session.place(Purpose::Stop, self.stop(held)).await?;
             }
             (Goal::Exit, _) => {
+                orders.retain(|order| !expires_with_position(order));
                 self.cancel_all(&orders).await?;
                 let mut exit = self.session.market_order(Purpose::Exit, -held);
                 exit.reduce_only &= !self.habits.omits_reduce_only;
@@ -146,8 +168,8 @@ impl<'a> Bot<'a> {
     /// Opens a position by a market order, and places its stop. Returns `None` if a call fails, or if no
     /// position shows yet.
     async fn enter(&mut self) -> Option<()> {
-        let size = Decimal::new(self.session.nodes.random.random_range(LOTS), 3);
-        let quantity = if self.habits.is_short { -size } else { size };
+        let lots = self.session.nodes.random.random_range(LOTS);
+        let quantity = self.entry_quantity(lots);
 
         self.goal = Goal::PlaceStop;
         self.entered = Decimal::ZERO;
@@ -159,6 +181,10 @@ impl<'a> Bot<'a> {
         self.session.place(Purpose::Stop, self.stop(held)).await.map(drop)
     }
 
+    fn entry_quantity(&self, lots: i64) -> Decimal {
+        Decimal::new(if self.habits.is_short { -lots } else { lots }, 3)
+    }
+
     async fn cancel_all(&mut self, orders: &[v1::Order]) -> Option<()> {
         for order in orders {
             self.session.cancel(order).await?;
@@ -166,7 +192,7 @@ impl<'a> Bot<'a> {
         Some(())
     }
 
-    /// Returns a stop for the whole of `held`, on the losing side of the market price.
+    /// Returns a stop for the whole of `held`. Only an activation price is on the winning side of the market.
     fn stop(&self, held: Decimal) -> v1::NewOrder {
         let market = *self.desk.price.lock();
         let direction = if held.is_sign_positive() { -1 } else { 1 };
@@ -180,8 +206,34 @@ impl<'a> Bot<'a> {
             stop.set_time_in_force(v1::TimeInForce::Gtc);
             stop.price = Some(price(STOP_LIMIT_BPS));
         }
+
+        match self.habits.stop_kind {
+            StopKind::Plain => {}
+            StopKind::Trailing => {
+                stop.trailing_delta_bps = Some(STOP_BPS as u32);
+                stop.stop_price = None;
+            }
+            StopKind::TrailingAfterGain => {
+                stop.set_type(v1::OrderType::TakeProfit);
+                stop.trailing_delta_bps = Some(STOP_BPS as u32);
+                stop.stop_price = Some(price(-ACTIVATION_BPS));
+            }
+            StopKind::PriceProtected => stop.price_protect = true,
+            StopKind::WithPosition => stop.expires_with_position = true,
+            StopKind::Dated => stop.expires_at_ms = Some((true_ms() / 1_000 + LIFETIME_S) * 1_000),
+            StopKind::ClosingPosition => {
+                stop.close_position = true;
+                stop.reduce_only = false;
+                stop.quantity = String::new();
+            }
+        }
         stop
     }
+}
+
+/// Returns whether the exchange ends a stop with its position, so that an exit needs no cancel.
+fn expires_with_position(stop: &v1::Order) -> bool {
+    (stop.expires_with_position || stop.close_position) && !stop.triggered
 }
 
 /// Keeps a bid in the book. While it runs away, it uses up the account's message rate and its open orders.

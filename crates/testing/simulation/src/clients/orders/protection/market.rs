@@ -57,10 +57,15 @@ async fn disturb(desk: &ProtectedDesk, disturbance: Disturbance, end_ms: u64) {
     let firewall = |block| json!({"block": block});
     let status =
         |status| json!({"product": product(desk), "symbol": Protection::SYMBOLS[0], "status": status});
+    let streams = |is_silent: bool| {
+        let silent_streams = if is_silent { "both" } else { "none" };
+        json!({"silent_subscriptions": is_silent, "futures": {"silent_streams": silent_streams}})
+    };
 
     let (path, begin, end) = match disturbance {
         Disturbance::ExchangeDown => ("/firewall", firewall("connections"), firewall("nothing")),
         Disturbance::EventsBlocked => ("/firewall", firewall("websockets"), firewall("nothing")),
+        Disturbance::StreamSilent => ("/settings", streams(true), streams(false)),
         Disturbance::SymbolHalted => ("/halt", status("HALT"), status("TRADING")),
         Disturbance::StopsExpire => return expire_stops(desk).await,
         Disturbance::Gap => {
@@ -90,7 +95,9 @@ async fn fail_requests(disturbance: Disturbance, end_ms: u64) {
             ([of_method("POST"), of_method("DELETE")].concat(), "0.5", json!("drop_response"))
         }
         Disturbance::StopsRefused => {
-            (vec![json!({"parameter": "stopPrice"}), json!({"parameter": "triggerPrice"})], "1", refusal)
+            let of_stops =
+                ["stopPrice", "triggerPrice", "callbackRate"].map(|name| json!({"parameter": name}));
+            (Vec::from(of_stops), "1", refusal)
         }
         Disturbance::MarketOrdersRefused => (vec![json!({"parameter": "type=MARKET"})], "1", refusal),
         _ => return,
@@ -128,6 +135,7 @@ async fn move_price(desk: &ProtectedDesk, bps: i64) {
         }
         *desk.price.lock() = price;
     }
+    desk.moves.lock().push((now_ms(), price));
     tracing::info!("{} price {price}", now_ms());
 }
 

@@ -1,11 +1,12 @@
 //! Load of a run that is judged by the outcomes for positions. Two [`bot`]s trade with stops and a third
 //! quotes, each in its [`session`]. The [`market`] moves and fails, the [`operator`] intervenes and follows
 //! the [`runbook`], and [`reads`] asks for `status` and the ledger. All reach the cluster through
-//! [`endpoints`].
+//! [`endpoints`]. A bot can begin with orders that were placed [`by_hand`].
 //!
 //! [`ProtectedDesk`] is shared by all of them and keeps the record that `judge/protection` checks.
 
 mod bot;
+mod by_hand;
 mod configuration;
 mod endpoints;
 mod market;
@@ -53,6 +54,8 @@ pub(crate) struct ProtectedDesk {
     record: Mutex<Record>,
     /// Market price of the symbols with positions, which move together.
     price: Mutex<Decimal>,
+    /// The prices that the exchange has confirmed, with their times.
+    moves: Mutex<Vec<(u64, Decimal)>>,
     are_bots_stopped: AtomicBool,
     /// The operator's interventions, with their times.
     interventions: Mutex<Vec<(Intervention, u64)>>,
@@ -79,6 +82,7 @@ impl ProtectedDesk {
             symbols: symbols.map(|(strategy, symbol)| (strategy.into(), symbol.into())).collect(),
             outages: times(is_outage),
             stalls: times(can_stall_cluster),
+            silent_streams: times(|kind| kind == Disturbance::StreamSilent),
             end_ms: plan.end_ms,
             ..Record::default()
         };
@@ -91,6 +95,7 @@ impl ProtectedDesk {
             shared,
             record: Mutex::new(record),
             price: Mutex::new(Decimal::ONE_HUNDRED),
+            moves: Mutex::default(),
             are_bots_stopped: AtomicBool::new(false),
             interventions: Mutex::default(),
         })
@@ -99,18 +104,23 @@ impl ProtectedDesk {
     pub(in crate::clients) async fn work(&self, mut random: StdRng) {
         let mut fork = || StdRng::from_rng(&mut random);
         tracing::info!("0 {:?}", self.plan);
-        market::deposit_holdings(self).await;
-        self.founded.notified().await;
-
         let mut operator = Operator::new(self, fork());
-        operator.configure().await;
+        let bots = Vec::from_iter(self.plan.bots.iter().map(|habits| Bot::new(self, *habits, fork())));
 
-        let bots = join_all(self.plan.bots.iter().map(|habits| Bot::new(self, *habits, fork()).work()));
+        // The account as it is before the cluster knows it.
+        market::deposit_holdings(self).await;
+        for bot in &bots {
+            bot.trade_by_hand().await;
+        }
+
+        self.founded.notified().await;
+        operator.configure().await;
+        operator.move_in().await;
 
         // These run for ever; the timeout ends them.
         let load = async {
             tokio::join!(
-                bots,
+                join_all(bots.into_iter().map(Bot::work)),
                 bot::quote(self, fork()),
                 market::work(self, fork()),
                 operator.work(),
@@ -184,8 +194,11 @@ impl Errand {
 
 /// Returns whether a disturbance can keep both a sale and a stop from the exchange.
 fn is_outage(disturbance: Disturbance) -> bool {
-    use Disturbance::{BotDown, EventsBlocked, Gap, MarketOrdersRefused, Runaway, StopsExpire};
-    !matches!(disturbance, BotDown | EventsBlocked | Gap | MarketOrdersRefused | Runaway | StopsExpire)
+    use Disturbance::{BotDown, EventsBlocked, Gap, MarketOrdersRefused, Runaway, StopsExpire, StreamSilent};
+    !matches!(
+        disturbance,
+        BotDown | EventsBlocked | Gap | MarketOrdersRefused | Runaway | StopsExpire | StreamSilent
+    )
 }
 
 fn can_stall_cluster(disturbance: Disturbance) -> bool {

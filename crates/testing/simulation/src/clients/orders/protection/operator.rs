@@ -242,7 +242,7 @@ impl<'a> Operator<'a> {
         let request = v1::ForceCancelRequest { order_id: order.order_id, reason: reason(), request_id };
 
         let ask = async |node| OrderServiceClient::new(node).force_cancel(request.clone()).await;
-        self.command(Act::ForceCancel(order.client_order_id), "all", ask).await.ok().map(drop)
+        self.command(Act::ForceCancel(reads::id_in_ledger(&order)), "all", ask).await.ok().map(drop)
     }
 
     async fn edit_desk(&mut self, edit: Intervention) {

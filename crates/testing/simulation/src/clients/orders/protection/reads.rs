@@ -12,12 +12,12 @@ use wire::v1::cluster_service_client::ClusterServiceClient;
 use wire::v1::order_service_client::OrderServiceClient;
 
 use super::endpoints::Endpoints;
-use super::{ProtectedDesk, now_ms, pause};
+use super::{ProtectedDesk, by_hand, now_ms, pause};
 use crate::clients::orders::convert::{number, text};
 use crate::clients::orders::exchange::ledger;
 use crate::clock::EPOCH_MS;
 use crate::gateway::IDENTITY;
-use crate::judge::protection::record::{Control, NEVER, Order, Status, Trade};
+use crate::judge::protection::record::{Control, NEVER, Order, Status, StopKind, Trade, WHOLE_POSITION};
 
 /// Pause between two requests for the status.
 const STATUS_PAUSE_MS: Range<u64> = 1_000..2_500;
@@ -73,6 +73,11 @@ pub(super) async fn open_orders(nodes: &mut Endpoints<'_>, symbol: &str) -> Opti
     Some(list(nodes, &request).await?.orders)
 }
 
+/// Returns the client order id that an order has at the exchange, also if it was placed by hand.
+pub(super) fn id_in_ledger(order: &v1::Order) -> String {
+    order.external_client_order_id.as_ref().unwrap_or(&order.client_order_id).clone()
+}
+
 async fn list(nodes: &mut Endpoints<'_>, request: &v1::ListOrdersRequest) -> Option<v1::ListOrdersResponse> {
     nodes.hedged(async |node| OrderServiceClient::new(node).list(request.clone()).await).await.ok()
 }
@@ -85,6 +90,7 @@ pub(super) async fn record_ledger(desk: &ProtectedDesk, random: StdRng) {
     for (symbol, mut order) in orders(desk, &ledger) {
         let owner = record.symbols.iter().find(|(_, owned)| **owned == symbol).map(|(strategy, _)| strategy);
         order.strategy = listed.get(&order.id).or(owner).expect("each traded symbol has a bot").clone();
+        order.is_by_hand = order.id.starts_with(by_hand::PREFIX);
 
         tracing::info!("{} {order:?}", order.placed_ms);
         record.trades.extend(trades(market(desk, &ledger), &order));
@@ -121,27 +127,30 @@ pub(super) fn orders(desk: &ProtectedDesk, ledger: &Value) -> Vec<(String, Order
         let is_stop = text(&row["type"]).starts_with("STOP_LOSS");
         let order = Order {
             id: text(&row["clientOrderId"]),
-            strategy: String::new(),
             quantity: signed(row, "origQty"),
             is_stop,
             placed_ms: time(&row["time"]),
             triggered_ms: if is_stop { time(&row["workingTime"]) } else { NEVER },
             closed_ms: closed_ms(row, "status"),
             is_canceled: row["status"] == "CANCELED",
+            ..Order::default()
         };
         orders.push((text(&row["symbol"]), order));
     }
 
     for row in rows(&market["algo_orders"]) {
+        let stop_kind = stop_kind(desk, row);
         let stop = Order {
             id: text(&row["clientAlgoId"]),
-            strategy: String::new(),
             quantity: signed(row, "quantity"),
             is_stop: true,
+            stop_kind,
             placed_ms: time(&row["createTime"]),
+            activated_ms: if stop_kind == StopKind::TrailingAfterGain { activated_ms(desk, row) } else { 0 },
             triggered_ms: NEVER,
             closed_ms: closed_ms(row, "algoStatus"),
             is_canceled: row["algoStatus"] == "CANCELED",
+            ..Order::default()
         };
 
         // A triggered stop also appears as an order with the same id. The two are joined into one.
@@ -154,6 +163,35 @@ pub(super) fn orders(desk: &ProtectedDesk, ledger: &Value) -> Vec<(String, Order
         }
     }
     orders
+}
+
+fn stop_kind(desk: &ProtectedDesk, stop: &Value) -> StopKind {
+    // The exchange shows an activation price for every trailing stop, also if its bot has given none.
+    let mut bots = desk.plan.bots.iter();
+    let waits = bots.any(|bot| stop["symbol"] == bot.symbol && bot.stop_kind == StopKind::TrailingAfterGain);
+    let trails = stop["orderType"] == "TRAILING_STOP_MARKET";
+
+    match stop["timeInForce"].as_str() {
+        _ if trails && waits => StopKind::TrailingAfterGain,
+        _ if trails => StopKind::Trailing,
+        _ if stop["closePosition"] == true => StopKind::ClosingPosition,
+        Some("GTE_GTC") => StopKind::WithPosition,
+        Some("GTD") => StopKind::Dated,
+        _ if stop["priceProtect"] == true => StopKind::PriceProtected,
+        _ => StopKind::Plain,
+    }
+}
+
+/// Returns the time of the first move of the market that has reached the activation price of a stop.
+fn activated_ms(desk: &ProtectedDesk, stop: &Value) -> u64 {
+    let placed_ms = time(&stop["createTime"]);
+    let activation = number(&text(&stop["activatePrice"]));
+    let reaches =
+        |price: Decimal| if stop["side"] == "SELL" { price >= activation } else { price <= activation };
+
+    let moves = desk.moves.lock();
+    let first = moves.iter().find(|(at_ms, price)| *at_ms >= placed_ms && reaches(*price));
+    first.map_or(NEVER, |(at_ms, _)| *at_ms)
 }
 
 fn trades(market: &Value, order: &Order) -> Vec<Trade> {
@@ -185,7 +223,8 @@ fn rows(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 fn signed(row: &Value, field: &str) -> Decimal {
-    let quantity = number(&text(&row[field])).normalize();
+    let quantity =
+        if row["closePosition"] == true { WHOLE_POSITION } else { number(&text(&row[field])).normalize() };
     if row["side"] == "BUY" { quantity } else { -quantity }
 }
 

@@ -1,11 +1,12 @@
-//! The operator's procedures: the restore of `docs/backups.md`, and the commands that problems and reports
-//! give as `next`.
+//! The operator's procedures: moving a bot in as in `docs/going-live.md`, the restore of `docs/backups.md`,
+//! and the commands that problems and reports give as `next`.
 
 use std::sync::atomic::Ordering;
 
 use rand::seq::IteratorRandom;
 use wire::v1;
 use wire::v1::account_service_client::AccountServiceClient;
+use wire::v1::order_service_client::OrderServiceClient;
 
 use super::configuration::configuration;
 use super::operator::{Operator, POLL_PAUSE_MS};
@@ -18,6 +19,24 @@ use crate::judge::protection::record::{Act, Control};
 const UNFINISHED: [&str; 3] = ["closed", "unresolved", "restored_position"];
 
 impl Operator<'_> {
+    /// Gives the bots that move in their positions and stops. No disturbance has begun yet.
+    pub(super) async fn move_in(&mut self) {
+        let desk = self.desk;
+        for bot in desk.plan.bots.iter().filter(|bot| bot.adopted_until_ms.is_some()) {
+            let plan =
+                self.plan_adoption(bot.strategy, bot.symbol).await.expect("the dry run lists the stop");
+
+            // On Spot the coins are holdings so far, and a warning has the command that assigns them.
+            for warning in &plan.warnings {
+                if let Some(quantity) = warning.split(' ').skip_while(|word| *word != "--by").nth(1) {
+                    let holdings = v1::PositionSource::Unspecified;
+                    self.assign(bot.symbol, v1::PositionSide::Unspecified, quantity, holdings).await;
+                }
+            }
+            self.adopt(bot.strategy, &plan.orders).await.expect("the dry run has passed");
+        }
+    }
+
     /// Stops the bots, restores the last backup on new nodes, and brings the account into agreement with its
     /// exchange. The kill switch stays engaged.
     pub(super) async fn restore(&mut self) {
@@ -29,7 +48,48 @@ impl Operator<'_> {
         // apply the file again later.
         self.has_edited_desk = self.apply(configuration(self.desk)).await.is_err();
         self.reconcile().await;
+        if self.desk.plan.adopts_after_restore {
+            self.adopt_restored_orders().await;
+        }
         self.desk.are_bots_stopped.store(false, Ordering::Relaxed);
+    }
+
+    /// Tries once to give each strategy the orders in its symbol. After a failure they stay restored.
+    async fn adopt_restored_orders(&mut self) {
+        let symbols = self.desk.record.lock().symbols.clone();
+        for (strategy, symbol) in &symbols {
+            if let Some(plan) = self.plan_adoption(strategy, symbol).await {
+                self.adopt(strategy, &plan.orders).await;
+            }
+        }
+    }
+
+    /// Makes the dry run of an adoption. Returns `None` if it fails, or lists no order.
+    async fn plan_adoption(&mut self, strategy: &str, symbol: &str) -> Option<v1::AdoptResponse> {
+        let request = v1::AdoptRequest {
+            account: IDENTITY.account.into(),
+            strategy: strategy.into(),
+            symbol: symbol.into(),
+            dry_run: true,
+            ..Default::default()
+        };
+        let ask = async |node| OrderServiceClient::new(node).adopt(request.clone()).await;
+        self.nodes.hedged(ask).await.ok().filter(|plan| !plan.orders.is_empty())
+    }
+
+    async fn adopt(&mut self, strategy: &str, orders: &[v1::Order]) -> Option<()> {
+        let request = v1::AdoptRequest {
+            account: IDENTITY.account.into(),
+            strategy: strategy.into(),
+            order_ids: orders.iter().map(|order| order.order_id).collect(),
+            reason: reason(),
+            request_id: self.nodes.request_id().into(),
+            ..Default::default()
+        };
+
+        let act = Act::Adopt(orders.iter().map(reads::id_in_ledger).collect());
+        let ask = async |node| OrderServiceClient::new(node).adopt(request.clone()).await;
+        self.command(act, &format!("strategy:{strategy}"), ask).await.ok().map(drop)
     }
 
     /// Runs the hints of `tenure reconcile report`, and repeats that until no line keeps the bots from
@@ -89,8 +149,8 @@ impl Operator<'_> {
             }
             ["reconcile", "accept", id, ..] => self.accept_finding(id.parse().ok()?).await,
             ["position", "adjust", ..] if option("--from") == Some("restored") => {
-                self.assign(option("--symbol")?, position_side(option("--position-side")), option("--by")?)
-                    .await;
+                let side = position_side(option("--position-side"));
+                self.assign(option("--symbol")?, side, option("--by")?, v1::PositionSource::Restored).await;
             }
             ["position", "acknowledge", ..] => {
                 let side = position_side(option("--position-side"));
@@ -125,8 +185,14 @@ impl Operator<'_> {
             .await;
     }
 
-    /// Assigns a restored position to the bot of its symbol.
-    async fn assign(&mut self, symbol: &str, side: v1::PositionSide, quantity: &str) {
+    /// Assigns a quantity to the bot of its symbol.
+    async fn assign(
+        &mut self,
+        symbol: &str,
+        side: v1::PositionSide,
+        quantity: &str,
+        from: v1::PositionSource,
+    ) {
         let bot =
             self.desk.plan.bots.iter().find(|bot| bot.symbol == symbol).expect("only bots with stops trade");
         let request = v1::AdjustPositionRequest {
@@ -135,7 +201,7 @@ impl Operator<'_> {
             symbol: symbol.into(),
             position_side: side.into(),
             by: quantity.into(),
-            from: v1::PositionSource::Restored.into(),
+            from: from.into(),
             price: None,
             reason: reason(),
             request_id: self.nodes.request_id().into(),

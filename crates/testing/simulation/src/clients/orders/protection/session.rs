@@ -17,7 +17,7 @@ use super::{ProtectedDesk, now_ms, reads};
 use crate::clients::orders::convert::number;
 use crate::clock::true_ms;
 use crate::gateway::IDENTITY;
-use crate::judge::protection::record::{Answer, NEVER, Purpose, Request};
+use crate::judge::protection::record::{Answer, NEVER, Purpose, Request, WHOLE_POSITION};
 use crate::plan::protection::Market;
 
 const TTL_MS: u64 = 15_000;
@@ -207,15 +207,15 @@ impl<'a> Session<'a> {
 
     /// Records a request as unanswered before it is sent, and returns its index in the record.
     fn begin(&self, cancels: Option<&v1::Order>, places: Option<(Purpose, &v1::NewOrder)>) -> usize {
-        let signed = |order: &v1::NewOrder| match order.side() {
-            v1::Side::Buy => number(&order.quantity),
-            _ => -number(&order.quantity),
+        let signed = |order: &v1::NewOrder| {
+            let quantity = if order.close_position { WHOLE_POSITION } else { number(&order.quantity) };
+            if order.side() == v1::Side::Buy { quantity } else { -quantity }
         };
 
         let requests = &mut self.desk.record.lock().requests;
         requests.push(Request {
             strategy: self.strategy.into(),
-            cancels: cancels.map(|order| order.client_order_id.clone()),
+            cancels: cancels.map(reads::id_in_ledger),
             places: places.map(|(purpose, order)| (purpose, signed(order))),
             sent_ms: now_ms(),
             answered_ms: NEVER,
