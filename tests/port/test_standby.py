@@ -71,7 +71,12 @@ class StandbyTest(DeskTest):
 
     def trade(self, bot, kind="entry"):
         """Lets the bot trade, and waits until the cluster has its record. Returns the id of the order."""
-        answer = bot.ask(f"trade {kind}")
+        def final_answer():
+            # An entry waits for the upload of the bot's files only until its deadline, and can then be repeated.
+            answer = bot.ask(f"trade {kind}")
+            return "upload has not finished" not in answer.get("msg", "") and answer
+
+        answer = eventually(final_answer)
         self.assertIn("orderId", answer)
         record = f"trade {answer['orderId']}.".encode()
         eventually(lambda: any(record in value["bytes"] for value in self.values()))
