@@ -9,6 +9,7 @@ use crate::orders::intent::OrderType;
 use crate::orders::order::Order;
 use crate::orders::report::Conditions;
 use crate::orders::status::Status;
+use crate::trading::venue::Market;
 
 impl Order {
     /// Returns whether the order waits for a trigger. An OCO list is one stop, for which its stop leg stands.
@@ -20,6 +21,13 @@ impl Order {
     /// closes.
     pub fn is_stop_loss(&self) -> bool {
         self.stop_type().is_some_and(OrderType::is_stop_loss)
+    }
+
+    /// Returns whether the order is a stop-loss, or may act as one by now: the log can miss the activation of
+    /// a trailing stop on futures. Such a stop is no cover, but must not be given up like a take-profit.
+    pub(crate) fn may_be_stop_loss(&self) -> bool {
+        let trails = self.market == Market::Linear && self.conditions().trailing_delta_bps.is_some();
+        self.is_stop_loss() || (trails && self.is_stop())
     }
 
     /// Returns whether the venue keeps the order from opening or enlarging a position.

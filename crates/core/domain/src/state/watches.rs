@@ -76,7 +76,7 @@ impl State {
     /// Records that an order has ended unfilled, or is being canceled. It can be a stop, or the exit for
     /// which a bot gave one up.
     pub(super) fn note_ended_order(&mut self, order: &Order, end: StopEnd) {
-        if order.is_stop_loss() {
+        if order.may_be_stop_loss() {
             self.note_ended_stop(order, end);
         } else if let Some(intent) = order.intent().filter(|_| end != StopEnd::ByBot)
             // A take-profit that goes with its position has not failed: the exit has succeeded.
@@ -133,7 +133,7 @@ impl State {
 
     /// Returns the open position that an order protects as a stop-loss.
     pub fn position_behind(&self, stop: &Order) -> Option<PositionKey> {
-        if !stop.is_stop_loss() || !self.is_under_protection(stop.account()) {
+        if !stop.may_be_stop_loss() || !self.is_under_protection(stop.account()) {
             return None;
         }
 
