@@ -1,7 +1,8 @@
 //! `tenure order cancel --all` cancels the orders of one strategy; a kill switch and `venue cancel-all` those
-//! of the cluster. Each spares orders that a person placed at the exchange.
+//! of the cluster. Each spares orders that a person placed at the exchange, unless a strategy has adopted
+//! them.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use tests::desk::{Desk, Setup};
 use tests::gateway::ACCOUNT;
@@ -39,7 +40,7 @@ async fn ensure_only_open(trader: &Trader, by_hand: &Value) -> Result<()> {
 }
 
 #[test]
-fn cancel_all_spares_orders_placed_by_hand() {
+fn cancel_all_spares_order_until_adopted() {
     suite::parallel(async {
         let (_desk, trader, mut placed, by_hand) = open().await?;
         let all = format!("order cancel --all --strategy manual {}", trader.lease());
@@ -54,8 +55,34 @@ fn cancel_all_spares_orders_placed_by_hand() {
 
         ensure_only_open(&trader, &by_hand).await?;
         ensure!(trader.run(&all).await? == json!([]), "an order was left to cancel");
-        Ok(())
+
+        let adopted = adopt(&trader, &by_hand).await?;
+        trader.run(&all).await?;
+        trader.wait_status_soon(adopted, "CANCELED").await
     });
+}
+
+/// Gives the order that was placed by hand to the strategy, and returns its id. Fails if a dry run, or a
+/// command without a confirmation or a reason, has changed it before.
+async fn adopt(trader: &Trader, by_hand: &Value) -> Result<u64> {
+    let command = format!("order adopt --account {ACCOUNT} --strategy manual");
+    let planned = trader.wait_for(&format!("{command} --dry-run"), |orders| orders[0].is_object()).await?;
+    ensure!(planned[1].is_null(), "{planned}");
+    let order = planned[0]["order_id"].as_u64().context("an order has an id")?;
+
+    trader.attempt(&format!("{command} --reason moving")).await?.expect(2, "USAGE")?;
+    trader.attempt(&format!("{command} --yes")).await?.expect(2, "INVALID")?;
+    let unchanged = trader.get(order).await?;
+    ensure!(unchanged["flags"] == json!(["external"]), "{unchanged}");
+
+    let adopted = trader.run(&format!("{command} --reason moving --yes")).await?;
+    ensure!(adopted[0]["flags"] == json!(["external", "adopted"]), "{adopted}");
+    ensure!(adopted[0]["former_order_id"] == json!(by_hand["orderId"].to_string()), "{adopted}");
+    ensure!(adopted[0]["external_client_order_id"] == by_hand["clientOrderId"], "{adopted}");
+
+    let audits = trader.cli.json(&["audit", "list", "--action", "order adopt"]).await?;
+    ensure!(audits[0]["reason"] == "moving" && audits[1].is_null(), "{audits}");
+    Ok(order)
 }
 
 #[test]
