@@ -213,14 +213,20 @@ pub(super) fn counts(progress: &MassCancel) -> String {
     let mut parts: Vec<_> = counts.map(|(count, what)| format!("{count} {what}")).collect();
 
     if let Some(flatten) = &progress.flatten {
-        parts.push(format!("{} closing orders", flatten.orders));
-        let open = [
-            (flatten.pending_accounts.len(), "accounts pending"),
-            (flatten.rests.len() + flatten.direct.len(), "positions left"),
-        ];
-        parts.extend(
-            open.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")),
-        );
+        parts.push(match flatten.orders {
+            1 => "1 closing order".to_owned(),
+            count => format!("{count} closing orders"),
+        });
+        for (count, one, several) in [
+            (flatten.pending_accounts.len(), "account pending", "accounts pending"),
+            (flatten.rests.len() + flatten.direct.len(), "position left", "positions left"),
+        ] {
+            match count {
+                0 => {}
+                1 => parts.push(format!("1 {one}")),
+                _ => parts.push(format!("{count} {several}")),
+            }
+        }
     }
     parts.join(", ")
 }

@@ -58,8 +58,11 @@ pub(super) async fn run(client: &Client, adopt: Adopt, format: Format) -> Result
     if !why.yes {
         eprint!("{}", table::many(&planned.orders));
     }
-    let question =
-        format!("Give these {} orders on account {account} to strategy {strategy}?", planned.orders.len());
+    let listed = match planned.orders.len() {
+        1 => "this order".to_owned(),
+        count => format!("these {count} orders"),
+    };
+    let question = format!("Give {listed} on account {account} to strategy {strategy}?");
     let reason = Some(confirmed(client, why, &question).await?);
 
     let order_ids = planned.orders.iter().map(|order| order.order_id).collect();
