@@ -39,7 +39,10 @@ function silence(state) {
 /** @param {Answer<Cluster>} state */
 function lostQuorum(state) {
   const isNew = state.body?.problems.some(({ code }) => code === "not_initialized");
-  if (isNew) return banner("bad", "The cluster is not initialised.", "Run ", h("code", {}, "tenure init"), ".");
+  if (isNew) {
+    const [init, restore] = ["tenure init", "tenure backup restore DIR"].map((command) => h("code", {}, command));
+    return banner("bad", "The cluster is not initialised.", "Run ", init, "; or, to replace a lost cluster, ", restore, ".");
+  }
 
   /** @type {Answer<Availability>} */
   const { body } = get("api/v1/availability");
