@@ -214,6 +214,9 @@ pub enum Resolution {
     /// The exchange no longer keeps the order: it is too old, or its symbol was removed. A person must
     /// decide.
     BeyondMemory,
+    /// A stop has triggered, and no query leads to its order any more. The reports are those of the stop
+    /// alone. If the log has both as one order, a person must decide.
+    TriggeredOrderLost(Vec<Report>),
 }
 
 /// The proof that an order was never placed: exchange times in milliseconds since 1970.

@@ -107,9 +107,10 @@ impl Prober {
         };
         match self.adapter.resolve(&query).await.map_err(cause)? {
             Resolution::Found(reports) => Ok(self.show(&reports)),
-            Resolution::Absent(_) | Resolution::NotYet { .. } | Resolution::BeyondMemory => {
-                Ok(self.show(&[]))
-            }
+            Resolution::Absent(_)
+            | Resolution::NotYet { .. }
+            | Resolution::BeyondMemory
+            | Resolution::TriggeredOrderLost(_) => Ok(self.show(&[])),
         }
     }
 

@@ -181,8 +181,12 @@ impl Reconciler<'_> {
             Ok(Resolution::NotYet { ask_after, not_found_ms }) => {
                 (Vec::from_iter(self.not_found_report(order)), ask_after, not_found_ms)
             }
+            // Its trigger alone closes an external stop that no strategy has adopted.
+            Ok(Resolution::TriggeredOrderLost(reports)) if order.acting_strategy().is_none() => {
+                (reports, backoff(last_pause, RETRY_PAUSE_MAX), None)
+            }
             // The exchange no longer keeps such orders, so no query can decide.
-            Ok(Resolution::BeyondMemory) => {
+            Ok(Resolution::BeyondMemory | Resolution::TriggeredOrderLost(_)) => {
                 (Vec::from_iter(self.not_found_report(order)), backoff(last_pause, ASK_INTERVAL_MAX), None)
             }
             Err(error) => {

@@ -1,5 +1,6 @@
 //! Futures accounts. Each scenario ends with the log equal to the exchange's ledger.
 
+mod adoption;
 mod amendments;
 mod countdown;
 mod exits;

@@ -133,7 +133,8 @@ impl Account {
     }
 
     /// Reports a stop, and its triggered order with its fills. Returns [`Resolution::BeyondMemory`] if the
-    /// row is that of another stop, or if the triggered order is gone or has another client order id.
+    /// row is that of another stop, and [`Resolution::TriggeredOrderLost`] if the triggered order is gone or
+    /// has another client order id.
     async fn report_stop(&self, row: &Row, query: &OrderQuery) -> Result<Resolution, ReadError> {
         let invalid = |InvalidMessage| row.unreadable();
         let symbol = &query.order.symbol;
@@ -154,22 +155,20 @@ impl Account {
             // operator's attention.
             let has_lag_passed =
                 stop.updated_ms.is_some_and(|updated_ms| asked_ms.saturating_sub(updated_ms) > READ_LAG_MS);
-            let is_order_gone = stop.has_triggered() && stop.client_order_id().is_some() && has_lag_passed;
-            return Ok(if is_order_gone { Resolution::BeyondMemory } else { Resolution::Found(reports) });
+            if stop.has_triggered() && has_lag_passed {
+                return Ok(Resolution::TriggeredOrderLost(reports));
+            }
+            return Ok(Resolution::Found(reports));
         };
 
         // With another client order id, its events have entered the log as an external order. To report it as
         // the stop too would count its fills twice.
         if order.client_order_id != stop.client_algo_id {
-            // The trigger alone closes an external stop that no strategy has adopted.
-            if stop.client_order_id().is_none() {
-                return Ok(Resolution::Found(reports));
-            }
             tracing::warn!(
                 account = %self.session.id, %row,
-                "the order that this stop has triggered has another client order id, and counts as external; run `tenure reconcile resolve` for the stop"
+                "the order that this stop has triggered has another client order id, and counts as external; if the stop stays open, run `tenure reconcile resolve` for it"
             );
-            return Ok(Resolution::BeyondMemory);
+            return Ok(Resolution::TriggeredOrderLost(reports));
         }
 
         let of_order = order.reports(&self.session.id).map_err(invalid)?;

@@ -3,8 +3,8 @@
 //! Binance keeps stops apart from orders. At its trigger a stop creates an ordinary order, the *triggered
 //! order*, with a second id. The flag of `fixture.trigger` makes that fail. `fixture.find` queries an order
 //! until the adapter has found it. `summary` gives each report as a word or two, with "stop" before those
-//! under the stop's id; "Done" is the success of a cancel. [`Resolution::BeyondMemory`] means that an
-//! operator must decide.
+//! under the stop's id; "Done" is the success of a cancel. [`Resolution::TriggeredOrderLost`] means that an
+//! operator must decide about the stop of a strategy.
 
 use domain::Serial;
 use domain::orders::intent::OrderType;
@@ -143,7 +143,7 @@ async fn triggered_external_stop(fixture: &Fixture) -> OrderRef {
     let by_hand = json!({"product": "futures", "algoType": "CONDITIONAL", "symbol": "BTCUSDT", "side": "SELL",
         "type": "STOP", "quantity": "0.01", "triggerPrice": "55000", "price": "61000", "clientAlgoId": "old-stop"});
     fixture.operate("/orders", by_hand).await;
-    let listed = fixture.account.open_orders().await.unwrap().remove(0);
+    let listed = fixture.account.open_orders().await.expect("the exchange answers").remove(0);
 
     fixture.operate("/futures/trigger", json!({"symbol": "BTCUSDT", "client_algo_id": "old-stop"})).await;
     OrderRef::of_report(&listed)
@@ -199,7 +199,9 @@ async fn renamed_triggered_order_needs_an_operator() {
         "type": "MARKET", "origQty": "1", "executedQty": "1", "status": "FILLED"});
     exchange.answer(ORDER, 200, &order);
 
-    assert_eq!(account.resolve(&order_query(&stop)).await, Ok(Resolution::BeyondMemory));
+    let resolution = account.resolve(&order_query(&stop)).await;
+    let Ok(Resolution::TriggeredOrderLost(reports)) = resolution else { panic!("{resolution:?}") };
+    assert_eq!(summary(&reports), ["stop Triggered"]);
 }
 
 /// The stop has triggered, and its order is not found. That is harmless only for as long as queries can lag.
@@ -217,7 +219,8 @@ async fn triggered_order_that_stays_missing_needs_an_operator() {
         exchange.answer(STOP, 200, &listed);
 
         let resolution = account.resolve(&order_query(&stop)).await.unwrap();
-        assert_eq!(resolution == Resolution::BeyondMemory, needs_operator, "{age_ms} ms after the trigger");
+        let is_lost = matches!(resolution, Resolution::TriggeredOrderLost(_));
+        assert_eq!(is_lost, needs_operator, "{age_ms} ms after the trigger");
     }
 }
 
