@@ -64,9 +64,10 @@ impl EventWatch {
         }
     }
 
-    /// Returns whether an awaited event is overdue. The stream counts as silent from then on.
-    pub(crate) fn expire(&mut self) -> bool {
-        let overdue = self.awaited.take_if(|(deadline, _)| *deadline <= Instant::now());
+    /// Returns whether an awaited event was overdue at `due_by`, and has not come since. The stream counts as
+    /// silent from then on.
+    pub(crate) fn expire(&mut self, due_by: Instant) -> bool {
+        let overdue = self.awaited.take_if(|(deadline, _)| *deadline <= due_by);
         let Some((_, change)) = overdue else { return false };
 
         // The first cause stays, so that the text of the problem does not change.
@@ -152,17 +153,27 @@ mod tests {
         watch.note_order(Instant::now(), &accepted(VenueStatus::Open));
         advance(EVENT_TIMEOUT - Duration::from_millis(1)).await;
         watch.note_order(Instant::now(), &accepted(VenueStatus::Open));
-        assert!(!watch.expire());
+        assert!(!watch.expire(Instant::now()));
 
         advance(Duration::from_millis(1)).await;
-        assert!(watch.expire());
+        assert!(watch.expire(Instant::now()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn deadline_within_a_stall_proves_nothing() {
+        let mut watch = subscribed().await;
+        let before_stall = Instant::now();
+        watch.note_order(before_stall, &accepted(VenueStatus::Open));
+        advance(MINUTE).await;
+        assert!(!watch.expire(before_stall));
+        assert!(watch.expire(Instant::now()));
     }
 
     #[tokio::test(start_paused = true)]
     async fn only_an_event_ends_the_silence() {
         let mut watch = subscribed().await;
         watch.note_fill(MINUTE / 2);
-        assert!(watch.expire());
+        assert!(watch.expire(Instant::now()));
 
         watch.note_subscription();
         assert!(watch.is_silent());
@@ -184,7 +195,7 @@ mod tests {
                 watch.note_event();
             }
             advance(MINUTE).await;
-            assert!(!watch.expire(), "{is_event_first}");
+            assert!(!watch.expire(Instant::now()), "{is_event_first}");
         }
     }
 
@@ -199,7 +210,7 @@ mod tests {
             watch.note_order(Instant::now(), &outcome);
         }
         advance(MINUTE).await;
-        assert!(!watch.expire());
+        assert!(!watch.expire(Instant::now()));
     }
 
     /// The fill is 400 ms newer than the subscription, which is within the error of the clock.
@@ -207,6 +218,6 @@ mod tests {
     async fn fill_before_subscription_proves_nothing() {
         let mut watch = subscribed().await;
         watch.note_fill(MINUTE - Duration::from_millis(400));
-        assert!(!watch.expire());
+        assert!(!watch.expire(Instant::now()));
     }
 }

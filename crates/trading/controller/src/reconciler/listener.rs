@@ -124,8 +124,14 @@ impl Reconciler<'_> {
 
     /// Waits until an event is overdue, and has the adapter make the next subscription in another form.
     async fn until_silent(&self) {
-        while !self.handle.event_watch.lock().expire() {
+        // The stream is read for a whole round after the deadline. If this machine has stalled, or the log
+        // has held the listener up, the event can still be waiting in the connection.
+        loop {
+            let began = Instant::now();
             sleep(ROUND_PAUSE).await;
+            if self.handle.event_watch.lock().expire(began) {
+                break;
+            }
         }
         tracing::warn!(account = %self.handle.account, "the event stream is silent; polling, and subscribing again");
         self.handle.adapter.note_silent_stream();

@@ -119,3 +119,19 @@ async fn unannounced_fill_reveals_the_silence() {
     within(45, "the problem", async || problem(&harness).await.is_some_and(|text| text.ends_with("a fill")))
         .await;
 }
+
+/// The order is filled while no node leads. The next leader finds that fill by a query, and its stream owes
+/// no event for it.
+#[tokio::test(start_paused = true)]
+async fn fill_during_failover_is_no_silence() {
+    let mut harness = open(Adapter::BinanceUsdm).await;
+    let order = harness.place_resting_with(|_| ()).await;
+    let filled =
+        json!({"product": "futures", "symbol": SYMBOL, "client_order_id": harness.client_order_id(order)});
+
+    harness.kill_leader().await;
+    harness.call_simulator("POST", "/fill", filled).await;
+    harness.until_status(order, &[Status::Filled]).await;
+    sleep(2 * EVENT_TIMEOUT).await;
+    assert_eq!(problem(&harness).await, None);
+}
