@@ -106,8 +106,9 @@ fn check_names_credits_trading_mode() {
         desk.control("/futures/account", json!({"account": "hedge", "credits_mode": true})).await?;
         ensure_findings(&check().await?, refused, "multi-asset mode is on")?;
 
-        let credits = json!({"product": "futures", "account": "hedge", "asset": "BNFCR", "amount": "10"});
-        desk.control("/deposit", credits).await?;
+        // The exchange books a profit in credits.
+        let profit = json!({"account": "hedge", "type": "REALIZED_PNL", "amount": "10"});
+        desk.control("/futures/income", profit).await?;
         ensure_findings(&check().await?, refused, "it is in Credits Trading Mode")
     });
 }
