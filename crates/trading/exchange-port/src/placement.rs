@@ -28,7 +28,7 @@ pub(crate) enum Kind {
     Replacement(u64),
     List {
         client_id: String,
-        target: Requested,
+        target: Box<Requested>,
     },
 }
 
@@ -43,7 +43,7 @@ impl Placement {
     /// Returns the single order, or the stop leg and then the target leg.
     pub(crate) fn orders(&self) -> impl Iterator<Item = &Requested> {
         let target = match &self.kind {
-            Kind::List { target, .. } => Some(target),
+            Kind::List { target, .. } => Some(&**target),
             Kind::Order | Kind::Stop | Kind::Replacement(_) => None,
         };
         once(&self.order).chain(target)

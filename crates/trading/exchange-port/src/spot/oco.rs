@@ -100,7 +100,7 @@ fn placement(
     if stop.client_id == target.client_id {
         return Err(Refusal::duplicate_order());
     }
-    Ok(Placement { order: stop, kind: Kind::List { client_id, target }, deadline })
+    Ok(Placement { order: stop, kind: Kind::List { client_id, target: Box::new(target) }, deadline })
 }
 
 /// Parses the type of a leg in the parameter `name`. A plain limit or market order cannot be a leg.
