@@ -107,7 +107,9 @@ class _TimeInForceEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._En
     """Fill or kill: the whole order expires unless it is filled at once."""
 
 class TimeInForce(_TimeInForce, metaclass=_TimeInForceEnumTypeWrapper):
-    """How long the part of an order that is not filled at once stays open. Only for LIMIT, STOP_LOSS_LIMIT and TAKE_PROFIT_LIMIT."""
+    """How long the part of an order that is not filled at once stays open. Only for LIMIT, STOP_LOSS_LIMIT and TAKE_PROFIT_LIMIT.
+    The list is closed: `expires_at_ms` and `expires_with_position` of an order end GTC earlier.
+    """
 
 TIME_IN_FORCE_UNSPECIFIED: TimeInForce.ValueType  # 0
 """GTC if the order type has a time in force."""
@@ -402,6 +404,9 @@ class NewOrder(google.protobuf.message.Message):
     CLOSE_POSITION_FIELD_NUMBER: builtins.int
     STATE_FIELD_NUMBER: builtins.int
     STATE_FILES_FIELD_NUMBER: builtins.int
+    PRICE_PROTECT_FIELD_NUMBER: builtins.int
+    EXPIRES_WITH_POSITION_FIELD_NUMBER: builtins.int
+    EXPIRES_AT_MS_FIELD_NUMBER: builtins.int
     key: builtins.str
     """The idempotency key: the bot's own name for the order, unique in its strategy. Submitted again under the same key, it is the
     same order. Use keys that begin with a timestamp: a UUIDv7, or thirteen digits of milliseconds since 1970 and a `-`. Such a
@@ -445,6 +450,9 @@ class NewOrder(google.protobuf.message.Message):
 
     Makes a stop or a take-profit trail: it triggers once the price has turned this many basis points from its best value.
     Trailing begins at `stop_price`, or at once if that is unset.
+
+    On futures it needs feature level 7, and is a multiple of 10 up to 1000. A STOP_LOSS trails at once, and has no `stop_price`.
+    A TAKE_PROFIT has its activation price in `stop_price`.
     """
     self_trade_prevention: global___SelfTradePrevention.ValueType
     venue_strategy_id: builtins.int
@@ -461,6 +469,18 @@ class NewOrder(google.protobuf.message.Message):
     close_position: builtins.bool
     """Only for STOP_LOSS and TAKE_PROFIT on futures: at its trigger the order closes the whole position, whatever its size is then."""
     state_files: global___StateFiles.ValueType
+    price_protect: builtins.bool
+    """Only for stops and take-profits on futures: the order does not trigger while the last price and the mark price differ by more
+    than the symbol allows.
+    """
+    expires_with_position: builtins.bool
+    """Only for stops and take-profits on futures: the order needs an open position, and expires when that is closed (GTE_GTC at
+    Binance). It does not make the order reducing.
+    """
+    expires_at_ms: builtins.int
+    """Only for LIMIT orders, stops and take-profits on futures: the time at which the exchange expires the order (GTD), in
+    milliseconds since 1970. Whole seconds, more than 600 s ahead. It excludes IOC, FOK and `expires_with_position`.
+    """
     @property
     def state(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.StateEntry]:
         """The fields below need feature level 7. Since 0.5.0. An older node ignores them, as it does those above.
@@ -498,9 +518,14 @@ class NewOrder(google.protobuf.message.Message):
         close_position: builtins.bool = ...,
         state: collections.abc.Iterable[tenure.v1.common_pb2.StateEntry] | None = ...,
         state_files: global___StateFiles.ValueType = ...,
+        price_protect: builtins.bool = ...,
+        expires_with_position: builtins.bool = ...,
+        expires_at_ms: builtins.int | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_price", b"_price", "_quote_quantity", b"_quote_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "price", b"price", "quote_quantity", b"quote_quantity", "stop_price", b"stop_price", "trailing_delta_bps", b"trailing_delta_bps", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_price", b"_price", "_quote_quantity", b"_quote_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "account", b"account", "algorithm", b"algorithm", "close_position", b"close_position", "hold_ms", b"hold_ms", "key", b"key", "lease", b"lease", "position_side", b"position_side", "price", b"price", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "reduce_only", b"reduce_only", "self_trade_prevention", b"self_trade_prevention", "side", b"side", "state", b"state", "state_files", b"state_files", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol", "time_in_force", b"time_in_force", "token", b"token", "trader", b"trader", "trailing_delta_bps", b"trailing_delta_bps", "type", b"type", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "working_type", b"working_type"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_expires_at_ms", b"_expires_at_ms", "_price", b"_price", "_quote_quantity", b"_quote_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "expires_at_ms", b"expires_at_ms", "price", b"price", "quote_quantity", b"quote_quantity", "stop_price", b"stop_price", "trailing_delta_bps", b"trailing_delta_bps", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_expires_at_ms", b"_expires_at_ms", "_price", b"_price", "_quote_quantity", b"_quote_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "account", b"account", "algorithm", b"algorithm", "close_position", b"close_position", "expires_at_ms", b"expires_at_ms", "expires_with_position", b"expires_with_position", "hold_ms", b"hold_ms", "key", b"key", "lease", b"lease", "position_side", b"position_side", "price", b"price", "price_protect", b"price_protect", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "reduce_only", b"reduce_only", "self_trade_prevention", b"self_trade_prevention", "side", b"side", "state", b"state", "state_files", b"state_files", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol", "time_in_force", b"time_in_force", "token", b"token", "trader", b"trader", "trailing_delta_bps", b"trailing_delta_bps", "type", b"type", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "working_type", b"working_type"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_expires_at_ms", b"_expires_at_ms"]) -> typing.Literal["expires_at_ms"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
     @typing.overload
@@ -707,6 +732,12 @@ class Order(google.protobuf.message.Message):
     FORCED_FIELD_NUMBER: builtins.int
     OWNER_FIELD_NUMBER: builtins.int
     AMENDMENT_FIELD_NUMBER: builtins.int
+    PRICE_PROTECT_FIELD_NUMBER: builtins.int
+    EXPIRES_WITH_POSITION_FIELD_NUMBER: builtins.int
+    EXPIRES_AT_MS_FIELD_NUMBER: builtins.int
+    EXTERNAL_CLIENT_ORDER_ID_FIELD_NUMBER: builtins.int
+    VENUE_LIST_ID_FIELD_NUMBER: builtins.int
+    FORMER_ORDER_ID_FIELD_NUMBER: builtins.int
     order_id: builtins.int
     """Assigned when the order is recorded: the serial of that command."""
     key: builtins.str
@@ -779,12 +810,26 @@ class Order(google.protobuf.message.Message):
     triggered: builtins.bool
     forced: global___ForcedCause.ValueType
     owner: builtins.str
-    """Of an external order on futures: the strategy that owns the symbol, for which its fills count."""
+    """Of an external order: the strategy for which its fills count. That is the one which has adopted it, or else on futures the
+    owner of its symbol.
+    """
+    price_protect: builtins.bool
+    """As in NewOrder. Since 0.5.0."""
+    expires_with_position: builtins.bool
+    expires_at_ms: builtins.int
+    external_client_order_id: builtins.str
+    """Of an external order: the client order id that another program has given it, and the exchange's id of its order list."""
+    venue_list_id: builtins.str
+    former_order_id: builtins.str
+    """Of an adopted order: the id under which its bot knew it. That is its `order_id` before the restore if it is restored, or else
+    its `venue_stop_id`, or else its `venue_order_id`.
+    """
     @property
     def flags(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
         """Any of:
         - `external`: placed at the exchange without this cluster.
         - `restored`: external, and placed by this cluster after the backup from which it was restored.
+        - `adopted`: external, and given to its `strategy` by an operator. It has no key, algorithm, trader or lease. Since 0.5.0.
         - `protective_stop`: a stop of a gateway account that covers its strategy's position at present, or the other leg of one.
           Since 0.4.0.
         - `orphaned`: open on a direct account; its bot has lost the lease, and the next holder has not reported it.
@@ -798,6 +843,7 @@ class Order(google.protobuf.message.Message):
         - `unconfirmed`: the status or the filled quantity rests on a bot's report alone.
         - `closing`: a kill switch has sent the order to close a position, or to replace a stop that it has canceled. Since 0.4.0.
         - `made_reducing`: the cluster has added `reduce_only`, because the order could pass only as an exit. Since 0.5.0.
+        - `activated`: a trailing TAKE_PROFIT on futures whose `stop_price` the mark price has reached. It gives cover. Since 0.5.0.
         """
 
     @property
@@ -860,13 +906,25 @@ class Order(google.protobuf.message.Message):
         forced: global___ForcedCause.ValueType = ...,
         owner: builtins.str | None = ...,
         amendment: global___Amendment | None = ...,
+        price_protect: builtins.bool = ...,
+        expires_with_position: builtins.bool = ...,
+        expires_at_ms: builtins.int | None = ...,
+        external_client_order_id: builtins.str | None = ...,
+        venue_list_id: builtins.str | None = ...,
+        former_order_id: builtins.str | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_authorized_serial", b"_authorized_serial", "_average_price", b"_average_price", "_list_id", b"_list_id", "_list_name", b"_list_name", "_other_leg_id", b"_other_leg_id", "_owner", b"_owner", "_price", b"_price", "_quote_quantity", b"_quote_quantity", "_reason", b"_reason", "_replaced_id", b"_replaced_id", "_stop_price", b"_stop_price", "_submitted_at_ms", b"_submitted_at_ms", "_timestamp_ms", b"_timestamp_ms", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_order_id", b"_venue_order_id", "_venue_stop_id", b"_venue_stop_id", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "_window_ms", b"_window_ms", "amendment", b"amendment", "authorized_serial", b"authorized_serial", "average_price", b"average_price", "list_id", b"list_id", "list_name", b"list_name", "other_leg_id", b"other_leg_id", "owner", b"owner", "price", b"price", "quote_quantity", b"quote_quantity", "reason", b"reason", "replaced_id", b"replaced_id", "stop_price", b"stop_price", "submitted_at_ms", b"submitted_at_ms", "timestamp_ms", b"timestamp_ms", "trailing_delta_bps", b"trailing_delta_bps", "venue_order_id", b"venue_order_id", "venue_stop_id", b"venue_stop_id", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "window_ms", b"window_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_authorized_serial", b"_authorized_serial", "_average_price", b"_average_price", "_list_id", b"_list_id", "_list_name", b"_list_name", "_other_leg_id", b"_other_leg_id", "_owner", b"_owner", "_price", b"_price", "_quote_quantity", b"_quote_quantity", "_reason", b"_reason", "_replaced_id", b"_replaced_id", "_stop_price", b"_stop_price", "_submitted_at_ms", b"_submitted_at_ms", "_timestamp_ms", b"_timestamp_ms", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_order_id", b"_venue_order_id", "_venue_stop_id", b"_venue_stop_id", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "_window_ms", b"_window_ms", "account", b"account", "algorithm", b"algorithm", "amendment", b"amendment", "authorized_serial", b"authorized_serial", "average_price", b"average_price", "client_order_id", b"client_order_id", "close_position", b"close_position", "fees", b"fees", "filled_quantity", b"filled_quantity", "fills", b"fills", "flags", b"flags", "forced", b"forced", "key", b"key", "lease", b"lease", "list_id", b"list_id", "list_name", b"list_name", "order_id", b"order_id", "other_leg_id", b"other_leg_id", "owner", b"owner", "position_side", b"position_side", "price", b"price", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "reason", b"reason", "reduce_only", b"reduce_only", "replaced_id", b"replaced_id", "self_trade_prevention", b"self_trade_prevention", "serial", b"serial", "side", b"side", "status", b"status", "stop_price", b"stop_price", "strategy", b"strategy", "submitted_at_ms", b"submitted_at_ms", "symbol", b"symbol", "time_in_force", b"time_in_force", "timestamp_ms", b"timestamp_ms", "token", b"token", "trader", b"trader", "trailing_delta_bps", b"trailing_delta_bps", "triggered", b"triggered", "type", b"type", "updated_at_ms", b"updated_at_ms", "venue", b"venue", "venue_order_id", b"venue_order_id", "venue_stop_id", b"venue_stop_id", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "window_ms", b"window_ms", "working_type", b"working_type"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_authorized_serial", b"_authorized_serial", "_average_price", b"_average_price", "_expires_at_ms", b"_expires_at_ms", "_external_client_order_id", b"_external_client_order_id", "_former_order_id", b"_former_order_id", "_list_id", b"_list_id", "_list_name", b"_list_name", "_other_leg_id", b"_other_leg_id", "_owner", b"_owner", "_price", b"_price", "_quote_quantity", b"_quote_quantity", "_reason", b"_reason", "_replaced_id", b"_replaced_id", "_stop_price", b"_stop_price", "_submitted_at_ms", b"_submitted_at_ms", "_timestamp_ms", b"_timestamp_ms", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_list_id", b"_venue_list_id", "_venue_order_id", b"_venue_order_id", "_venue_stop_id", b"_venue_stop_id", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "_window_ms", b"_window_ms", "amendment", b"amendment", "authorized_serial", b"authorized_serial", "average_price", b"average_price", "expires_at_ms", b"expires_at_ms", "external_client_order_id", b"external_client_order_id", "former_order_id", b"former_order_id", "list_id", b"list_id", "list_name", b"list_name", "other_leg_id", b"other_leg_id", "owner", b"owner", "price", b"price", "quote_quantity", b"quote_quantity", "reason", b"reason", "replaced_id", b"replaced_id", "stop_price", b"stop_price", "submitted_at_ms", b"submitted_at_ms", "timestamp_ms", b"timestamp_ms", "trailing_delta_bps", b"trailing_delta_bps", "venue_list_id", b"venue_list_id", "venue_order_id", b"venue_order_id", "venue_stop_id", b"venue_stop_id", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "window_ms", b"window_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_authorized_serial", b"_authorized_serial", "_average_price", b"_average_price", "_expires_at_ms", b"_expires_at_ms", "_external_client_order_id", b"_external_client_order_id", "_former_order_id", b"_former_order_id", "_list_id", b"_list_id", "_list_name", b"_list_name", "_other_leg_id", b"_other_leg_id", "_owner", b"_owner", "_price", b"_price", "_quote_quantity", b"_quote_quantity", "_reason", b"_reason", "_replaced_id", b"_replaced_id", "_stop_price", b"_stop_price", "_submitted_at_ms", b"_submitted_at_ms", "_timestamp_ms", b"_timestamp_ms", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_list_id", b"_venue_list_id", "_venue_order_id", b"_venue_order_id", "_venue_stop_id", b"_venue_stop_id", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "_window_ms", b"_window_ms", "account", b"account", "algorithm", b"algorithm", "amendment", b"amendment", "authorized_serial", b"authorized_serial", "average_price", b"average_price", "client_order_id", b"client_order_id", "close_position", b"close_position", "expires_at_ms", b"expires_at_ms", "expires_with_position", b"expires_with_position", "external_client_order_id", b"external_client_order_id", "fees", b"fees", "filled_quantity", b"filled_quantity", "fills", b"fills", "flags", b"flags", "forced", b"forced", "former_order_id", b"former_order_id", "key", b"key", "lease", b"lease", "list_id", b"list_id", "list_name", b"list_name", "order_id", b"order_id", "other_leg_id", b"other_leg_id", "owner", b"owner", "position_side", b"position_side", "price", b"price", "price_protect", b"price_protect", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "reason", b"reason", "reduce_only", b"reduce_only", "replaced_id", b"replaced_id", "self_trade_prevention", b"self_trade_prevention", "serial", b"serial", "side", b"side", "status", b"status", "stop_price", b"stop_price", "strategy", b"strategy", "submitted_at_ms", b"submitted_at_ms", "symbol", b"symbol", "time_in_force", b"time_in_force", "timestamp_ms", b"timestamp_ms", "token", b"token", "trader", b"trader", "trailing_delta_bps", b"trailing_delta_bps", "triggered", b"triggered", "type", b"type", "updated_at_ms", b"updated_at_ms", "venue", b"venue", "venue_list_id", b"venue_list_id", "venue_order_id", b"venue_order_id", "venue_stop_id", b"venue_stop_id", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "window_ms", b"window_ms", "working_type", b"working_type"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_authorized_serial", b"_authorized_serial"]) -> typing.Literal["authorized_serial"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_average_price", b"_average_price"]) -> typing.Literal["average_price"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_expires_at_ms", b"_expires_at_ms"]) -> typing.Literal["expires_at_ms"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_external_client_order_id", b"_external_client_order_id"]) -> typing.Literal["external_client_order_id"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_former_order_id", b"_former_order_id"]) -> typing.Literal["former_order_id"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_list_id", b"_list_id"]) -> typing.Literal["list_id"] | None: ...
     @typing.overload
@@ -891,6 +949,8 @@ class Order(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_timestamp_ms", b"_timestamp_ms"]) -> typing.Literal["timestamp_ms"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_trailing_delta_bps", b"_trailing_delta_bps"]) -> typing.Literal["trailing_delta_bps"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_venue_list_id", b"_venue_list_id"]) -> typing.Literal["venue_list_id"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_venue_order_id", b"_venue_order_id"]) -> typing.Literal["venue_order_id"] | None: ...
     @typing.overload
@@ -1352,6 +1412,81 @@ class AcknowledgeOrderResponse(google.protobuf.message.Message):
 global___AcknowledgeOrderResponse = AcknowledgeOrderResponse
 
 @typing.final
+class AdoptRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ACCOUNT_FIELD_NUMBER: builtins.int
+    STRATEGY_FIELD_NUMBER: builtins.int
+    SYMBOL_FIELD_NUMBER: builtins.int
+    ORDER_IDS_FIELD_NUMBER: builtins.int
+    DRY_RUN_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    REQUEST_ID_FIELD_NUMBER: builtins.int
+    account: builtins.str
+    strategy: builtins.str
+    symbol: builtins.str
+    """Only for a dry run without `order_ids`: selects the orders of this symbol alone."""
+    dry_run: builtins.bool
+    """Changes nothing, and fails as the adoption would."""
+    request_id: builtins.bytes
+    """As in SubmitRequest."""
+    @property
+    def order_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
+        """At most 200. An order that has closed is adopted too, so that its bot can learn of its end. One that the strategy has adopted
+        before stays as it is. Without any, a dry run selects the open orders that the strategy can adopt; it fails with UNRECONCILED
+        while the account is not reconciled. A dry run also adds the other legs of order lists.
+        """
+
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason:
+        """Required without `dry_run`. Kept in the audit history."""
+
+    def __init__(
+        self,
+        *,
+        account: builtins.str = ...,
+        strategy: builtins.str = ...,
+        symbol: builtins.str = ...,
+        order_ids: collections.abc.Iterable[builtins.int] | None = ...,
+        dry_run: builtins.bool = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
+        request_id: builtins.bytes = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "dry_run", b"dry_run", "order_ids", b"order_ids", "reason", b"reason", "request_id", b"request_id", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+
+global___AdoptRequest = AdoptRequest
+
+@typing.final
+class AdoptResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    ORDERS_FIELD_NUMBER: builtins.int
+    WARNINGS_FIELD_NUMBER: builtins.int
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def orders(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Order]:
+        """By ascending id. After a dry run they are unchanged."""
+
+    @property
+    def warnings(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """Consequences that an operator may not expect, for people, such as a sale beyond the strategy's position."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        orders: collections.abc.Iterable[global___Order] | None = ...,
+        warnings: collections.abc.Iterable[builtins.str] | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["header", b"header", "orders", b"orders", "warnings", b"warnings"]) -> None: ...
+
+global___AdoptResponse = AdoptResponse
+
+@typing.final
 class ResolveRequest(google.protobuf.message.Message):
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -1624,6 +1759,7 @@ class ListOrdersRequest(google.protobuf.message.Message):
     LIMIT_FIELD_NUMBER: builtins.int
     UNRESOLVED_FIELD_NUMBER: builtins.int
     INCLUDE_OWNED_FIELD_NUMBER: builtins.int
+    ADOPTED_FIELD_NUMBER: builtins.int
     account: builtins.str
     strategy: builtins.str
     symbol: builtins.str
@@ -1640,6 +1776,8 @@ class ListOrdersRequest(google.protobuf.message.Message):
     """
     include_owned: builtins.bool
     """With `strategy`: also the external orders whose `owner` it is, such as liquidations. Since 0.4.0."""
+    adopted: builtins.bool
+    """Only adopted orders. Since 0.5.0."""
     @property
     def statuses(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[global___OrderStatus.ValueType]:
         """Orders with any of these statuses. Empty: all."""
@@ -1657,9 +1795,10 @@ class ListOrdersRequest(google.protobuf.message.Message):
         limit: builtins.int = ...,
         unresolved: builtins.bool = ...,
         include_owned: builtins.bool = ...,
+        adopted: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_from_ms", b"_from_ms", "_to_ms", b"_to_ms", "from_ms", b"from_ms", "to_ms", b"to_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_from_ms", b"_from_ms", "_to_ms", b"_to_ms", "account", b"account", "before", b"before", "from_ms", b"from_ms", "include_owned", b"include_owned", "limit", b"limit", "statuses", b"statuses", "strategy", b"strategy", "symbol", b"symbol", "to_ms", b"to_ms", "unresolved", b"unresolved"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_from_ms", b"_from_ms", "_to_ms", b"_to_ms", "account", b"account", "adopted", b"adopted", "before", b"before", "from_ms", b"from_ms", "include_owned", b"include_owned", "limit", b"limit", "statuses", b"statuses", "strategy", b"strategy", "symbol", b"symbol", "to_ms", b"to_ms", "unresolved", b"unresolved"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_from_ms", b"_from_ms"]) -> typing.Literal["from_ms"] | None: ...
     @typing.overload

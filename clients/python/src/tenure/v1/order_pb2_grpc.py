@@ -95,6 +95,11 @@ class OrderServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_order__pb2.AcknowledgeOrderRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_order__pb2.AcknowledgeOrderResponse.FromString,
                 )
+        self.Adopt = channel.unary_unary(
+                '/tenure.v1.OrderService/Adopt',
+                request_serializer=tenure_dot_v1_dot_order__pb2.AdoptRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_order__pb2.AdoptResponse.FromString,
+                )
 
 
 class OrderServiceServicer(object):
@@ -231,6 +236,15 @@ class OrderServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Adopt(self, request, context):
+        """Gives external or restored orders of a gateway account to a strategy, on the word of an operator: all of them, or none. They
+        then count for its position and limits, and its lease can cancel and replace them. Call it with `dry_run` first, and then with
+        the ids of that reply. Needs feature level 7. Since 0.5.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_OrderServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -313,6 +327,11 @@ def add_OrderServiceServicer_to_server(servicer, server):
                     servicer.Acknowledge,
                     request_deserializer=tenure_dot_v1_dot_order__pb2.AcknowledgeOrderRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_order__pb2.AcknowledgeOrderResponse.SerializeToString,
+            ),
+            'Adopt': grpc.unary_unary_rpc_method_handler(
+                    servicer.Adopt,
+                    request_deserializer=tenure_dot_v1_dot_order__pb2.AdoptRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_order__pb2.AdoptResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -594,5 +613,22 @@ class OrderService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.OrderService/Acknowledge',
             tenure_dot_v1_dot_order__pb2.AcknowledgeOrderRequest.SerializeToString,
             tenure_dot_v1_dot_order__pb2.AcknowledgeOrderResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Adopt(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.OrderService/Adopt',
+            tenure_dot_v1_dot_order__pb2.AdoptRequest.SerializeToString,
+            tenure_dot_v1_dot_order__pb2.AdoptResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

@@ -159,6 +159,15 @@ class OrderServiceStub:
     ORDER_STATE if the order is not unclaimed. Since 0.5.0.
     """
 
+    Adopt: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.order_pb2.AdoptRequest,
+        tenure.v1.order_pb2.AdoptResponse,
+    ]
+    """Gives external or restored orders of a gateway account to a strategy, on the word of an operator: all of them, or none. They
+    then count for its position and limits, and its lease can cancel and replace them. Call it with `dry_run` first, and then with
+    the ids of that reply. Needs feature level 7. Since 0.5.0.
+    """
+
 class OrderServiceAsyncStub:
     """Records, authorises, cancels and shows orders."""
 
@@ -286,6 +295,15 @@ class OrderServiceAsyncStub:
     ]
     """Accepts on the word of an operator that no bot knows an unclaimed order, so that its strategy can enter again. Fails with
     ORDER_STATE if the order is not unclaimed. Since 0.5.0.
+    """
+
+    Adopt: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.order_pb2.AdoptRequest,
+        tenure.v1.order_pb2.AdoptResponse,
+    ]
+    """Gives external or restored orders of a gateway account to a strategy, on the word of an operator: all of them, or none. They
+    then count for its position and limits, and its lease can cancel and replace them. Call it with `dry_run` first, and then with
+    the ids of that reply. Needs feature level 7. Since 0.5.0.
     """
 
 class OrderServiceServicer(metaclass=abc.ABCMeta):
@@ -447,6 +465,17 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[tenure.v1.order_pb2.AcknowledgeOrderResponse, collections.abc.Awaitable[tenure.v1.order_pb2.AcknowledgeOrderResponse]]:
         """Accepts on the word of an operator that no bot knows an unclaimed order, so that its strategy can enter again. Fails with
         ORDER_STATE if the order is not unclaimed. Since 0.5.0.
+        """
+
+    @abc.abstractmethod
+    def Adopt(
+        self,
+        request: tenure.v1.order_pb2.AdoptRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.order_pb2.AdoptResponse, collections.abc.Awaitable[tenure.v1.order_pb2.AdoptResponse]]:
+        """Gives external or restored orders of a gateway account to a strategy, on the word of an operator: all of them, or none. They
+        then count for its position and limits, and its lease can cancel and replace them. Call it with `dry_run` first, and then with
+        the ids of that reply. Needs feature level 7. Since 0.5.0.
         """
 
 def add_OrderServiceServicer_to_server(servicer: OrderServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

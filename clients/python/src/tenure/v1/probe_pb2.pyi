@@ -92,7 +92,9 @@ class ProbeRequest(google.protobuf.message.Message):
 
     @property
     def events(self) -> global___PlainProbe:
-        """The first one subscribes to the account's events. Answered with `orders`: one for each event since the last answer."""
+        """The first one subscribes to the account's events. Answered with `streams`, and with `orders`: one for each event of
+        each stream since the last answer.
+        """
 
     @property
     def cancel(self) -> global___ExchangeOrderId:
@@ -295,6 +297,7 @@ class ProbeResponse(google.protobuf.message.Message):
     CANCEL_FIELD_NUMBER: builtins.int
     PLACEMENT_FIELD_NUMBER: builtins.int
     POSITIONS_FIELD_NUMBER: builtins.int
+    STREAMS_FIELD_NUMBER: builtins.int
     failure: builtins.str
     """The reason why the question has no answer. The call goes on."""
     balances_updated_ms: builtins.int
@@ -323,6 +326,10 @@ class ProbeResponse(google.protobuf.message.Message):
     def positions(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]:
         """Futures: the signed positions in the symbol, by BOTH, LONG or SHORT. A missing one is zero."""
 
+    @property
+    def streams(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ProbedStream]:
+        """One for each form of a subscription. A new leader tries the first. Empty from a node of 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -337,15 +344,44 @@ class ProbeResponse(google.protobuf.message.Message):
         cancel: global___ProbeOutcome | None = ...,
         placement: global___ProbeOutcome | None = ...,
         positions: collections.abc.Mapping[builtins.str, builtins.str] | None = ...,
+        streams: collections.abc.Iterable[global___ProbedStream] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_balances_updated_ms", b"_balances_updated_ms", "_failure", b"_failure", "balances_updated_ms", b"balances_updated_ms", "cancel", b"cancel", "failure", b"failure", "header", b"header", "market", b"market", "placement", b"placement", "venue", b"venue"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_balances_updated_ms", b"_balances_updated_ms", "_failure", b"_failure", "balances", b"balances", "balances_updated_ms", b"balances_updated_ms", "cancel", b"cancel", "failure", b"failure", "header", b"header", "market", b"market", "orders", b"orders", "placement", b"placement", "positions", b"positions", "trades", b"trades", "venue", b"venue"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_balances_updated_ms", b"_balances_updated_ms", "_failure", b"_failure", "balances", b"balances", "balances_updated_ms", b"balances_updated_ms", "cancel", b"cancel", "failure", b"failure", "header", b"header", "market", b"market", "orders", b"orders", "placement", b"placement", "positions", b"positions", "streams", b"streams", "trades", b"trades", "venue", b"venue"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_balances_updated_ms", b"_balances_updated_ms"]) -> typing.Literal["balances_updated_ms"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_failure", b"_failure"]) -> typing.Literal["failure"] | None: ...
 
 global___ProbeResponse = ProbeResponse
+
+@typing.final
+class ProbedStream(google.protobuf.message.Message):
+    """A subscription to the account's events."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    FORM_FIELD_NUMBER: builtins.int
+    EVENTS_FIELD_NUMBER: builtins.int
+    FAILURE_FIELD_NUMBER: builtins.int
+    form: builtins.str
+    """The name of its form, for people. It has no key."""
+    events: builtins.int
+    """The events of orders that it has delivered so far."""
+    failure: builtins.str
+    """The reason why it was refused, or has ended."""
+    def __init__(
+        self,
+        *,
+        form: builtins.str = ...,
+        events: builtins.int = ...,
+        failure: builtins.str | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_failure", b"_failure", "failure", b"failure"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_failure", b"_failure", "events", b"events", "failure", b"failure", "form", b"form"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_failure", b"_failure"]) -> typing.Literal["failure"] | None: ...
+
+global___ProbedStream = ProbedStream
 
 @typing.final
 class ProbedVenue(google.protobuf.message.Message):
@@ -434,6 +470,10 @@ class ExchangeOrder(google.protobuf.message.Message):
     FILLED_QUANTITY_FIELD_NUMBER: builtins.int
     FILLS_FIELD_NUMBER: builtins.int
     TRIGGERED_FIELD_NUMBER: builtins.int
+    STOP_PRICE_FIELD_NUMBER: builtins.int
+    TRAILING_DELTA_BPS_FIELD_NUMBER: builtins.int
+    PRICE_PROTECT_FIELD_NUMBER: builtins.int
+    EXPIRES_AT_MS_FIELD_NUMBER: builtins.int
     client_order_id: builtins.str
     """Unset if no cluster has placed the order."""
     venue_order_id: builtins.str
@@ -445,6 +485,11 @@ class ExchangeOrder(google.protobuf.message.Message):
     filled_quantity: builtins.str
     triggered: builtins.bool
     """Futures: a stop that has triggered. Its order is an entry of its own."""
+    stop_price: builtins.str
+    """As in `Order`. The stop price of a trailing stop is its activation price."""
+    trailing_delta_bps: builtins.int
+    price_protect: builtins.bool
+    expires_at_ms: builtins.int
     @property
     def fills(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.order_pb2.Fill]: ...
     def __init__(
@@ -458,15 +503,25 @@ class ExchangeOrder(google.protobuf.message.Message):
         filled_quantity: builtins.str = ...,
         fills: collections.abc.Iterable[tenure.v1.order_pb2.Fill] | None = ...,
         triggered: builtins.bool = ...,
+        stop_price: builtins.str | None = ...,
+        trailing_delta_bps: builtins.int | None = ...,
+        price_protect: builtins.bool = ...,
+        expires_at_ms: builtins.int | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_client_order_id", b"_client_order_id", "_price", b"_price", "_quantity", b"_quantity", "client_order_id", b"client_order_id", "price", b"price", "quantity", b"quantity"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_client_order_id", b"_client_order_id", "_price", b"_price", "_quantity", b"_quantity", "client_order_id", b"client_order_id", "filled_quantity", b"filled_quantity", "fills", b"fills", "price", b"price", "quantity", b"quantity", "status", b"status", "triggered", b"triggered", "venue_order_id", b"venue_order_id"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_client_order_id", b"_client_order_id", "_expires_at_ms", b"_expires_at_ms", "_price", b"_price", "_quantity", b"_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "client_order_id", b"client_order_id", "expires_at_ms", b"expires_at_ms", "price", b"price", "quantity", b"quantity", "stop_price", b"stop_price", "trailing_delta_bps", b"trailing_delta_bps"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_client_order_id", b"_client_order_id", "_expires_at_ms", b"_expires_at_ms", "_price", b"_price", "_quantity", b"_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "client_order_id", b"client_order_id", "expires_at_ms", b"expires_at_ms", "filled_quantity", b"filled_quantity", "fills", b"fills", "price", b"price", "price_protect", b"price_protect", "quantity", b"quantity", "status", b"status", "stop_price", b"stop_price", "trailing_delta_bps", b"trailing_delta_bps", "triggered", b"triggered", "venue_order_id", b"venue_order_id"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_client_order_id", b"_client_order_id"]) -> typing.Literal["client_order_id"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_expires_at_ms", b"_expires_at_ms"]) -> typing.Literal["expires_at_ms"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_quantity", b"_quantity"]) -> typing.Literal["quantity"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_stop_price", b"_stop_price"]) -> typing.Literal["stop_price"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_trailing_delta_bps", b"_trailing_delta_bps"]) -> typing.Literal["trailing_delta_bps"] | None: ...
 
 global___ExchangeOrder = ExchangeOrder
 

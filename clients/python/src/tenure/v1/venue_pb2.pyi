@@ -3,9 +3,9 @@
 isort:skip_file
 Questions that a node puts to the exchanges in its own file. Since 0.3.0.
 
-The node that gets the call answers it, by its own connections and API keys. Only Probe sends orders, and only Configure
-changes settings. Nothing is sent while the exchange has banned or throttles the cluster. Symbols, Check and Probe need neither
-a quorum nor a desk.
+The node that gets the call answers it, by its own connections and API keys. Only Probe sends orders, only Configure
+changes settings, and only AddMargin moves funds. Nothing is sent while the exchange has banned or throttles the cluster. Symbols,
+Check and Probe need neither a quorum nor a desk.
 """
 
 import builtins
@@ -197,7 +197,7 @@ class VenueFinding(google.protobuf.message.Message):
     node: builtins.str
     """The name of the node."""
     check: builtins.str
-    """"way", "clock", "key", "events" or "settings"."""
+    """"way", "clock", "key", "events", "wallet", "settings" or "alias"."""
     subject: builtins.str
     """The venue of a way or a clock; the account of the others."""
     level: global___FindingLevel.ValueType
@@ -401,6 +401,72 @@ class RelayResponse(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_retry_after_ms", b"_retry_after_ms"]) -> typing.Literal["retry_after_ms"] | None: ...
 
 global___RelayResponse = RelayResponse
+
+@typing.final
+class AddMarginRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ACCOUNT_FIELD_NUMBER: builtins.int
+    STRATEGY_FIELD_NUMBER: builtins.int
+    SYMBOL_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
+    AMOUNT_FIELD_NUMBER: builtins.int
+    LEASE_FIELD_NUMBER: builtins.int
+    TOKEN_FIELD_NUMBER: builtins.int
+    account: builtins.str
+    strategy: builtins.str
+    """It must own the symbol, and the desk file must give the symbol isolated margin."""
+    symbol: builtins.str
+    position_side: tenure.v1.common_pb2.PositionSide.ValueType
+    """As in NewOrder."""
+    amount: builtins.str
+    """A decimal above zero, in the margin asset of the symbol."""
+    lease: builtins.str
+    """The lease of the strategy, and the token under which the bot holds it."""
+    token: builtins.int
+    def __init__(
+        self,
+        *,
+        account: builtins.str = ...,
+        strategy: builtins.str = ...,
+        symbol: builtins.str = ...,
+        position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
+        amount: builtins.str = ...,
+        lease: builtins.str = ...,
+        token: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "amount", b"amount", "lease", b"lease", "position_side", b"position_side", "strategy", b"strategy", "symbol", b"symbol", "token", b"token"]) -> None: ...
+
+global___AddMarginRequest = AddMarginRequest
+
+@typing.final
+class AddMarginResponse(google.protobuf.message.Message):
+    """The exchange's answer."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    ADDED_FIELD_NUMBER: builtins.int
+    CODE_FIELD_NUMBER: builtins.int
+    MESSAGE_FIELD_NUMBER: builtins.int
+    added: builtins.bool
+    """False: the exchange has refused, with this code and message."""
+    code: builtins.str
+    message: builtins.str
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        added: builtins.bool = ...,
+        code: builtins.str = ...,
+        message: builtins.str = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["added", b"added", "code", b"code", "header", b"header", "message", b"message"]) -> None: ...
+
+global___AddMarginResponse = AddMarginResponse
 
 @typing.final
 class WatchBalancesRequest(google.protobuf.message.Message):

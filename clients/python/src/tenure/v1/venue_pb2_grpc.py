@@ -46,6 +46,11 @@ class VenueServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_venue__pb2.ConfigureVenueRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_venue__pb2.ConfigureVenueResponse.FromString,
                 )
+        self.AddMargin = channel.unary_unary(
+                '/tenure.v1.VenueService/AddMargin',
+                request_serializer=tenure_dot_v1_dot_venue__pb2.AddMarginRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_venue__pb2.AddMarginResponse.FromString,
+                )
 
 
 class VenueServiceServicer(object):
@@ -102,6 +107,16 @@ class VenueServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def AddMargin(self, request, context):
+        """Moves funds from the wallet of a futures gateway account to the isolated margin of a strategy's position. Writes an audit record
+        before the request, and one with its outcome. Each call is sent to the exchange at most once, and a repeated call adds the amount
+        again: after OUTCOME_UNKNOWN or a broken connection, read the position first. Any other error means that nothing was sent. Fails
+        like an exit for the lease, a kill switch and a mode, and like Relay with NOT_LEADER, LIMIT and BREAKER_OPEN. Since 0.5.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_VenueServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -134,6 +149,11 @@ def add_VenueServiceServicer_to_server(servicer, server):
                     servicer.Configure,
                     request_deserializer=tenure_dot_v1_dot_venue__pb2.ConfigureVenueRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_venue__pb2.ConfigureVenueResponse.SerializeToString,
+            ),
+            'AddMargin': grpc.unary_unary_rpc_method_handler(
+                    servicer.AddMargin,
+                    request_deserializer=tenure_dot_v1_dot_venue__pb2.AddMarginRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_venue__pb2.AddMarginResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -245,5 +265,22 @@ class VenueService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.VenueService/Configure',
             tenure_dot_v1_dot_venue__pb2.ConfigureVenueRequest.SerializeToString,
             tenure_dot_v1_dot_venue__pb2.ConfigureVenueResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def AddMargin(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.VenueService/AddMargin',
+            tenure_dot_v1_dot_venue__pb2.AddMarginRequest.SerializeToString,
+            tenure_dot_v1_dot_venue__pb2.AddMarginResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

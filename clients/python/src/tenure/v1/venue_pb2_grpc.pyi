@@ -3,9 +3,9 @@
 isort:skip_file
 Questions that a node puts to the exchanges in its own file. Since 0.3.0.
 
-The node that gets the call answers it, by its own connections and API keys. Only Probe sends orders, and only Configure
-changes settings. Nothing is sent while the exchange has banned or throttles the cluster. Symbols, Check and Probe need neither
-a quorum nor a desk.
+The node that gets the call answers it, by its own connections and API keys. Only Probe sends orders, only Configure
+changes settings, and only AddMargin moves funds. Nothing is sent while the exchange has banned or throttles the cluster. Symbols,
+Check and Probe need neither a quorum nor a desk.
 """
 
 import abc
@@ -76,6 +76,16 @@ class VenueServiceStub:
     desk and the node's file have the account at that venue, and with INVALID if it is no futures account. Since 0.4.0.
     """
 
+    AddMargin: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.venue_pb2.AddMarginRequest,
+        tenure.v1.venue_pb2.AddMarginResponse,
+    ]
+    """Moves funds from the wallet of a futures gateway account to the isolated margin of a strategy's position. Writes an audit record
+    before the request, and one with its outcome. Each call is sent to the exchange at most once, and a repeated call adds the amount
+    again: after OUTCOME_UNKNOWN or a broken connection, read the position first. Any other error means that nothing was sent. Fails
+    like an exit for the lease, a kill switch and a mode, and like Relay with NOT_LEADER, LIMIT and BREAKER_OPEN. Since 0.5.0.
+    """
+
 class VenueServiceAsyncStub:
     """Reads symbol rules from an exchange, checks whether this node could trade there, and relays reads for exchange ports."""
 
@@ -126,6 +136,16 @@ class VenueServiceAsyncStub:
     """Compares position mode, margin types and leverages of a futures account at the exchange with the desk, and sets the confirmed
     ones to the desk's values. Writes an audit record first. A repeated call changes nothing more. Fails with UNKNOWN_NAME unless the
     desk and the node's file have the account at that venue, and with INVALID if it is no futures account. Since 0.4.0.
+    """
+
+    AddMargin: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.venue_pb2.AddMarginRequest,
+        tenure.v1.venue_pb2.AddMarginResponse,
+    ]
+    """Moves funds from the wallet of a futures gateway account to the isolated margin of a strategy's position. Writes an audit record
+    before the request, and one with its outcome. Each call is sent to the exchange at most once, and a repeated call adds the amount
+    again: after OUTCOME_UNKNOWN or a broken connection, read the position first. Any other error means that nothing was sent. Fails
+    like an exit for the lease, a kill switch and a mode, and like Relay with NOT_LEADER, LIMIT and BREAKER_OPEN. Since 0.5.0.
     """
 
 class VenueServiceServicer(metaclass=abc.ABCMeta):
@@ -190,6 +210,18 @@ class VenueServiceServicer(metaclass=abc.ABCMeta):
         """Compares position mode, margin types and leverages of a futures account at the exchange with the desk, and sets the confirmed
         ones to the desk's values. Writes an audit record first. A repeated call changes nothing more. Fails with UNKNOWN_NAME unless the
         desk and the node's file have the account at that venue, and with INVALID if it is no futures account. Since 0.4.0.
+        """
+
+    @abc.abstractmethod
+    def AddMargin(
+        self,
+        request: tenure.v1.venue_pb2.AddMarginRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.venue_pb2.AddMarginResponse, collections.abc.Awaitable[tenure.v1.venue_pb2.AddMarginResponse]]:
+        """Moves funds from the wallet of a futures gateway account to the isolated margin of a strategy's position. Writes an audit record
+        before the request, and one with its outcome. Each call is sent to the exchange at most once, and a repeated call adds the amount
+        again: after OUTCOME_UNKNOWN or a broken connection, read the position first. Any other error means that nothing was sent. Fails
+        like an exit for the lease, a kill switch and a mode, and like Relay with NOT_LEADER, LIMIT and BREAKER_OPEN. Since 0.5.0.
         """
 
 def add_VenueServiceServicer_to_server(servicer: VenueServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
