@@ -33,8 +33,8 @@ pub const INCOME_KEPT: usize = 2 * INSTRUMENTS_MAX;
 /// Time for which a stop that has failed at its trigger is a problem, even if it protected no position.
 pub const FAILED_STOP_SHOWN_MS: u64 = 15 * 60 * 1000;
 
-/// Greatest distance by which a stop trails on futures. Binance takes a callback rate of up to 10 %.
-pub const TRAILING_DELTA_BPS_MAX: u32 = 1_000;
+/// Greatest distance by which a stop trails on futures. Binance takes a callback rate of up to 20 %.
+pub const TRAILING_DELTA_BPS_MAX: u32 = 2_000;
 
 /// Step of that distance, and so its least value: 0.1 %.
 pub const TRAILING_DELTA_BPS_STEP: u32 = 10;
