@@ -137,8 +137,7 @@ fn each_order_field_counts() {
             |order| order.origin = Origin::External(external()),
             |order| order.origin = Origin::External(External { client_id: Some(name("x-1")), ..external() }),
             |order| {
-                order.origin =
-                    Origin::External(External { adopted_at: Some(domain::LogTime::ZERO), ..external() })
+                order.origin = Origin::External(External { adopted_at: Some(LogTime::ZERO), ..external() })
             },
             |order| order.origin = Origin::External(External { owner: Some(name("mm")), ..external() }),
             |order| {

@@ -193,7 +193,7 @@ pub(crate) fn order_action() -> BoxedStrategy<OrderAction> {
     ];
     let cancel = (order_id(), sender(), authority, option::of(any::<i64>()))
         .prop_map(|(order, sender, by, wall_ms)| Cancel { order, sender, by, wall_ms });
-    let adoption = (name(), name(), proptest::collection::btree_set(order_id(), 0..4))
+    let adoption = (name(), name(), btree_set(order_id(), 0..4))
         .prop_map(|(account, strategy, orders)| Adoption { account, strategy, orders });
     prop_oneof![
         1 => (adoption, audit()).prop_map(|(adoption, audit)| OrderAction::Adopt { adoption, audit: Box::new(audit) }),
