@@ -78,6 +78,7 @@ scripts! { Script, "tests/desk_log",
     adopted_stop_is_moved
     adoption_is_refused
     adoption_moves_no_fill
+    adoption_uncovers_other_strategy
     adoption_under_mass_cancel
     archive
     assigned
@@ -148,6 +149,8 @@ scripts! { Script, "tests/desk_log",
     futures_stops_stay
     futures_trailing_activation
     futures_trailing_passes_switch
+    futures_trailing_stop_is_kept
+    futures_trailing_stop_stays
     futures_trailing_terms
     futures_wallet
     hand_over

@@ -25,7 +25,7 @@ impl Order {
 
     /// Returns whether the order is a stop-loss, or may act as one by now: the log can miss the activation of
     /// a trailing stop on futures. Such a stop is no cover, but must not be given up like a take-profit.
-    pub(crate) fn may_be_stop_loss(&self) -> bool {
+    pub fn may_be_stop_loss(&self) -> bool {
         let trails = self.market == Market::Linear && self.conditions().trailing_delta_bps.is_some();
         self.is_stop_loss() || (trails && self.is_stop())
     }

@@ -23,8 +23,9 @@ use crate::orders::order::Order;
 use crate::orders::reason::{Field, Reason};
 use crate::orders::table::Row;
 use crate::trading::account::AccountMode;
+use crate::trading::protection::StopEnd;
 use crate::trading::venue::Valuation;
-use crate::trading::{Holder, Market, PositionKey, Subject};
+use crate::trading::{Holder, Market, PositionKey, Subject, Total};
 use crate::{Answer, Audit, LogTime, Position, Refusal, Serial, StrategyId, level};
 
 /// Cause for which a whole adoption is refused.
@@ -74,10 +75,35 @@ impl State {
         }
 
         self.audit(at, audit)?;
+        let relying = self.covers_of_moved_stops();
         for id in orders {
             self.give_order(id, adoption.strategy.clone(), Some(self.now));
         }
+
+        for (key, cover_before) in relying {
+            if self.cover(&key).quantity < cover_before {
+                self.note_stop_not_moved(&key);
+            }
+        }
         Ok(Answer::Changed(true))
+    }
+
+    /// Returns the cover of each position whose stop has ended, and was probably moved to a restored one.
+    fn covers_of_moved_stops(&self) -> Vec<(PositionKey, Total)> {
+        let watches = self.trading.protection.watches.iter();
+        let moved =
+            watches.filter(|(_, watch)| watch.ended_stop.is_some_and(|stop| stop.end == StopEnd::Moved));
+        moved.map(|(key, _)| (key.clone(), self.cover(key).quantity)).collect()
+    }
+
+    /// Records that the ended stop of a position is lost after all: the restored one was another strategy's.
+    fn note_stop_not_moved(&mut self, key: &PositionKey) {
+        self.change_watch(key, |watch| {
+            if let Some(stop) = &mut watch.ended_stop {
+                stop.end = StopEnd::AtExchange;
+            }
+        });
+        self.follow_watches(key);
     }
 
     /// Lets the open external orders on futures follow their symbols to new owners, as the positions do. An
@@ -213,7 +239,7 @@ impl State {
     fn mass_cancel_against(&self, stop: &Order, adoption: &Adoption) -> Option<AdoptionObstacle> {
         let mass_cancels = &self.trading.switches.mass_cancels;
         let is_at_stake =
-            stop.is_stop_loss() && stop.end_at_venue().is_none() && !self.is_in_mass_cancel(stop);
+            stop.may_be_stop_loss() && stop.end_at_venue().is_none() && !self.is_in_mass_cancel(stop);
         if mass_cancels.is_empty() || !is_at_stake {
             return None;
         }

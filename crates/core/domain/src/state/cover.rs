@@ -180,10 +180,14 @@ impl State {
 
         self.orders.open_in(&key.account, &key.symbol).into_iter().filter(move |order| {
             let is_against = order.is_stop_loss() && order.side() == Some(side) && belongs(order);
-            // A firm cancel is repeated until the order is closed. The venue no longer finds a forgotten
-            // order.
-            is_against && !self.has_firm_cancel(order) && !order.flags().forgotten
+            is_against && self.is_staying(order)
         })
+    }
+
+    /// Returns whether a position can count on an open order. A firm cancel is repeated until the order is
+    /// closed, and the venue no longer finds a forgotten order.
+    pub(super) fn is_staying(&self, order: &Order) -> bool {
+        !self.has_firm_cancel(order) && !order.flags().forgotten
     }
 
     /// Returns the position that the stops of a holder protect. That is its own, unless the position has

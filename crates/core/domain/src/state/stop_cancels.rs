@@ -166,10 +166,12 @@ impl State {
     fn is_needed(&self, key: &PositionKey, stop: &Order) -> bool {
         let with = self.cover_by(key, &|other| other.id == stop.id || other.venue.is_alive());
         let without = self.cover_by(key, &|other| other.id != stop.id && other.venue.is_alive());
+
         // A trailing stop that the log does not know to be activated may cover all that the others leave.
-        let added =
-            if stop.is_stop_loss() { with.quantity.minus(without.quantity) } else { without.uncovered };
+        let may_trail = !stop.is_stop_loss() && stop.end_at_venue().is_none() && self.is_staying(stop);
+        let added = if may_trail { without.uncovered } else { with.quantity.minus(without.quantity) };
         let gives_cover = !self.is_dust(key, added);
+
         // A stop that its bot has tried to cancel is in neither cover, and is needed all the same. One in a
         // mass cancel goes anyway.
         self.awaits_successor(stop) || gives_cover && !self.is_in_mass_cancel(stop)

@@ -77,9 +77,13 @@ impl State {
 
         let takes_profit = |order: &Order| order.stop_type().is_some_and(OrderType::is_take_profit);
 
-        // `false` sorts first: the orders that stay anyway, then stop-losses, then take-profits. A stop that
-        // the venue has not confirmed may never have arrived, so it must not displace one that has.
-        open.sort_by_key(|order| (is_covered(order), takes_profit(order), !order.venue.is_alive()));
+        // `false` sorts first: the orders that stay anyway, then stop-losses, then take-profits that may
+        // trail by now, then the others. A stop that the venue has not confirmed may never have arrived, so
+        // it must not displace one that has.
+        open.sort_by_key(|order| {
+            let limits_no_loss = takes_profit(order) && !order.may_be_stop_loss();
+            (is_covered(order), takes_profit(order), limits_no_loss, !order.venue.is_alive())
+        });
 
         // Each order takes its part of the position in turn. `committed` is the part that is taken.
         let mut stops = BTreeSet::new();
@@ -99,7 +103,7 @@ impl State {
 
                 // A position that has shrunk keeps its only stop, as long as that would leave it nearer to
                 // zero. It does if the stop is less than twice the position.
-                let is_only_stop = order.is_stop_loss() && committed.is_zero() && self.protects(key);
+                let is_only_stop = order.may_be_stop_loss() && committed.is_zero() && self.protects(key);
                 let is_better_than_none = is_only_stop && added < protectable.plus(protectable);
                 if !order.is_stop() || !(fits || is_better_than_none) {
                     continue;
