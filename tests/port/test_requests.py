@@ -213,16 +213,19 @@ class Requests(DeskTest):
         self.assertEqual(self.port.ok("GET order", ids)["clientOrderId"], "earlier")
         self.assertEqual([order["orderId"] for order in self.port.ok("GET openOrders")], [direct["orderId"]])
         self.desk.control("fill", {"account": "main", "symbol": "BTCUSDT", "client_order_id": "earlier", "quantity": "0.001"})
+
+        # The fill has set the last price, which the stops of other tests must be below.
+        self.desk.control("price", {"symbol": "BTCUSDT", "price": "60000"})
         while (event := stream.event())["x"] != "TRADE":
             pass
         self.assertEqual((event["i"], event["c"]), (direct["orderId"], "earlier"))
         self.assertEqual(self.port.ok("DELETE order", symbol="BTCUSDT", origClientOrderId="earlier")["orderId"], direct["orderId"])
 
-        # The next port starts without the closed order.
-        self.port.holder.stop()
-        self.port = Port(self, self.desk)
-        self.assertEqual([trade["orderId"] for trade in self.port.ok("GET myTrades", ids)], [direct["orderId"]])
-        self.assertEqual(self.port.ok("GET allOrders", ids)[0]["clientOrderId"], "earlier")
+        # Each new port starts without the closed order.
+        for route in ("myTrades", "allOrders"):
+            self.port.holder.stop()
+            self.port = Port(self, self.desk)
+            self.assertEqual([row["orderId"] for row in self.port.ok(f"GET {route}", ids)][:1], [direct["orderId"]], route)
 
     def test_adopted_list_keeps_its_ids(self):
         direct = self.desk.client().ok("POST order/oco", OCO)

@@ -33,11 +33,7 @@ const ID_BASE: u32 = 36;
 impl Port {
     /// Reads the strategy's adopted orders of one symbol or of all into the view, which lacks those that have
     /// closed before the port started.
-    pub(crate) async fn read_adopted(
-        self: &Arc<Self>,
-        symbol: Option<&str>,
-        deadline: Deadline,
-    ) -> Result<(), Refusal> {
+    pub(crate) async fn read_adopted(&self, symbol: Option<&str>, deadline: Deadline) -> Result<(), Refusal> {
         // An older node would skip the filter, and list all orders.
         if !self.has_level(PROTECTION_LEVEL, deadline).await? {
             return Ok(());
@@ -50,8 +46,8 @@ impl Port {
         };
         for _ in 0..ADOPTED_PAGES_MAX {
             let page = self.list_page(&request, deadline).await?;
-            for order in page.orders {
-                self.update_view(order);
+            for order in page.orders.into_iter().filter_map(Order::from_api) {
+                self.view.apply(order);
             }
 
             let is_last_page = page.next_before == 0;

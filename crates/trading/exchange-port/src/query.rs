@@ -105,17 +105,15 @@ impl Range {
         })
     }
 
-    /// Returns the range with its first id as the log has it, because orders are listed by that id. `rows`
-    /// selects the orders of the answer.
+    /// Returns the first id as the log has it, if the view has its order among those that `rows` selects.
     ///
     /// A bot begins with an id that it has seen, or with the next number. Either can stem from a former id.
-    pub(crate) fn in_log(self, view: &View, rows: &Selector<'_>) -> Self {
-        let Some(from_id) = self.from_id else { return self };
-        let translated = [0, 1].into_iter().find_map(|distance| {
+    fn first_id_in(&self, view: &View, rows: &Selector<'_>) -> Option<u64> {
+        let from_id = self.from_id?;
+        [0, 1].into_iter().find_map(|distance| {
             let seen = Selector { id: Some(from_id.checked_sub(distance)?), name: None, ..*rows };
             Some(seen.by_id_in(view)?.id + distance)
-        });
-        Self { from_id: Some(translated.unwrap_or(from_id)), ..self }
+        })
     }
 
     /// Returns whether the request names a first id or a first time.
@@ -176,12 +174,27 @@ impl Port {
         is_shown: fn(&Order) -> bool,
         deadline: Deadline,
     ) -> Result<Vec<Arc<Order>>, Refusal> {
-        let range = range.in_log(&self.view, &Selector { is_shown, ..Selector::in_symbol(symbol) });
+        let rows = Selector { is_shown, ..Selector::in_symbol(symbol) };
+        let range = self.range_in_log(*range, &rows, deadline).await?;
         let is_enough = |orders: &[Arc<Order>]| range.is_covered(orders, is_shown);
         let orders = self.search(symbol, Some(&range), deadline, is_enough).await?;
 
         let shown = orders.into_values().filter(|order| is_shown(order));
         Ok(range.select(shown.map(|order| (order.id.cast_signed(), order.created_ms, order))).collect())
+    }
+
+    /// Returns a range with its first id as the log has it, because orders are listed by that id. `rows`
+    /// selects the orders of the answer.
+    pub(crate) async fn range_in_log(
+        &self,
+        range: Range,
+        rows: &Selector<'_>,
+        deadline: Deadline,
+    ) -> Result<Range, Refusal> {
+        if range.from_id.is_some() && range.first_id_in(&self.view, rows).is_none() {
+            self.read_adopted(rows.symbol, deadline).await?;
+        }
+        Ok(Range { from_id: range.first_id_in(&self.view, rows).or(range.from_id), ..range })
     }
 
     /// Answers a query of trades: the fills in a range, of one order or of a whole symbol, each as `row`
@@ -401,8 +414,8 @@ mod tests {
         let view = view(&[(7, Some(900), OrderStatus::Open), (9, None, OrderStatus::Open)]);
         let first = |id| {
             let range = Range { from_id: Some(id), from_ms: None, to_ms: None, limit: 1 };
-            range.in_log(&view, &Selector::in_symbol(None)).from_id.unwrap()
+            range.first_id_in(&view, &Selector::in_symbol(None))
         };
-        assert_eq!([0, 9, 10, 900, 901, 902].map(first), [0, 9, 10, 7, 8, 902]);
+        assert_eq!([0, 9, 10, 900, 901, 902].map(first), [None, Some(9), Some(10), Some(7), Some(8), None]);
     }
 }

@@ -54,7 +54,7 @@ pub(super) fn open_lists(port: &Port) -> Value {
 
 /// Answers `allOrderList`: the open and closed lists of all symbols in a range.
 pub(super) async fn all_lists(port: &Port, params: &Params, deadline: Deadline) -> Result<Value, Refusal> {
-    let range = Range::parse(params, "fromId")?.in_log(&port.view, &lists_in(None));
+    let range = port.range_in_log(Range::parse(params, "fromId")?, &lists_in(None), deadline).await?;
     let is_enough = |orders: &[Arc<Order>]| range.is_covered(orders, is_stop_leg);
     let orders = port.search(None, Some(&range), deadline, is_enough).await?;
 
