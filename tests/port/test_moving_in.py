@@ -71,7 +71,7 @@ class Spot(unittest.TestCase):
         self.desk.install()
         bot.holder.stop()
 
-        self.adopt()
+        self.adopt(bot)
         self.manage_to_the_end("moved in")
 
     def test_restore_from_older_backup(self) -> None:
@@ -86,13 +86,14 @@ class Spot(unittest.TestCase):
         self.desk.retry("backup restore backups --reason trial --yes")
         self.desk.wait_until_reconciled()
 
-        self.adopt()
+        self.adopt(bot)
         self.desk.run("kill-switch engage --cancel --keep-stops --reason trial --yes")
         self.desk.run("kill-switch release --reason trial")
         self.manage_to_the_end("restored")
 
     def skip_order_ids(self) -> None:
         """Moves the exchange's order ids beyond the cluster's, as Binance's are. Freqtrade's database takes no id twice."""
+        http("POST", CONTROL_PORT, "settings", {"orders_per_10_seconds": 2 * SKIPPED_IDS})
         for _ in range(SKIPPED_IDS):
             self.market.control("orders", side="BUY", type="LIMIT", timeInForce="IOC", quantity="0.002", price="59000")
 
@@ -109,12 +110,13 @@ class Spot(unittest.TestCase):
         eventually(lambda: self.market.stops()[-1].trigger > old.trigger * (1 + trailing.RISE) / 2)
         bot.finish_turn()
 
-    def adopt(self) -> None:
+    def adopt(self, bot: trailing.TrailingBot) -> None:
         """Gives the strategy the stop, and on Spot the coins. On futures the position belongs to the owner of its symbol already."""
         names = f"--account {ACCOUNT} --strategy {self.desk.strategy}"
         if self.product == "spot":
             positions = self.desk.run(f"position list --account {ACCOUNT}")
-            coins = f"--by {self.market.books().position} --price {self.market.price}"
+            ((amount, open_rate),) = bot.select("select amount, open_rate from trades")
+            coins = f"--by {amount} --price {open_rate}"
             for position, source in itertools.product(positions, ("by_hand", "restored")):
                 if Decimal(position[source] or 0):
                     coins = f"--by {position[source]} --from {source.replace('_', '-')}"
