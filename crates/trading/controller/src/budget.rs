@@ -68,8 +68,8 @@ struct RelayedCost {
 #[derive(Clone, Copy)]
 pub(crate) struct RelayedRead {
     pub(crate) cost: u64,
-    /// Whether it reads the present balances or positions.
-    pub(crate) shows_holdings: bool,
+    /// Whether it reads the present balances or positions, or adds margin. Such requests have a reserve.
+    pub(crate) guards_position: bool,
 }
 
 /// Weight of a query in flight. Drop it after the answer, which has the exchange's own count.
@@ -113,7 +113,7 @@ impl Budget {
     /// `strategies`.
     pub(crate) fn reserve_relayed(
         &self,
-        RelayedRead { cost, shows_holdings }: RelayedRead,
+        RelayedRead { cost, guards_position }: RelayedRead,
         strategy: &StrategyId,
         strategies: u64,
         now_ms: i64,
@@ -130,7 +130,7 @@ impl Budget {
         // A bot that cannot see its position cannot trade, so some of these reads pass whatever else it has
         // read. Each limit allows at least one read.
         let holdings_limit = limit * WEIGHT_RELAYED_HOLDINGS_PERCENT / 100;
-        let is_admitted = if shows_holdings && before.holdings + cost <= holdings_limit.max(cost) {
+        let is_admitted = if guards_position && before.holdings + cost <= holdings_limit.max(cost) {
             spent.has_room(cost, Priority::BotHoldings, weight_budget)
         } else {
             before.all + cost <= limit.max(cost) && spent.has_room(cost, Priority::Background, weight_budget)
@@ -139,7 +139,7 @@ impl Budget {
             return None;
         }
 
-        let holdings = if shows_holdings { before.holdings + cost } else { before.holdings };
+        let holdings = if guards_position { before.holdings + cost } else { before.holdings };
         spent.relayed.insert(strategy.clone(), RelayedCost { all: before.all + cost, holdings });
         spent.in_flight += cost;
         Some(Reservation { budget: self, cost })
@@ -202,8 +202,8 @@ mod tests {
     use super::*;
 
     const MINUTE: Duration = Duration::from_secs(60);
-    const HISTORY: RelayedRead = RelayedRead { cost: 20, shows_holdings: false };
-    const POSITIONS: RelayedRead = RelayedRead { cost: 5, shows_holdings: true };
+    const HISTORY: RelayedRead = RelayedRead { cost: 20, guards_position: false };
+    const POSITIONS: RelayedRead = RelayedRead { cost: 5, guards_position: true };
 
     /// Returns how many queries of weight 20 are admitted at once. The limit is 6,000 a minute, of which the
     /// address has `used` some.

@@ -18,7 +18,7 @@ impl Controller {
     /// strategy.
     pub fn admit_margin(&self, addition: &MarginAddition) -> Result<(), RelayError> {
         let (term, handle) = self.relaying(&addition.account)?;
-        let request = RelayedRead { cost: WEIGHT_OF_MARGIN, shows_holdings: false };
+        let request = RelayedRead { cost: WEIGHT_OF_MARGIN, guards_position: true };
         self.reserve_for_strategy(term, &handle, &addition.strategy, request)?;
         Ok(())
     }

@@ -42,7 +42,7 @@ impl Controller {
     ) -> Result<RawAnswer, RelayError> {
         let (term, handle) = self.relaying(account)?;
         let cost = handle.adapter.relay_cost(read).map_err(RelayError::Unlisted)?;
-        let relayed = RelayedRead { cost: cost.into(), shows_holdings: handle.adapter.shows_holdings(read) };
+        let relayed = RelayedRead { cost: cost.into(), guards_position: handle.adapter.shows_holdings(read) };
 
         let _reservation = self.reserve_for_strategy(term, &handle, strategy, relayed)?;
         handle.adapter.relay(read).await.map_err(RelayError::Failed)
