@@ -105,7 +105,7 @@ impl Orders {
 /// Explains why a control on new orders has refused the cancel of a stop or of a leg of an OCO list. It
 /// offers a forced cancel, which exists only for orders that the cluster sends.
 fn kept_stop_hint(order: &Order, sender: Sender, reasons: &[OrderReason]) -> Option<String> {
-    let is_of_stop = order.is_stop_loss() || order.is_target() || order.list().is_some();
+    let is_of_stop = order.may_be_stop_loss() || order.is_target() || order.list().is_some();
 
     // A bot cancels its stop before it places the next. These reasons would refuse that next order.
     let is_obstacle = |reason: &OrderReason| match reason {
