@@ -28,8 +28,10 @@ ROUTE_ARGUMENTS = {
     "PostPositionMargin": {**SYMBOL, "amount": "10", "type": 1},
     "PostPositionSideDual": {"dualSidePosition": "false"},
     "PostMultiAssetsMargin": {"multiAssetsMargin": "false"},
+    "ContinuousKlines": {"pair": "BTCUSDT", "contractType": "PERPETUAL", "interval": "1m"},
+    "IndexPriceKlines": {"pair": "BTCUSDT", "interval": "1m"},
     "Klines": {**SYMBOL, "interval": "1m"},
-    "Depth|Trades$|Orders$|Commission|MarginHistory": SYMBOL,
+    "Depth|Trades$|Orders$|Commission|MarginHistory|OpenInterest$": SYMBOL,
 }
 
 # The values of the parameters of unified methods, unless ARGUMENTS has others.

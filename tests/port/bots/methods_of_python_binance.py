@@ -14,7 +14,8 @@ PRICED = {**SYMBOL, "quantity": "0.002", "timeInForce": "GTC"}
 
 ARGUMENTS = {
     "historical.*klines": {**SYMBOL, "interval": "1d", "start_str": "2 days ago UTC"},
-    "index_price_klines|continuous": {"pair": "BTCUSDT", "interval": "1m"},
+    "continuous": {"pair": "BTCUSDT", "contractType": "PERPETUAL", "interval": "1m"},
+    "index_price_klines": {"pair": "BTCUSDT", "interval": "1m"},
     "klines": {**SYMBOL, "interval": "1m"},
     "create_algo_order": STOP,
     "create_(test_)?order|futures_limit_order": RESTING,
@@ -34,7 +35,7 @@ ARGUMENTS = {
     "change_position_mode": {"dualSidePosition": "false"},
     "change_multi_assets": {"multiAssetsMargin": False},
     "stream_(keepalive|close)": {"listenKey": "any"},
-    "order_book|trades$|orders$|commission|margin_history": SYMBOL,
+    "order_book|trades$|orders$|commission|margin_history|open_interest$": SYMBOL,
 }
 STREAM_ARGUMENTS = {"symbol": "BTCUSDT", "streams": ["btcusdt@aggTrade"]}
 
