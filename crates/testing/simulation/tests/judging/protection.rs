@@ -224,6 +224,22 @@ fn earlier_obstacle_must_refuse_the_cancel() {
 }
 
 #[test]
+fn order_of_flatten_separates_equal_pauses() {
+    let rejected = |at_ms: u64| {
+        let moved = protected().bot_cancels().stop_is_canceled();
+        moved
+            .asks(Purpose::Stop, NOW + 500, refused("UNRECONCILED"))
+            .status(NOW - 100, "account_closed", "paused for 10 s")
+            .status(NOW + 900, "account_closed", "paused for 10 s")
+            .with(|record| record.rejected_ms.push(at_ms))
+    };
+    rejected(NOW + 80).has(&[]);
+    // These two show no end of the pause around the cancel.
+    rejected(NOW - 101).has(&[Harm::NextStopRefused(Obstacle::TradingBlock)]);
+    rejected(NOW + 900).has(&[Harm::NextStopRefused(Obstacle::TradingBlock)]);
+}
+
+#[test]
 fn limit_may_refuse_oversized_successor() {
     let moved = |quantity: i64| {
         let refused =

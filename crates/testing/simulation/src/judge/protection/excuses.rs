@@ -143,18 +143,21 @@ fn was_blocked(record: &Record, strategy: &str, time: Range<u64>) -> bool {
     let Some((before, after)) = before.zip(after) else { return false };
 
     // A closed account takes no order at all. One that passed shows that a pause has ended, and another has
-    // begun.
-    let has_opened = record.requests.iter().any(|request| {
+    // begun. It can also be an order of a flatten, which no bot has requested.
+    let has_accepted = record.requests.iter().any(|request| {
         let is_placed = request.places.is_some() && matches!(request.answer, Answer::Accepted(_));
         is_placed && request.answered_ms > before.asked_ms && request.sent_ms < after.answered_ms
     });
+    let has_sent =
+        record.rejected_ms.iter().any(|at_ms| (before.asked_ms..after.answered_ms).contains(at_ms));
+    let has_opened = has_accepted || has_sent;
 
     let has_lasted = |code: &str, subject: &str| {
         let is_match = |(shown, text): &(String, String)| shown == code && text.contains(subject);
         before.problems.iter().any(is_match) && after.problems.iter().any(is_match)
     };
 
-    // The order between two pauses can also be one of a flatten. Then only their lengths tell them apart.
+    // Pauses of different lengths are two, also if a restore has lost the order between them.
     let mut closures = before.problems.iter().filter(|(code, _)| code == "account_closed");
     let is_closed = closures.any(|closure| after.problems.contains(closure)) && !has_opened;
     has_lasted("breaker_open", "") || has_lasted("symbols_closed", &record.symbols[strategy]) || is_closed

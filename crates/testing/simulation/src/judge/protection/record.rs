@@ -35,6 +35,9 @@ pub struct Record {
     pub stalls: Vec<Range<u64>>,
     /// Times in which the exchange's event streams were connected, and delivered nothing.
     pub silent_streams: Vec<Range<u64>>,
+    /// Times at which the cluster authorised an order that the exchange then rejected, so that the ledger
+    /// lacks it. Only runs with a used-up order count record them.
+    pub rejected_ms: Vec<u64>,
     /// Time at which all nodes were lost, and a restore began.
     pub restored_ms: Option<u64>,
     pub end_ms: u64,

@@ -18,6 +18,7 @@ use crate::clients::orders::exchange::ledger;
 use crate::clock::EPOCH_MS;
 use crate::gateway::IDENTITY;
 use crate::judge::protection::record::{Control, NEVER, Order, Status, StopKind, Trade, WHOLE_POSITION};
+use crate::plan::protection::Disturbance;
 
 /// Pause between two requests for the status.
 const STATUS_PAUSE_MS: Range<u64> = 1_000..2_500;
@@ -82,10 +83,27 @@ async fn list(nodes: &mut Endpoints<'_>, request: &v1::ListOrdersRequest) -> Opt
     nodes.hedged(async |node| OrderServiceClient::new(node).list(request.clone()).await).await.ok()
 }
 
+/// Reads every page of a list, and asks for each until a node answers.
+async fn list_all(nodes: &mut Endpoints<'_>, mut request: v1::ListOrdersRequest) -> Vec<v1::Order> {
+    let mut orders = Vec::new();
+    loop {
+        let Some(page) = list(nodes, &request).await else { continue };
+        orders.extend(page.orders);
+        if page.next_before == 0 {
+            return orders;
+        }
+        request.before = page.next_before;
+    }
+}
+
 pub(super) async fn record_ledger(desk: &ProtectedDesk, random: StdRng) {
     let ledger = ledger().await;
-    let listed = strategies_in_shared_symbol(desk, random).await;
+    let mut nodes = Endpoints::new(desk, random);
+    let listed = strategies_in_shared_symbol(desk, &mut nodes).await;
+    let rejected_ms = rejected_ms(desk, &mut nodes).await;
+
     let mut record = desk.record.lock();
+    record.rejected_ms = rejected_ms;
 
     for (symbol, mut order) in orders(desk, &ledger) {
         let owner = record.symbols.iter().find(|(_, owned)| **owned == symbol).map(|(strategy, _)| strategy);
@@ -99,23 +117,29 @@ pub(super) async fn record_ledger(desk: &ProtectedDesk, random: StdRng) {
 }
 
 /// Returns the strategy of each order in a symbol with two bots, which the exchange cannot tell apart.
-async fn strategies_in_shared_symbol(desk: &ProtectedDesk, random: StdRng) -> BTreeMap<String, String> {
-    let mut strategies = BTreeMap::new();
+async fn strategies_in_shared_symbol(
+    desk: &ProtectedDesk,
+    nodes: &mut Endpoints<'_>,
+) -> BTreeMap<String, String> {
     let symbol = desk.plan.bots[0].symbol;
     if desk.plan.bots[1].symbol != symbol {
-        return strategies;
+        return BTreeMap::new();
     }
 
-    let mut nodes = Endpoints::new(desk, random);
-    let mut request = v1::ListOrdersRequest { symbol: symbol.into(), ..Default::default() };
-    loop {
-        let Some(page) = list(&mut nodes, &request).await else { continue };
-        strategies.extend(page.orders.into_iter().map(|order| (order.client_order_id, order.strategy)));
-        if page.next_before == 0 {
-            return strategies;
-        }
-        request.before = page.next_before;
+    let request = v1::ListOrdersRequest { symbol: symbol.into(), ..Default::default() };
+    let orders = list_all(nodes, request).await;
+    orders.into_iter().map(|order| (order.client_order_id, order.strategy)).collect()
+}
+
+/// Returns when each rejected order was authorised, if the run has paused the account for its order count.
+async fn rejected_ms(desk: &ProtectedDesk, nodes: &mut Endpoints<'_>) -> Vec<u64> {
+    if desk.plan.disturbances.iter().all(|(kind, _)| *kind != Disturbance::Throttled) {
+        return Vec::new();
     }
+
+    let statuses = vec![i32::from(v1::OrderStatus::Rejected)];
+    let orders = list_all(nodes, v1::ListOrdersRequest { statuses, ..Default::default() }).await;
+    orders.iter().filter_map(|order| u64::try_from(order.timestamp_ms? - EPOCH_MS).ok()).collect()
 }
 
 /// Returns the account's orders with their symbols, and without their strategies.
