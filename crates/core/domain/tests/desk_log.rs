@@ -18,7 +18,7 @@
 //! | `cancel KEY [lease=L] [token=N] [mode=M]`, `cancel KEY by=NAME` | requests a cancel under a lease, as an operator, or with `by=cluster` as the leader |
 //! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol |
 //! | `resolve KEY` | resolves an order as an operator |
-//! | `adopt ORDER… [strategy=S]`, `show adoption` | gives orders of `main` to a strategy, by default `mm`; prints what a dry run for `mm` selects, and its warnings. A report has another program's client order id in `name=` |
+//! | `adopt ORDER… [strategy=S]`, `show adoption\|late_adoption` | gives orders of `main` to a strategy, by default `mm`; prints what a dry run for `mm` selects, and its warnings; a late one names all futures stops. A report has another program's client order id in `name=` |
 //! | `kill SCOPE [NAME]`, `unkill …`, `mode SCOPE [NAME] MODE`, `breaker VENUE open\|closed`, each with `reason=TEXT` | changes a switch |
 //! | `learn ACCOUNT number N`, `learn ACCOUNT renumber FORMER N`, `learn ACCOUNT read SYMBOL TRADE` | records the account's number at its venue, or the last trade read |
 //! | `adjust …`, `balance …`, `accept ID`, `empty SCOPE [NAME]`, `stage SCOPE [NAME] STAGE` | see `desk_accounting.rs` |
@@ -152,6 +152,10 @@ scripts! { Script, "tests/desk_log",
     futures_trailing_stop_is_kept
     futures_trailing_stop_stays
     futures_trailing_terms
+    futures_triggered_stop_brings_its_trade
+    futures_unknown_stop_is_kept
+    futures_unknown_stop_is_not_adopted
+    futures_unknown_stop_is_not_given_up
     futures_wallet
     hand_over
     holds
@@ -895,9 +899,14 @@ impl Script {
                 });
                 lines.push(shown.show()?);
             }
-            Some("adoption") => {
+            Some("adoption" | "late_adoption") => {
                 let mut adoption = adoption_by("mm");
                 self.state.select_for_adoption(&mut adoption, None);
+                if what == Some("late_adoption") {
+                    let stops = self.state.orders().iter().filter(|order| order.venue_stop_id().is_some());
+                    adoption.orders = stops.map(|stop| stop.id).collect();
+                    self.state.add_filled_orders(&mut adoption);
+                }
                 lines.push(format!(
                     "orders [{}]",
                     Vec::from_iter(adoption.orders.iter().map(ToString::to_string)).join(", ")

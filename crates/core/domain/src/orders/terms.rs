@@ -23,11 +23,18 @@ impl Order {
         self.stop_type().is_some_and(OrderType::is_stop_loss)
     }
 
+    /// Returns whether the venue lists the order among its stops, and the log lacks its type or its trigger.
+    /// The events of a trailing stop on futures have neither.
+    pub fn is_unknown_stop(&self) -> bool {
+        self.is_external() && self.stop_type().is_none() && self.venue_stop_id().is_some()
+    }
+
     /// Returns whether the order is a stop-loss, or may act as one by now: the log can miss the activation of
-    /// a trailing stop on futures. Such a stop is no cover, but must not be given up like a take-profit.
+    /// a trailing stop on futures, or lack the terms of a restored stop. Such a stop is no cover, but must
+    /// not be given up like a take-profit.
     pub fn may_be_stop_loss(&self) -> bool {
         let trails = self.market == Market::Linear && self.conditions().trailing_delta_bps.is_some();
-        self.is_stop_loss() || (trails && self.is_stop())
+        self.is_stop_loss() || (trails && self.is_stop()) || (self.is_restored() && self.is_unknown_stop())
     }
 
     /// Returns whether the venue keeps the order from opening or enlarging a position.

@@ -43,7 +43,7 @@ pub enum AdoptionObstacle {
     /// The order is of this strategy, which can still act on it.
     Taken(OrderId, StrategyId),
     Forced(OrderId),
-    /// No report has had the terms of the order.
+    /// No report has had the terms of the order, or the trigger of an open stop.
     Undescribed(OrderId),
     /// The stop is still open in the log, but its triggered order is an external order of its own already.
     Triggered(OrderId),
@@ -184,6 +184,8 @@ impl State {
 
         self.newly_adopted(adoption).find_map(|order| {
             self.obstacle_to_adopting(order, &adoption.strategy)
+                // A selection includes such a stop: its bot must not move in without it.
+                .or_else(|| self.awaits_terms(order).then_some(AdoptionObstacle::Undescribed(order.id)))
                 .or_else(|| self.leg_left_behind(order, adoption))
                 .or_else(|| self.mass_cancel_against(order, adoption))
         })

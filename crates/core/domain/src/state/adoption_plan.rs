@@ -14,6 +14,7 @@ use crate::orders::command::Adoption;
 use crate::orders::id::OrderId;
 use crate::orders::intent::Side;
 use crate::orders::order::Order;
+use crate::orders::status::Status;
 use crate::trading::{Market, PositionKey, Subject, Total, Unassigned};
 use crate::{StrategyId, Symbol};
 
@@ -66,6 +67,30 @@ impl State {
         let legs = self.newly_adopted(adoption).flat_map(|order| self.orders.legs_of(order));
         let ids = Vec::from_iter(legs.map(|leg| leg.id));
         adoption.orders.extend(ids);
+    }
+
+    /// Adds the closed external orders with fills in the position of each futures stop that has expired, as
+    /// one does when it triggers. Its bot then searches the symbol's orders for the exit, and would record
+    /// each a second time unless it has its former id. The newest come first, as far as there is room.
+    pub fn add_filled_orders(&self, adoption: &mut Adoption) {
+        let expired = self
+            .newly_adopted(adoption)
+            .filter(|stop| stop.venue_stop_id().is_some() && stop.end_at_venue() == Some(Status::Expired));
+        let positions = BTreeSet::from_iter(expired.map(|stop| position_under(stop, &adoption.strategy)));
+        if positions.is_empty() {
+            return;
+        }
+
+        for order in self.orders.iter().rev() {
+            if adoption.orders.len() < ADOPTED_ORDERS_MAX
+                && order.end_at_venue().is_some()
+                && order.filled_quantity().is_positive()
+                && positions.contains(&order.position_key())
+                && self.obstacle_to_adopting(order, &adoption.strategy).is_none()
+            {
+                adoption.orders.insert(order.id);
+            }
+        }
     }
 
     /// Returns the consequences of an adoption that an operator must know.

@@ -4,12 +4,16 @@
 //! A stop that stays must not sell much more than the position, so the choice is made again whenever the
 //! position shrinks. On futures the venue enforces that, so every reducing stop is a protective one.
 //!
+//! The cluster must never cancel, under kept stops, an order that may be a protective stop because its terms
+//! are not known yet. Such a stop stays, and is judged when they arrive.
+//!
 //! A *list* is an OCO pair of a stop leg and a target leg. An order is *covered* if the cancel in question
 //! applies to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::State;
+use crate::level;
 use crate::orders::id::OrderId;
 use crate::orders::intent::OrderType;
 use crate::orders::order::Order;
@@ -40,6 +44,8 @@ impl State {
             order.position_key() == *key && !is_leaving
         });
 
+        let (unknown, open): (Vec<_>, Vec<_>) = open.into_iter().partition(|order| self.awaits_terms(order));
+
         // Many futures bots omit `reduce_only`. With `protect_positions` such a stop stays as long as it
         // fits, as on Spot.
         let is_protected = self.protects(key);
@@ -52,6 +58,7 @@ impl State {
         let position = if is_protected { self.heir_of(key.clone()) } else { key.clone() };
         let mut stops = self.stops_within_position(&position, to_fit, &is_covered);
         stops.extend(reducing.map(|order| order.id));
+        stops.extend(unknown.into_iter().filter(|order| is_covered(order)).map(|order| order.id));
         stops
     }
 
@@ -116,9 +123,20 @@ impl State {
         stops
     }
 
+    /// Returns whether an order is an open stop that cannot be judged before a query has shown its terms.
+    /// Below feature level 7 the log never gets them.
+    pub fn awaits_terms(&self, order: &Order) -> bool {
+        self.level >= level::PROTECTION && order.is_unknown_stop() && order.end_at_venue().is_none()
+    }
+
+    /// Returns whether a cancel that keeps stops must take an order for one.
+    pub(super) fn may_be_stop(&self, order: &Order) -> bool {
+        order.is_stop() || self.awaits_terms(order)
+    }
+
     /// Returns whether an order is one of the protective stops of its position, or the other leg of one.
     pub fn is_protective_stop(&self, order: &Order) -> bool {
-        (order.is_stop() || order.is_target() || order.list().is_some())
+        (self.may_be_stop(order) || order.is_target() || order.list().is_some())
             && order.end_at_venue().is_none()
             && self.protective_stops(&order.position_key()).contains(&self.orders.stop_leg_of(order))
     }

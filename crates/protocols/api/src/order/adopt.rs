@@ -114,6 +114,7 @@ fn dry_run(
     let selects = adoption.orders.is_empty();
     let left_out = if selects { state.select_for_adoption(&mut adoption, symbol) } else { 0 };
     state.complete_lists(&mut adoption);
+    state.add_filled_orders(&mut adoption);
 
     let mut forecast = Forecast::of(state, &adoption);
     if forecast.obstacle.is_some() {
