@@ -114,8 +114,13 @@ impl Reconciler<'_> {
             if self.is_futures && reports.iter().any(|report| !report.trades().is_empty()) {
                 self.prompts.margins.raise();
             }
+            let stops = Vec::from_iter(reports.iter().filter_map(|report| {
+                let id = report.venue_order_id.clone().filter(|id| id.as_stop().is_some())?;
+                Some((report.account.clone(), report.symbol.clone(), id))
+            }));
             self.controller.record(reports).await;
             self.query_resting(&closed_legs);
+            self.query_unknown_stops(&stops);
 
             // A transfer that the log does not take is found by a comparison.
             let _ = self.record_balances(transfers).await;
@@ -142,6 +147,19 @@ impl Reconciler<'_> {
     fn query_resting(&self, legs: &[VenueName]) {
         for name in legs {
             let id = self.state().orders().by_venue_order_id(name).map(|order| order.id);
+            self.handle.orders_to_query.lock().extend(id);
+        }
+    }
+
+    /// Has those stops queried whose events have left their terms unknown. Until then they give no cover, and
+    /// cannot be adopted.
+    fn query_unknown_stops(&self, stops: &[VenueName]) {
+        for name in stops {
+            let id = {
+                let state = self.state();
+                let stop = state.orders().by_venue_order_id(name);
+                stop.filter(|stop| state.awaits_terms(stop)).map(|stop| stop.id)
+            };
             self.handle.orders_to_query.lock().extend(id);
         }
     }

@@ -56,7 +56,9 @@ impl Reconciler<'_> {
     /// orders.
     pub(super) fn not_found_report(&self, order: &Order) -> Option<Report> {
         let is_resting = self.state().orders().is_resting(order);
-        if !is_resting || !self.is_past_read_lag(order.venue.venue_ms) {
+        // The event of a stop with unknown terms has no time, and its query follows at once.
+        let shown_ms = order.venue.venue_ms.or(order.updated_ms.filter(|_| order.is_unknown_stop()));
+        if !is_resting || !self.is_past_read_lag(shown_ms) {
             return None;
         }
 
