@@ -51,7 +51,7 @@ pub fn run(file: &Path, why: Why, format: Format) -> Result<()> {
         let mut table = Table::default();
         let Recovered { node, cluster_id, .. } = recovered;
         table.row([format!("recovered: node {node} is now the only member of cluster {cluster_id}")]);
-        table.row([for_target("next: start it; check `tenure reconcile report`; then resume trading:")]);
+        table.row([for_target("next: start it; check `tenure reconcile report`; give bots their orders back with `tenure order adopt`; then resume trading:")]);
         table.row([for_target("      tenure kill-switch release --reason TEXT")]);
         table.row([for_target("      add new nodes: tenure member add")]);
         table

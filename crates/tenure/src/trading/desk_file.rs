@@ -35,8 +35,13 @@ impl DeskFile {
             (file.display().to_string(), text::file::read(file))
         };
         let text = text.map_err(|error| wrong(format!("{name}: cannot be read: {error}")))?;
-        let desk = Desk::from_toml(&text)
-            .map_err(|error| wrong(format!("{name}: {}", error.to_string().trim_end())))?;
+        let desk = Desk::from_toml(&text).map_err(|error| {
+            // The table has no default, so that a file that was cut short cannot remove all strategies.
+            let lacks_strategies = error.message() == "missing field `strategies`";
+            let hint =
+                if lacks_strategies { "; for a desk without any, add the line `[strategies]`" } else { "" };
+            wrong(format!("{name}: {}{hint}", error.to_string().trim_end()))
+        })?;
         Ok(Self { name, text, desk })
     }
 

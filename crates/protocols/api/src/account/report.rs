@@ -12,7 +12,7 @@ use domain::orders::order::{Order, TermAndTime};
 use domain::state::GatewayAccount;
 use domain::trading::balance::Balances;
 use domain::trading::{BlockCause, Holder};
-use domain::{AccountId, State};
+use domain::{AccountId, State, level};
 use wire::v1;
 
 use super::{finding, position};
@@ -105,13 +105,26 @@ fn restored_orders(state: &State, account: &AccountId) -> Option<v1::Discrepancy
     // The next step must not take the stop of a position away. Only a stop-loss order without an open
     // position is known to be useless.
     let is_needed = |stop: &Order| !stop.is_stop_loss() || state.position_behind(stop).is_some();
-    let next = if !others.is_empty() {
-        format!("tenure kill-switch engage --scope account:{account} --cancel --keep-stops")
+    let can_adopt = state.level() >= level::ADOPTION
+        && others.iter().chain(&stops).all(|order| state.is_gateway_order(order));
+    let adopt = format!("order adopt --account {account} --strategy STRATEGY --dry-run");
+    let cancel = format!("tenure kill-switch engage --scope account:{account} --cancel --keep-stops");
+
+    let next = if !others.is_empty() && can_adopt {
+        format!(
+            "give each strategy its orders back, beginning with `{adopt}`; then cancel all but the stops: {cancel}"
+        )
+    } else if !others.is_empty() {
+        cancel
     } else if let Some(stop) = stops.iter().find(|stop| !is_needed(stop)) {
         // On futures every mass cancel keeps such a stop.
         format!(
             "stop {0} has no position, and would close the next one: tenure order cancel {0} --force --reason WHY",
             stop.id
+        )
+    } else if can_adopt {
+        format!(
+            "these stops protect a position: give each back to its strategy, beginning with tenure {adopt}"
         )
     } else {
         "these stops protect a position: leave them until its bot is ready to place its own, see docs/positions.md#restored-orders".into()

@@ -318,12 +318,18 @@ fn next_step(state: &State, Stranded { position, missing, quantity, open_orders 
     }
 
     // A kill switch would also stop what the strategy still trades.
-    match missing {
+    let cancel = match missing {
         Field::Strategy => format!("tenure kill-switch engage --scope strategy:{strategy} --cancel"),
         _ => format!(
             "tenure lease exec {} -- tenure order cancel --all --strategy {strategy} --account {account} --symbol {symbol}",
             lease_name(state, position)
         ),
+    };
+
+    let open = state.orders().open_in(account, symbol);
+    match open.iter().find(|order| order.may_be_stop_loss() && order.position_key() == *position) {
+        Some(stop) => stops::unless_bot_has_left(stop.id, &format!("run {cancel}")),
+        None => cancel,
     }
 }
 

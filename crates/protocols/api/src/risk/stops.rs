@@ -79,7 +79,20 @@ pub(super) fn too_large(state: &State, position: &PositionKey, order: OrderId) -
             named(position),
             state.trading().held(position)
         ),
-        format!("correct the position in its bot, then: tenure order cancel {order} --force --reason WHY"),
+        unless_bot_has_left(
+            order,
+            &format!(
+                "correct the position in its bot, then: tenure order cancel {order} --force --reason WHY"
+            ),
+        ),
+    )
+}
+
+/// Puts a condition before advice that cancels a stop. The log cannot tell whether the coins have gone, or
+/// only their bot.
+pub(super) fn unless_bot_has_left(stop: OrderId, advice: &str) -> String {
+    format!(
+        "if its bot now trades without the cluster, leave stop {stop}: it protects that trade, and this problem ends with it; otherwise {advice}"
     )
 }
 

@@ -230,7 +230,7 @@ fn table(restored: &Restored) -> Table {
         table.row([format!("  {user} (admin): the token of access.first_admins")]);
     }
 
-    table.row([for_target("next: check `tenure reconcile report`; then resume trading:")]);
+    table.row([for_target("next: check `tenure reconcile report`; give bots their orders back with `tenure order adopt`; then resume trading:")]);
     table.row([for_target("      tenure kill-switch release --reason TEXT")]);
     table
 }

@@ -168,6 +168,10 @@ fn desk_file_errors_name_the_line() {
         let empty = desk.apply("", &[]).await?.expect(2, "INVALID")?.error()?["message"].to_string();
         ensure!(empty.contains("missing field `day_offset_minutes`"), "{empty}");
 
+        let cut = "day_offset_minutes = 0\n[venues]\n[accounts]\n";
+        let cut = desk.apply(cut, &[]).await?.expect(2, "INVALID")?.error()?["message"].to_string();
+        ensure!(cut.contains("add the line `[strategies]`"), "{cut}");
+
         // `config check` is for the config file of a node, and must point to the right command.
         let file = desk.file(EXAMPLE)?;
         let check =

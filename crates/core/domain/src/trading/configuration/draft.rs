@@ -226,9 +226,10 @@ impl DraftIndex<'_> {
             );
         }
 
-        problems.require(
+        problems.require_reworded(
             !strategy.keep_stops || strategy.cancel_after_lease_loss_ms.is_some(),
             &format!("{at}.keep_stops"),
+            "needs cancel_after_lease_loss_ms: without it a lost lease cancels nothing; set both, or remove both",
             "needs cancel_after_lease_loss_ms: without it a lost lease cancels nothing",
         );
     }
