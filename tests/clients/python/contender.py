@@ -135,6 +135,9 @@ class Contender:
                     self.say(wrong="it was no longer the holder when it left")
             except Exception as error:
                 self.error("release", error)
+            if library.waits:
+                # Such a lock is not fair. A waiter needs two more requests than a holder that asks again at once.
+                time.sleep(random.uniform(1, 3) * HOLDS)
 
     def hold(self, library, held, begun, until):
         """Holds and renews the lock. Returns the time until which it was promised."""
