@@ -184,6 +184,7 @@ scripts! { Script, "tests/desk_log",
     order_by_amount
     order_by_amount_without_price
     orphaned
+    oversized_stop_has_no_allowance
     oversized_stop_is_kept
     passed_stop_stays_lost
     positions

@@ -38,13 +38,16 @@ enum Step {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(128))]
 
     /// After each step, a lost stop is reported exactly if no stop rests at the exchange. The methods of
-    /// `Desk` assert the other two properties.
+    /// `Desk` assert the other two properties. Beside the smaller position each stop is judged as an entry.
     #[test]
-    fn controls_never_take_a_stop(steps in prop::collection::vec(step(), 1..30)) {
-        let mut desk = Desk::with_stop();
+    fn controls_never_take_a_stop(
+        position in select(vec!["1", "0.8"]),
+        steps in prop::collection::vec(step(), 1..30),
+    ) {
+        let mut desk = Desk::with_stop(decimal(position));
         for step in steps {
             desk.take(step);
             desk.log.rebuild();
@@ -112,7 +115,7 @@ fn control() -> impl Strategy<Value = TradingAction> {
     ]
 }
 
-/// A strategy that is long 1 BTC at a price of 100.
+/// A strategy that is long at a price of 100, and whose stops are for 1 BTC.
 struct Desk {
     log: Log,
     /// The stop that rests at the exchange.
@@ -122,7 +125,7 @@ struct Desk {
 impl Desk {
     /// Returns a protected position with a confirmed stop at 90, under a message rate that a few steps use
     /// up.
-    fn with_stop() -> Self {
+    fn with_stop(position: Decimal) -> Self {
         let message_rate = Some(MessageRate { count: 4, per_ms: 60_000 });
         let mut draft = draft(Limits { message_rate, ..Limits::default() });
         draft.strategies[0].protect_positions = true;
@@ -135,7 +138,7 @@ impl Desk {
             position_side: PositionSide::Both,
             from: None,
             to: Some(strategy),
-            quantity: Decimal::ONE,
+            quantity: position,
             price: None,
         };
 

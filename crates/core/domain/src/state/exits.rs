@@ -95,7 +95,7 @@ impl State {
                 && self.fits_uncovered_part(&key, intent, id),
             // A strategy sends one exit at a time to a failing venue. An authorised one has had its turn.
             failed_breaker: id.is_some() || !self.has_exit_in_flight(intent, present),
-            message_rate: self.has_allowance(&intent.strategy),
+            message_rate: self.allowance_wait_ms(&intent.strategy) == 0,
             // The check itself waives the collar only for a price that is better than the market's.
             better_price: true,
         }
@@ -159,11 +159,6 @@ impl State {
                 && order.status(present) == Status::Submitting
                 && self.is_exit(order)
         })
-    }
-
-    /// Returns whether a strategy's allowance has room for one more exit now.
-    pub(super) fn has_allowance(&self, strategy: &StrategyId) -> bool {
-        self.allowance_wait_ms(strategy) == 0
     }
 
     /// Returns the time until a strategy's allowance has room for one more exit.

@@ -80,11 +80,8 @@ impl State {
             reasons.push(Reason::Unreconciled);
         }
 
-        // Message rates matter only once the strategy has used up its extra allowance for exits.
-        if let Some(intent) =
-            self.intent_of(stop).filter(|intent| is_protected && !self.has_allowance(&intent.strategy))
-        {
-            reasons.extend(self.rates_without_room(&intent));
+        if is_protected && let Some(intent) = self.intent_of(stop) {
+            reasons.extend(self.rates_against_successor(&intent));
         }
 
         // A stop that adds no cover can go, whatever the obstacles.
@@ -142,14 +139,25 @@ impl State {
         (sellable < stop.open_quantity().unwrap_or_default().into()).then_some(sellable)
     }
 
-    /// Returns the message rates without room for a cancel and an order. They pass at the latest when the
-    /// allowance has room again.
-    fn rates_without_room(&self, intent: &Intent) -> Vec<Reason> {
+    /// Returns the message rates that would refuse another stop like this open one.
+    fn rates_against_successor(&self, stop: &Intent) -> Vec<Reason> {
         // Two messages: the cancel, and the order after it.
-        let mut reasons = self.desk().check_message_rate(intent, 2, self.now);
+        let desk = self.desk();
+        let mut reasons = desk.check_message_rate(stop, 2, self.now);
+
+        // A stop that exceeds its position is an entry, and has no allowance.
+        if !desk.classify(stop, Total::ZERO).is_exit() {
+            return reasons;
+        }
+
+        // An exit passes at the latest when the allowance has room again.
+        let allowance_wait_ms = self.allowance_wait_ms(&stop.strategy);
+        if allowance_wait_ms == 0 {
+            return Vec::new();
+        }
         for reason in &mut reasons {
             if let Reason::MessageRate { retry_ms, .. } = reason {
-                *retry_ms = self.allowance_wait_ms(&intent.strategy).min(*retry_ms);
+                *retry_ms = allowance_wait_ms.min(*retry_ms);
             }
         }
         reasons
