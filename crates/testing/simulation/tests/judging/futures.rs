@@ -4,7 +4,7 @@ use rust_decimal::Decimal;
 use simulation::judge::futures::record::{
     Books, Comparison, Fills, Ledger, LoggedOrder, VenueOrder, VenueRequest, VenueTrade,
 };
-use simulation::judge::futures::{Record, examine};
+use simulation::judge::futures::{Record, differences, examine};
 use simulation::judge::orders::OrderRule;
 
 /// Returns a correct record: a stop that has triggered, and has opened a long position of 2.
@@ -80,6 +80,45 @@ fn each_difference_from_ledger_is_reported() {
     for change in changes {
         assert_eq!(broken_rules(|record| change(&mut record.comparisons[0].books)), [OrderRule::NotTheTruth]);
     }
+}
+
+/// Adds an open stop to both sides, with this status in the log. It is against the position if it `protects`.
+fn add_stop(comparison: &mut Comparison, id: u64, status: &str, protects: bool) {
+    let client_order_id = format!("stop{id}");
+    let position = comparison.ledger.positions.keys().next().filter(|_| protects).cloned();
+
+    comparison.ledger.orders.push(VenueOrder {
+        client_order_id: client_order_id.clone(),
+        is_stop: true,
+        protects: position,
+        status: "NEW".into(),
+        ..VenueOrder::default()
+    });
+    comparison.books.orders.push(LoggedOrder {
+        id,
+        client_order_id,
+        is_authorized: true,
+        status: status.into(),
+        ..LoggedOrder::default()
+    });
+}
+
+#[test]
+fn only_last_stop_may_wait_for_its_bot() {
+    let hanging_cancels = |protects_positions, protects, has_successor| {
+        let mut comparison = right().comparisons.remove(0);
+        comparison.books.protects_positions = protects_positions;
+        add_stop(&mut comparison, 20, "PENDING_CANCEL", protects);
+        if has_successor {
+            add_stop(&mut comparison, 21, "OPEN", true);
+        }
+        differences(&comparison).len()
+    };
+
+    assert_eq!(hanging_cancels(true, true, false), 0);
+    assert_eq!(hanging_cancels(false, true, false), 1);
+    assert_eq!(hanging_cancels(true, false, false), 1);
+    assert_eq!(hanging_cancels(true, true, true), 1);
 }
 
 #[test]

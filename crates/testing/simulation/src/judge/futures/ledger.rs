@@ -1,7 +1,7 @@
 //! Compares the log with the exchange's ledger: each order once and with the same outcome, each side of each
 //! position, and the wallet to the last digit.
 
-use super::record::{Comparison, LoggedOrder, VenueOrder};
+use super::record::{Books, Comparison, Ledger, LoggedOrder, VenueOrder};
 use crate::judge::orders::{OrderRule, OrderViolation};
 
 /// Statuses of an order that the exchange never had.
@@ -21,10 +21,7 @@ pub fn differences(Comparison { books, ledger }: &Comparison) -> Vec<OrderViolat
     for logged in &books.orders {
         let entered = ledger.orders.iter().find(|entered| logged.is(entered));
         let is_right = match entered {
-            Some(entered) => {
-                let has_position = ledger.positions.keys().any(|(symbol, _)| *symbol == entered.symbol);
-                agrees(logged, entered, books.protects_positions && has_position)
-            }
+            Some(entered) => agrees(logged, entered, awaits_its_bot(logged, entered, books, ledger)),
             None => NOT_PLACED.contains(&logged.status.as_str()) && logged.fills.is_empty(),
         };
         if !is_right {
@@ -58,9 +55,21 @@ pub fn differences(Comparison { books, ledger }: &Comparison) -> Vec<OrderViolat
     violations
 }
 
+/// Whether a failed cancel rightly waits for a bot that has ended. That holds only for a stop-loss of a
+/// protected position that no later stop has replaced.
+fn awaits_its_bot(logged: &LoggedOrder, entered: &VenueOrder, books: &Books, ledger: &Ledger) -> bool {
+    let is_pending = logged.status == "PENDING_CANCEL" && entered.is_open();
+    let is_successor = |later: &LoggedOrder| {
+        let has_same_position = |stop: &VenueOrder| later.is(stop) && stop.protects == entered.protects;
+        later.id > logged.id && later.status == "OPEN" && ledger.orders.iter().any(has_same_position)
+    };
+
+    let is_protecting = books.protects_positions && entered.protects.is_some();
+    is_pending && is_protecting && !books.orders.iter().any(is_successor)
+}
+
 /// Whether the log shows an order with the exchange's status, size and fills, and with nothing pending.
-/// `is_protected` is whether its symbol has a position with `protect_positions`.
-fn agrees(logged: &LoggedOrder, entered: &VenueOrder, is_protected: bool) -> bool {
+fn agrees(logged: &LoggedOrder, entered: &VenueOrder, is_cancel_deferred: bool) -> bool {
     let status = match entered.status.as_str() {
         "NEW" => "OPEN",
         "EXPIRED_IN_MATCH" => "EXPIRED",
@@ -72,10 +81,6 @@ fn agrees(logged: &LoggedOrder, entered: &VenueOrder, is_protected: bool) -> boo
     let is_triggered_order = entered.is_stop && entered.venue_order_id.is_some();
     let has_pending_amendment = logged.is_being_amended && entered.is_open();
     let is_in_doubt = has_pending_amendment || DOUBTS.iter().any(|flag| logged.has(flag));
-
-    // The failed cancel of such a position's stop waits for its bot, which may have ended.
-    let is_cancel_deferred =
-        is_protected && entered.is_stop && entered.is_open() && logged.status == "PENDING_CANCEL";
 
     (logged.status == status || is_cancel_deferred)
         && !is_in_doubt

@@ -18,7 +18,7 @@ use crate::clients::orders::exchange;
 use crate::gateway::IDENTITY;
 use crate::judge::futures::differences;
 use crate::judge::futures::record::{
-    Books, Comparison, Fills, Ledger, LoggedOrder, VenueOrder, VenueRequest, VenueTrade,
+    Books, Comparison, Fills, Ledger, LoggedOrder, PositionName, VenueOrder, VenueRequest, VenueTrade,
 };
 
 /// Time within which the log must agree with the exchange after the last fault: the longest pause between two
@@ -134,7 +134,7 @@ pub(super) async fn ledger() -> Ledger {
     positions.retain(|_, quantity| !quantity.is_zero());
 
     Ledger {
-        orders: venue_orders(futures),
+        orders: venue_orders(futures, &positions),
         trades: rows(&futures["trades"]).map(venue_trade).collect(),
         positions,
         wallet: decimal(&account["wallet"]),
@@ -144,7 +144,7 @@ pub(super) async fn ledger() -> Ledger {
 }
 
 /// Returns the orders of the account, each stop joined with its triggered order.
-fn venue_orders(futures: &Value) -> Vec<VenueOrder> {
+fn venue_orders(futures: &Value, positions: &BTreeMap<PositionName, Decimal>) -> Vec<VenueOrder> {
     let stops: Vec<&Value> = rows(&futures["algo_orders"]).collect();
     let has_triggered = |stop: &Value, order: &Value| {
         stop["symbol"] == order["symbol"] && text(&stop["actualOrderId"]) == text(&order["orderId"])
@@ -161,6 +161,7 @@ fn venue_orders(futures: &Value) -> Vec<VenueOrder> {
             // The exchange marks the ids of its own liquidation and auto-deleveraging orders with this word.
             is_forced: client_order_id.contains("autoclose"),
             is_reducing: order["reduceOnly"] == true || order["positionSide"] == closing_side,
+            protects: None,
             size: (order["type"] == "LIMIT" && !is_stop)
                 .then(|| (decimal(&order["origQty"]), decimal(&order["price"]))),
             status: text(&order["status"]),
@@ -172,6 +173,7 @@ fn venue_orders(futures: &Value) -> Vec<VenueOrder> {
         client_order_id: text(&stop["clientAlgoId"]),
         symbol: text(&stop["symbol"]),
         is_stop: true,
+        protects: position_behind(stop, positions),
         status: text(&stop["algoStatus"]),
         ..VenueOrder::default()
     };
@@ -179,6 +181,13 @@ fn venue_orders(futures: &Value) -> Vec<VenueOrder> {
     // A triggered stop has the id of its order in `actualOrderId`, and is listed as that order.
     let untriggered = stops.iter().filter(|stop| stop["actualOrderId"] == "");
     rows(&futures["orders"]).map(order).chain(untriggered.map(without_order)).collect()
+}
+
+/// Returns the position that a stop would close, unless it is a take-profit.
+fn position_behind(stop: &Value, positions: &BTreeMap<PositionName, Decimal>) -> Option<PositionName> {
+    let name = (text(&stop["symbol"]), text(&stop["positionSide"]));
+    let is_against = positions.get(&name)?.is_sign_positive() == (stop["side"] == "SELL");
+    (is_against && text(&stop["orderType"]).starts_with("STOP")).then_some(name)
 }
 
 fn fills_of(order: &Value, futures: &Value) -> Fills {
