@@ -3,11 +3,15 @@
 //!
 //! The API parses them from requests, and refuses an invalid one with the name of its field. An invalid name
 //! in a log entry ends the process, because the entry cannot be applied.
+//!
+//! A name of up to 16 bytes is kept inline, so it is built, copied and compared without the heap. Copies of a
+//! longer one share their bytes.
 
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
-use std::sync::Arc;
+
+use lean_string::LeanStr;
 
 use crate::Key;
 use crate::limits::{KEY_BYTES_MAX, NAME_BYTES_MAX};
@@ -34,7 +38,7 @@ macro_rules! names {
     ($alphabet:expr; $($(#[$doc:meta])+ $name:ident;)+) => {
         $($(#[$doc])+
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-        pub struct $name(Arc<str>);
+        pub struct $name(LeanStr);
 
         impl $name {
             pub fn as_str(&self) -> &str {
@@ -211,7 +215,7 @@ impl OrderKey {
 
 /// Name of a lease, which is a text key in database 0.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct LeaseName(Arc<str>);
+pub struct LeaseName(LeanStr);
 
 impl LeaseName {
     /// Returns `None` if the text is empty or exceeds [`KEY_BYTES_MAX`].
@@ -252,6 +256,16 @@ mod tests {
         for text in ["", " ", "a b", "a\n", &"x".repeat(NAME_BYTES_MAX + 1)] {
             assert!(text.parse::<Symbol>().is_err(), "{text:?}");
         }
+    }
+
+    /// The order of names is that of stored rows.
+    #[test]
+    fn short_and_long_names_sort_alike() {
+        let texts =
+            ["a".repeat(16), "a".repeat(17), "b".to_owned(), "b".repeat(NAME_BYTES_MAX), "c".to_owned()];
+        let names: Vec<Symbol> = texts.iter().map(|text| text.parse().unwrap()).collect();
+        assert!(names.is_sorted());
+        assert!(names.iter().map(Symbol::as_str).eq(texts.iter().map(String::as_str)));
     }
 
     #[test]

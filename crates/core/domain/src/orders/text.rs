@@ -1,13 +1,14 @@
 //! Free text in the state, such as a venue's reason for a rejection. Its length is limited.
 
 use std::fmt;
-use std::sync::Arc;
+
+use lean_string::LeanStr;
 
 use crate::limits::REPORT_TEXT_BYTES_MAX;
 
 /// Text from a venue, of at most [`REPORT_TEXT_BYTES_MAX`] bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Text(Arc<str>);
+pub struct Text(LeanStr);
 
 impl Text {
     /// Keeps the beginning of a text that is longer than the limit.
