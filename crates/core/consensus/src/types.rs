@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use domain::{NodeId, Outcome};
@@ -20,7 +21,8 @@ openraft::declare_raft_types!(
         D = Batch,
         R = Vec<Outcome>,
         NodeId = u64,
-        Node = Contact,
+        // Shared, because a follower's core clones the leader's contact several times for each event.
+        Node = Arc<Contact>,
         Term = u64,
         // One leader per term: then a bare term identifies the leader, in timestamps and in `with_leader`.
         LeaderId = leader_id_std::LeaderId<u64, u64>,
@@ -164,7 +166,7 @@ pub(crate) fn decode_entry(id: LogId, payload: Bytes) -> Result<Entry, DecodeErr
     Ok(Entry { log_id: id, payload })
 }
 
-pub(crate) fn encode_membership(membership: &Membership<u64, Contact>) -> log::Membership {
+pub(crate) fn encode_membership(membership: &Membership<u64, Arc<Contact>>) -> log::Membership {
     let configs = membership.get_joint_config().iter();
     log::Membership {
         configs: configs.map(|config| log::NodeSet { ids: config.iter().copied().collect() }).collect(),
@@ -174,11 +176,11 @@ pub(crate) fn encode_membership(membership: &Membership<u64, Contact>) -> log::M
 
 pub(crate) fn decode_membership(
     membership: &log::Membership,
-) -> Result<Membership<u64, Contact>, DecodeError> {
+) -> Result<Membership<u64, Arc<Contact>>, DecodeError> {
     let configs: Vec<BTreeSet<u64>> =
         membership.configs.iter().map(|config| config.ids.iter().copied().collect()).collect();
-    let nodes: BTreeMap<u64, Contact> =
-        membership.nodes.iter().map(|node| (node.id, decode_contact(node))).collect();
+    let nodes: BTreeMap<u64, Arc<Contact>> =
+        membership.nodes.iter().map(|node| (node.id, Arc::new(decode_contact(node)))).collect();
 
     // openraft checks that the membership is valid.
     let invalid = |why| DecodeError::Malformed { what: "Membership", why };

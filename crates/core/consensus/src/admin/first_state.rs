@@ -9,6 +9,7 @@
 //! repeat the command. After that, the node completes the initialisation by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use domain::{
     AccessAnswer, Action, Answer, Audit, Command, FeatureLevel, NodeId, Position, Stamp, State, UserName,
@@ -109,8 +110,8 @@ impl Admin {
         founders: &[Member],
     ) -> Result<NodeId, AdminError> {
         // The membership of the snapshot makes every founder a voter.
-        let contacts: BTreeMap<u64, Contact> =
-            founders.iter().map(|founder| (founder.id.0, founder.contact())).collect();
+        let contacts: BTreeMap<u64, Arc<Contact>> =
+            founders.iter().map(|founder| (founder.id.0, Arc::new(founder.contact()))).collect();
         let voters: BTreeSet<u64> = contacts.keys().copied().collect();
         let membership = Membership::new(vec![voters], contacts);
         let membership = membership.map_err(|error| AdminError::Refused(error.to_string()))?;

@@ -9,6 +9,7 @@
 //! with an *epoch*, so a new epoch makes all new tokens greater than all old ones.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use domain::Audit;
 use domain::{Action, Answer, Epoch, EpochShare, NodeId, State, Token};
@@ -107,8 +108,8 @@ impl Admin {
         }
 
         // From here on the cluster exists, and the command cannot be repeated.
-        let members: BTreeMap<u64, Contact> =
-            founders.iter().map(|founder| (founder.id.0, founder.contact())).collect();
+        let members: BTreeMap<u64, Arc<Contact>> =
+            founders.iter().map(|founder| (founder.id.0, Arc::new(founder.contact()))).collect();
         let initialized = self.raft.initialize(members).await;
         initialized.map_err(|error| AdminError::Refused(error.to_string()))?;
         self.raise_founded(founders).await;

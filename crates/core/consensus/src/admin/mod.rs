@@ -279,7 +279,7 @@ impl Admin {
             answer => return Err(AdminError::Refused(format!("no id was reserved: {answer:?}"))),
         };
         let name = if contact.name.is_empty() { format!("node{node}") } else { contact.name.clone() };
-        let named = Contact { name, ..contact.clone() };
+        let named = Arc::new(Contact { name, ..contact.clone() });
 
         // The operator can start the node only with this id, so do not wait until it has caught up.
         let wait_for_catch_up = false;

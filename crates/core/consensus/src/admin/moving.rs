@@ -5,6 +5,7 @@
 //! Addresses that cannot be written to the log yet are tried again.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use domain::Audit;
 use domain::{Action, NodeId};
@@ -47,7 +48,8 @@ impl Admin {
     /// Writes the addresses to the log. No voter is removed, so openraft's `retain` flag (`true`) has no
     /// effect.
     async fn set_contacts(&self, contacts: BTreeMap<u64, Contact>) -> Result<(), AdminError> {
-        self.await_commit(self.raft.change_membership(ChangeMembers::SetNodes(contacts), true)).await
+        let nodes = contacts.into_iter().map(|(id, contact)| (id, Arc::new(contact))).collect();
+        self.await_commit(self.raft.change_membership(ChangeMembers::SetNodes(nodes), true)).await
     }
 
     /// Writes the addresses that an operator has set at stopped nodes to the log, if this node leads. Removes

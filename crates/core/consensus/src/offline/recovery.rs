@@ -11,6 +11,7 @@
 //! do not accept it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use domain::Audit;
 use domain::trading::Subject;
@@ -55,7 +56,7 @@ impl StoppedNode {
 
         // The membership lets this node lead alone. It is written last: a crash before it leaves nothing that
         // works with the old tokens.
-        let alone = Membership::new(vec![[node].into()], BTreeMap::from([(node, contact)]));
+        let alone = Membership::new(vec![[node].into()], BTreeMap::from([(node, Arc::new(contact))]));
         let alone = alone.map_err(|error| failed(&error))?;
         let commands = fencing_commands(epoch_share(&member_ids, node), audit);
         // The first entry needs a timestamp of its own term, or its commands would be refused.

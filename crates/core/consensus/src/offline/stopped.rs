@@ -61,8 +61,9 @@ impl StoppedNode {
     /// Returns every member that the log knows, including this node.
     pub fn members(&self) -> Vec<Member> {
         let voters: Vec<u64> = self.membership.voter_ids().collect();
-        let member =
-            |(id, contact): (&u64, &Contact)| contact.clone().member(NodeId(*id), voters.contains(id));
+        let member = |(id, contact): (&u64, &Arc<Contact>)| {
+            Contact::clone(contact).member(NodeId(*id), voters.contains(id))
+        };
         self.membership.nodes().map(member).collect()
     }
 

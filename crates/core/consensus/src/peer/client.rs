@@ -63,16 +63,16 @@ impl Network {
 impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Connection;
 
-    async fn new_client(&mut self, target: u64, node: &Contact) -> Connection {
+    async fn new_client(&mut self, target: u64, node: &Arc<Contact>) -> Connection {
         self.connection(target, node, ConnectionPurpose::Entries)
     }
 
     /// Heartbeats share a connection with votes, so that they do not wait behind entries.
-    async fn new_heartbeat_client(&mut self, target: u64, node: &Contact) -> Connection {
+    async fn new_heartbeat_client(&mut self, target: u64, node: &Arc<Contact>) -> Connection {
         self.connection(target, node, ConnectionPurpose::Votes)
     }
 
-    async fn new_snapshot_client(&mut self, target: u64, node: &Contact) -> Connection {
+    async fn new_snapshot_client(&mut self, target: u64, node: &Arc<Contact>) -> Connection {
         self.connection(target, node, ConnectionPurpose::Snapshots)
     }
 }
