@@ -97,10 +97,8 @@ pub(crate) async fn update_health(replica: Replica, health: HealthReporter) {
     let mut role_watch = replica.watch_role();
     let mut last_reported = None;
     loop {
-        let status = replica.status();
-        let is_serving = status.connected && !status.draining && !status.out_of_service;
-        // A leader that is cut off can still believe that it leads.
-        let is_leading = status.leader == Some(status.node) && status.connected;
+        let is_serving = replica.is_serving();
+        let is_leading = replica.is_leading();
 
         if last_reported != Some((is_leading, is_serving)) {
             last_reported = Some((is_leading, is_serving));

@@ -226,8 +226,11 @@ impl Admin {
         self.shared.as_leader.clocks.send_replace(clocks);
     }
 
+    /// Returns the ids of the voters among [`Admin::members`]: during a change, the voters before it.
     pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
-        self.members().into_iter().filter(|member| member.voter).map(|member| member.id).collect()
+        let membership = self.shared.membership.read();
+        let voters = membership.membership().get_joint_config().first();
+        voters.into_iter().flatten().copied().map(NodeId).collect()
     }
 
     /// Rejects a change after which these members would be the voters, unless a majority of them answers now.

@@ -3,7 +3,6 @@
 //! No other node is asked. Other threads call this, so it must never take a lock while it holds one: a second
 //! read of a lock waits behind a queued writer, which waits for the first.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use domain::NodeId;
@@ -60,7 +59,7 @@ impl Replica {
             replication: metrics.replication.as_ref().map(|replication| {
                 replication.iter().map(|(id, matching)| (NodeId(*id), matching.map(|id| id.index))).collect()
             }),
-            connected: self.is_connected(up.as_ref()),
+            connected: self.is_connected(),
             up,
             clocks,
             members,
@@ -82,6 +81,18 @@ impl Replica {
         }
     }
 
+    /// Returns whether this node believes that it can answer clients: it is connected, does not drain, and is
+    /// in service.
+    pub fn is_serving(&self) -> bool {
+        self.is_connected() && !self.shared.is_draining() && !self.shared.out_of_service()
+    }
+
+    /// Returns whether this node believes that it leads a majority that is up.
+    pub fn is_leading(&self) -> bool {
+        // A leader that is cut off keeps its role in Raft.
+        self.admin.leads() && self.is_connected()
+    }
+
     /// Returns the time since this node's last successful quorum round; `None` before the first.
     pub fn quorum_age(&self) -> Option<Duration> {
         self.shared.quorum_age()
@@ -89,15 +100,15 @@ impl Replica {
 
     /// Returns whether this node leads a majority that is up, or hears from its leader. This is a belief: the
     /// node may be able to serve although it is false, and unable although it is true.
-    fn is_connected(&self, up: Option<&BTreeSet<NodeId>>) -> bool {
+    fn is_connected(&self) -> bool {
         let leader = self.shared.leadership.borrow().leader;
         if leader == Some(self.shared.node) {
-            let voters: Vec<NodeId> =
-                self.members().into_iter().filter(|member| member.voter).map(|member| member.id).collect();
+            let voters = self.admin.voters();
 
             // A new leader has not checked its voters yet, but a majority has just elected it.
-            let Some(up) = up else { return true };
-            let voters_up = voters.iter().filter(|voter| up.contains(voter)).count();
+            let up = self.shared.as_leader.voters_up.borrow();
+            let Some(up) = up.as_ref() else { return true };
+            let voters_up = voters.intersection(up).count();
             return voters_up > voters.len() / 2;
         }
 
