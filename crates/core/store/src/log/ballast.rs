@@ -91,11 +91,14 @@ impl Ballast {
 /// Returns pseudo-random bytes, the same for the same seed, from a linear congruential generator.
 fn noise(seed: u64, bytes: usize) -> Vec<u8> {
     let mut state = seed ^ 0x9e37_79b9_7f4a_7c15;
-    let mut next = || {
+    let mut noise = Vec::with_capacity(bytes.next_multiple_of(size_of::<u64>()));
+    while noise.len() < bytes {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (state >> 32) as u8
-    };
-    std::iter::repeat_with(&mut next).take(bytes).collect()
+        // The low bits of the generator repeat soon, so the high ones are mixed in.
+        noise.extend_from_slice(&(state ^ (state >> 32)).to_le_bytes());
+    }
+    noise.truncate(bytes);
+    noise
 }
 
 #[cfg(test)]
@@ -113,5 +116,15 @@ mod tests {
         assert!(matches!(ballast.grow(), Err(Error::NoSpace { .. })));
         assert!(ballast.release());
         assert!(disk.names().is_empty());
+    }
+
+    #[test]
+    fn successive_pieces_cannot_be_compressed() {
+        // Not a multiple of the generator's word.
+        const PIECE_BYTES: usize = 50_001;
+        let pieces = [noise(0, PIECE_BYTES), noise(PIECE_BYTES as u64, PIECE_BYTES)].concat();
+
+        assert_eq!(pieces.len(), 2 * PIECE_BYTES);
+        assert!(zstd::bulk::compress(&pieces, 3).unwrap().len() >= pieces.len());
     }
 }
