@@ -119,17 +119,15 @@ impl Record {
     }
 
     /// Encodes the payload without the bytes of an entry, which are not copied.
-    fn fixed_payload(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(HEADER_BYTES);
+    fn put_fixed_payload(&self, out: &mut Vec<u8>) {
         match self {
-            Record::Append(entry) => put_id(&mut out, entry.id),
-            Record::Vote(vote) => put_vote(&mut out, *vote),
-            Record::Committed(id) | Record::PurgeUpto(id) => put_id(&mut out, *id),
-            Record::TruncateAfter(id) => put_id_option(&mut out, *id),
-            Record::SegmentHead(head) => head.put(&mut out),
+            Record::Append(entry) => put_id(out, entry.id),
+            Record::Vote(vote) => put_vote(out, *vote),
+            Record::Committed(id) | Record::PurgeUpto(id) => put_id(out, *id),
+            Record::TruncateAfter(id) => put_id_option(out, *id),
+            Record::SegmentHead(head) => head.put(out),
             Record::Mark { closed } => out.push(u8::from(*closed)),
         }
-        out
     }
 
     /// Decodes a payload. The numbers of the kinds are those of [`Record::kind`].
@@ -359,6 +357,8 @@ fn read_payload(header: &Header, body: &Bytes, at: usize) -> Result<Record, Reco
 /// Buffer for the records of one write.
 pub(crate) struct WriteBuffer {
     sectors: Sectors,
+    /// Scratch space for the fixed payload of one record.
+    fixed: Vec<u8>,
     /// Number of the last record before this write: the write begins only when that is durable.
     synced_seq: u64,
 }
@@ -366,7 +366,13 @@ pub(crate) struct WriteBuffer {
 impl WriteBuffer {
     /// Creates an empty write with this number, after the last record of `chain`.
     pub(crate) fn new(number: u64, chain: &Chain) -> WriteBuffer {
-        WriteBuffer { sectors: Sectors::new(number), synced_seq: chain.seq }
+        WriteBuffer { sectors: Sectors::new(number), fixed: Vec::new(), synced_seq: chain.seq }
+    }
+
+    /// Begins the next write as [`WriteBuffer::new`] does, in the memory of this one.
+    pub(crate) fn restart(&mut self, number: u64, chain: &Chain) {
+        self.sectors.restart(number);
+        self.synced_seq = chain.seq;
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -381,7 +387,9 @@ impl WriteBuffer {
     /// Appends a record and returns its position in the body of this write.
     pub(crate) fn push(&mut self, record: &Record, chain: &mut Chain) -> Span {
         // The payload stays in two parts, so that the bytes of an entry are copied only into the sectors.
-        let fixed = record.fixed_payload();
+        self.fixed.clear();
+        record.put_fixed_payload(&mut self.fixed);
+        let fixed = &self.fixed[..];
         let entry = match record {
             Record::Append(entry) => &entry.payload[..],
             _ => &[],
@@ -394,7 +402,7 @@ impl WriteBuffer {
             len: (fixed.len() + entry.len()) as u32,
             seq: chain.seq + 1,
             synced_seq: self.synced_seq,
-            payload_crc: crc32c_append(crc32c_append(0, &fixed), entry),
+            payload_crc: crc32c_append(crc32c_append(0, fixed), entry),
             crc: 0,
         };
         header.crc = crc32c_append(chain.crc, &header.bytes_before_crc());
@@ -402,7 +410,7 @@ impl WriteBuffer {
         let span = Span { start: self.sectors.body_bytes() as u64, len: HEADER_BYTES as u32 + header.len };
         self.sectors.put(&header.bytes_before_crc());
         self.sectors.put(&header.crc.to_le_bytes());
-        self.sectors.put(&fixed);
+        self.sectors.put(fixed);
         self.sectors.put(entry);
         debug_assert_eq!(span.len as usize, record.encoded_len());
 
@@ -460,6 +468,22 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn restarted_buffer_equals_new_one(earlier in record(), later in record()) {
+            let mut chain = Chain::default();
+            let mut restarted = WriteBuffer::new(1, &chain);
+            restarted.push(&earlier, &mut chain);
+            restarted.finish();
+
+            restarted.restart(2, &chain);
+            prop_assert!(restarted.is_empty());
+
+            let mut fresh = WriteBuffer::new(2, &chain);
+            let mut fresh_chain = chain;
+            prop_assert_eq!(restarted.push(&later, &mut chain), fresh.push(&later, &mut fresh_chain));
+            prop_assert_eq!(restarted.finish(), fresh.finish());
+        }
+
         #![proptest_config(ProptestConfig::with_cases(128))]
 
         #[test]

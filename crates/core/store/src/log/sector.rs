@@ -18,6 +18,9 @@ const TAG_BYTES: usize = 8;
 /// Bytes of body in a sector.
 pub(crate) const BODY_BYTES: usize = SECTOR_BYTES - TAG_BYTES;
 
+/// Capacity that a buffer keeps between writes. Most writes fit, and a large one does not hold its memory.
+const KEPT_BYTES_MAX: usize = 64 << 10;
+
 /// The marks differ in every bit, so no single bit flip turns one into the other or into zero.
 const MARK_MORE: u8 = 0xa5;
 const MARK_LAST: u8 = 0x5a;
@@ -78,6 +81,14 @@ impl Sectors {
     /// Creates an empty write with this number.
     pub(crate) fn new(number: u64) -> Sectors {
         Sectors { number, bytes: Vec::new(), body_bytes: 0 }
+    }
+
+    /// Empties the buffer for the write with this number.
+    pub(crate) fn restart(&mut self, number: u64) {
+        self.number = number;
+        self.body_bytes = 0;
+        self.bytes.clear();
+        self.bytes.shrink_to(KEPT_BYTES_MAX);
     }
 
     /// Returns the bytes of body so far.

@@ -336,7 +336,7 @@ impl Writer {
         self.shared.metrics.bytes.fetch_add(bytes.len() as u64, Relaxed);
 
         self.next_write += 1;
-        self.pending = WriteBuffer::new(self.next_write, &self.chain);
+        self.pending.restart(self.next_write, &self.chain);
         Ok(())
     }
 
