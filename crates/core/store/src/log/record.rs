@@ -468,6 +468,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(128))]
+
         #[test]
         fn restarted_buffer_equals_new_one(earlier in record(), later in record()) {
             let mut chain = Chain::default();
@@ -483,8 +485,6 @@ mod tests {
             prop_assert_eq!(restarted.push(&later, &mut chain), fresh.push(&later, &mut fresh_chain));
             prop_assert_eq!(restarted.finish(), fresh.finish());
         }
-
-        #![proptest_config(ProptestConfig::with_cases(128))]
 
         #[test]
         fn written_records_are_read_back(records in proptest::collection::vec(record(), 1..20), number in 1u64..1 << 56) {
