@@ -48,7 +48,8 @@ impl Admin {
     /// Writes the addresses to the log. No voter is removed, so openraft's `retain` flag (`true`) has no
     /// effect.
     async fn set_contacts(&self, contacts: BTreeMap<u64, Contact>) -> Result<(), AdminError> {
-        let nodes = contacts.into_iter().map(|(id, contact)| (id, Arc::new(contact))).collect();
+        let nodes: BTreeMap<u64, Arc<Contact>> =
+            contacts.into_iter().map(|(id, contact)| (id, Arc::new(contact))).collect();
         self.await_commit(self.raft.change_membership(ChangeMembers::SetNodes(nodes), true)).await
     }
 
