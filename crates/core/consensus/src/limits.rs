@@ -183,6 +183,10 @@ pub const INDEX_PAUSE: Duration = Duration::from_secs(5);
 /// second of entries takes less than a second.
 pub const STATE_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Time between the updates of two nodes with consecutive ids. As the golden section of
+/// [`STATE_WRITE_INTERVAL`], it keeps five such nodes more than 140 ms apart.
+pub const STATE_WRITE_STAGGER: Duration = Duration::from_millis(382);
+
 /// Changed rows in one interval above which the state store lags. Writing this number was measured to take
 /// 0.1 to 0.15 s of CPU time, 5 ms of it on the thread of Raft.
 pub const STATE_ROWS_PER_WRITE_MAX: u64 = 8192;

@@ -16,20 +16,21 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
-use domain::Extent;
 use domain::limits::TOUCHED_ROWS_MAX;
 use domain::{Changes, Digest, State, TakenChanges};
+use domain::{Extent, NodeId};
 use parking_lot::Mutex;
 use planted::Bug;
 use store::{StateStore, StoredVersion, Wal};
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
 use wire::StateDecoder;
 
 use crate::limits::{
     STATE_BYTES_PER_PART_MAX, STATE_ENTRIES_BEHIND_MAX, STATE_FINISH_TIMEOUT, STATE_REBUILD_INTERVAL,
     STATE_REBUILD_ROWS_PER_SECOND, STATE_ROWS_LAST_MAX, STATE_ROWS_PER_PART_MAX, STATE_ROWS_PER_WRITE_MAX,
-    STATE_WRITE_INTERVAL,
+    STATE_WRITE_INTERVAL, STATE_WRITE_STAGGER,
 };
 use crate::shared::Shared;
 use crate::storage::machine::{decode_meta, digest_of, encode_meta};
@@ -218,8 +219,10 @@ impl StateWriter {
 
     /// Writes about every second. Runs for the life of the process.
     pub(crate) async fn run(self: Arc<Self>) {
-        let mut timer = interval(STATE_WRITE_INTERVAL);
-        timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let first_wait = until_turn(self.shared.node, self.shared.environment.clock.wall_ms());
+        let mut timer = interval_at(Instant::now() + first_wait, STATE_WRITE_INTERVAL);
+        // After a long write the node returns to its turn.
+        timer.set_missed_tick_behavior(MissedTickBehavior::Skip);
 
         loop {
             timer.tick().await;
@@ -350,6 +353,16 @@ impl StateWriter {
     }
 }
 
+/// Returns the time until a node's turn to write, which comes once in each interval of the wall clock.
+///
+/// A write keeps a core and the disk busy. If the nodes take turns, a commit always finds a majority that is
+/// not writing. A wrong clock only costs that gain.
+fn until_turn(node: NodeId, wall_ms: i64) -> Duration {
+    let turn_ms = i128::from(node.0) * STATE_WRITE_STAGGER.as_millis() as i128;
+    let wait_ms = (turn_ms - i128::from(wall_ms)).rem_euclid(STATE_WRITE_INTERVAL.as_millis() as i128);
+    Duration::from_millis(wait_ms as u64)
+}
+
 /// Decides whether to write now. `load` is the number of row changes in the last second.
 fn plan(extent: Extent, load: u64, entries_behind: u64, may_rebuild: bool) -> Plan {
     if load > STATE_ROWS_PER_WRITE_MAX {
@@ -431,6 +444,19 @@ mod tests {
         ] {
             let plan = plan(extent, load, behind, may_rebuild);
             assert_eq!(plan, expected, "{extent:?} {load} {behind} {may_rebuild}");
+        }
+    }
+
+    #[test]
+    fn nodes_take_turns_whenever_they_start() {
+        for start_gap_ms in [0, 30, 382, 999, 86_400_001] {
+            let turn_ms = |id: u64| {
+                let started_ms = 1_700_000_000_123 + id * start_gap_ms;
+                let wait = until_turn(NodeId(id), started_ms as i64);
+                assert!(wait < STATE_WRITE_INTERVAL);
+                (started_ms + wait.as_millis() as u64) % 1000
+            };
+            assert_eq!([1, 2, 3, 4, 5].map(turn_ms), [382, 764, 146, 528, 910], "{start_gap_ms}");
         }
     }
 
