@@ -20,6 +20,9 @@ const PACKAGES: [&str; 3] = ["tenure/v1", "tenure/log/v1", "tenure/peer/v1"];
 /// Package of the API for clients and operators.
 const API: &str = "tenure.v1";
 
+/// Package of the storage format.
+const LOG: &str = "tenure.log.v1";
+
 /// Package of the protocol between nodes.
 const PEER: &str = "tenure.peer.v1";
 
@@ -30,6 +33,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     let file = descriptors.file.iter().filter(|file| file.package() != API).cloned().collect();
     let generator = tonic_prost_build::configure().bytes(".").codec_path("crate::codec::PeerCodec");
     generator.compile_fds(FileDescriptorSet { file })?;
+
+    // The code of the storage format is then replaced by one whose texts are `LeanString`s.
+    let file = descriptors.file.iter().filter(|file| file.package() == LOG).cloned().collect();
+    let mut generator = tonic_prost_build::Config::new();
+    generator.bytes(["."]).prost_path("crate::lean_prost").compile_fds(FileDescriptorSet { file })?;
 
     let out_dir = env::var_os("OUT_DIR").ok_or("cargo sets OUT_DIR")?;
     let out_dir = Path::new(&out_dir);

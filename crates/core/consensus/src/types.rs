@@ -188,11 +188,26 @@ pub(crate) fn decode_membership(
 }
 
 pub(crate) fn encode_contact(id: u64, contact: &Contact) -> log::Node {
-    let Contact { name, peer, api, redis, sentinel, http } = contact.clone();
-    log::Node { id, name, peer, api, redis, sentinel, http }
+    let Contact { name, peer, api, redis, sentinel, http } = contact;
+    log::Node {
+        id,
+        name: name.into(),
+        peer: peer.into(),
+        api: api.into(),
+        redis: redis.into(),
+        sentinel: sentinel.into(),
+        http: http.into(),
+    }
 }
 
 pub(crate) fn decode_contact(node: &log::Node) -> Contact {
-    let log::Node { name, peer, api, redis, sentinel, http, .. } = node.clone();
-    Contact { name, peer, api, redis, sentinel, http }
+    let log::Node { name, peer, api, redis, sentinel, http, .. } = node;
+    Contact {
+        name: name.into(),
+        peer: peer.into(),
+        api: api.into(),
+        redis: redis.into(),
+        sentinel: sentinel.into(),
+        http: http.into(),
+    }
 }

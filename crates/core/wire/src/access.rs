@@ -8,6 +8,7 @@ use domain::{
     Access, AccessAction, AccessAnswer, AccessToken, Accounts, Credential, LeasePrefix, PasswordHash, Rights,
     RightsChange, Role, Serial, TokenHash, User,
 };
+use lean_string::{LeanString, ToLeanString};
 
 use crate::error::{enum_of, required_field};
 use crate::log::access_answer::Answer;
@@ -27,17 +28,17 @@ pub(crate) fn message(action: &AccessAction) -> Action {
     let audit = Some(action.audit().into());
     match action {
         AccessAction::AddUser { user, rights, .. } => {
-            Action::AddUser(log::AddUser { user: user.to_string(), rights: Some(rights.into()), audit })
+            Action::AddUser(log::AddUser { user: user.to_lean_string(), rights: Some(rights.into()), audit })
         }
         AccessAction::ChangeRights { user, change, .. } => Action::ChangeRights(log::ChangeRights {
-            user: user.to_string(),
+            user: user.to_lean_string(),
             role: change.role.map_or(log::UserRole::Unspecified, Into::into).into(),
             revoked: Some(scope(&change.revoked_leases, &change.revoked_accounts)),
             granted: Some(scope(&change.granted_leases, &change.granted_accounts)),
             audit,
         }),
         AccessAction::RemoveUser { user, .. } => {
-            Action::RemoveUser(log::RemoveUser { user: user.to_string(), audit })
+            Action::RemoveUser(log::RemoveUser { user: user.to_lean_string(), audit })
         }
         AccessAction::SetCredential { user, credential, .. } => {
             let credential = match credential {
@@ -53,7 +54,7 @@ pub(crate) fn message(action: &AccessAction) -> Action {
                 }
             };
             Action::SetCredential(log::SetCredential {
-                user: user.to_string(),
+                user: user.to_lean_string(),
                 credential: Some(credential),
                 audit,
             })
@@ -178,7 +179,7 @@ impl TryFrom<log::AccessAnswer> for AccessAnswer {
 impl From<&Access> for log::AccessRow {
     fn from(Access { users, tokens, enforced }: &Access) -> Self {
         let user = |(name, User { rights, password, added }): (&domain::UserName, &User)| log::UserRow {
-            name: name.to_string(),
+            name: name.to_lean_string(),
             rights: Some(rights.into()),
             password_hash: hash_text(password.as_ref()),
             added: added.0,
@@ -186,7 +187,7 @@ impl From<&Access> for log::AccessRow {
         let token = |(hash, token): (&TokenHash, &AccessToken)| log::AccessTokenRow {
             hash: Bytes::copy_from_slice(&hash.0),
             id: token.id.0,
-            user: token.user.to_string(),
+            user: token.user.to_lean_string(),
             issued_ms: token.issued_ms,
             expires_ms: token.expires_ms,
             issuer: token.issuer.as_ref().map(Into::into),
@@ -241,7 +242,7 @@ impl TryFrom<log::UserRights> for Rights {
 
 impl From<&Issuer> for log::TokenIssuer {
     fn from(Issuer { user, added }: &Issuer) -> Self {
-        Self { user: user.to_string(), added: added.0 }
+        Self { user: user.to_lean_string(), added: added.0 }
     }
 }
 
@@ -254,10 +255,10 @@ type LeasePrefixes = std::collections::BTreeSet<LeasePrefix>;
 
 /// Encodes the leases and accounts that permissions apply to.
 fn scope(leases: &LeasePrefixes, accounts: &Accounts) -> log::AccessScope {
-    let lease_prefixes = leases.iter().map(|prefix| prefix.as_str().to_owned()).collect();
+    let lease_prefixes = leases.iter().map(|prefix| prefix.as_str().into()).collect();
     let (accounts, all_accounts) = match accounts {
         Accounts::All => (Vec::new(), true),
-        Accounts::Named(names) => (names.iter().map(ToString::to_string).collect(), false),
+        Accounts::Named(names) => (names.iter().map(ToLeanString::to_lean_string).collect(), false),
     };
     log::AccessScope { lease_prefixes, accounts, all_accounts }
 }
@@ -266,12 +267,12 @@ fn scope(leases: &LeasePrefixes, accounts: &Accounts) -> log::AccessScope {
 /// of accounts is an error.
 fn scope_of(scope: log::AccessScope) -> Result<(LeasePrefixes, Accounts), DecodeError> {
     let log::AccessScope { lease_prefixes, accounts, all_accounts } = scope;
-    let prefix = |prefix: String| {
+    let prefix = |prefix: LeanString| {
         LeasePrefix::new(&prefix).ok_or_else(|| DecodeError::new("AccessScope.lease_prefixes", "too long"))
     };
     let leases = ascending_set("AccessScope.lease_prefixes", lease_prefixes.into_iter().map(prefix))?;
 
-    let account = |name: String| parse_stored("AccessScope.accounts", &name);
+    let account = |name: LeanString| parse_stored("AccessScope.accounts", &name);
     let named = ascending_set("AccessScope.accounts", accounts.into_iter().map(account))?;
 
     match (all_accounts, named.is_empty()) {
@@ -282,8 +283,8 @@ fn scope_of(scope: log::AccessScope) -> Result<(LeasePrefixes, Accounts), Decode
 }
 
 /// Encodes the hash of a password. The empty text stands for no password.
-fn hash_text(hash: Option<&PasswordHash>) -> String {
-    hash.map(|hash| hash.as_str().to_owned()).unwrap_or_default()
+fn hash_text(hash: Option<&PasswordHash>) -> LeanString {
+    hash.map(|hash| LeanString::from(hash.as_str())).unwrap_or_default()
 }
 
 /// Decodes the hash of a password. The empty text stands for no password.

@@ -7,6 +7,7 @@
 
 use domain::orders::command::{BotState, StateFiles};
 use domain::{Action, BotAction, LogTime, Serial, StateChange, StateKey, StateValue, StateWrite};
+use lean_string::ToLeanString;
 
 use crate::bot_gaps::{progress_message, progress_of};
 use crate::error::enum_of;
@@ -23,18 +24,18 @@ pub(crate) fn message(action: &BotAction) -> Kind {
     match action {
         BotAction::WriteState(StateWrite { lease, token, guard, clear, change, claimed }) => {
             Kind::WriteState(log::WriteState {
-                lease: lease.to_string(),
+                lease: lease.to_lean_string(),
                 token: token.as_u64(),
                 guard: guard
                     .as_ref()
-                    .map(|(key, revision)| Guard { key: key.to_string(), revision: revision.0 }),
+                    .map(|(key, revision)| Guard { key: key.to_lean_string(), revision: revision.0 }),
                 clear: clear.as_deref().map(Into::into),
                 change: entries(change),
                 claimed: claimed.iter().map(|order| order.0.0).collect(),
             })
         }
         BotAction::HandOver { lease, token, audit } => Kind::HandOver(log::HandOver {
-            lease: lease.to_string(),
+            lease: lease.to_lean_string(),
             token: token.as_u64(),
             audit: Some((&**audit).into()),
         }),
@@ -42,7 +43,7 @@ pub(crate) fn message(action: &BotAction) -> Kind {
             Kind::AcknowledgeOrder(log::AcknowledgeOrder { order: order.0.0, audit: Some((&**audit).into()) })
         }
         BotAction::NoteProgress { lease, token, progress } => Kind::NoteProgress(log::NoteProgress {
-            lease: lease.to_string(),
+            lease: lease.to_lean_string(),
             token: token.as_u64(),
             ..progress_message(*progress)
         }),
@@ -57,7 +58,7 @@ pub(crate) fn write_of(message: log::WriteState) -> Result<Action, DecodeError> 
     let write = StateWrite {
         lease: lease_name_of("WriteState.lease", &lease)?,
         token: token_of("WriteState.token", token)?,
-        guard: guard.map(|Guard { key, revision }| (key.into(), Serial(revision))),
+        guard: guard.map(|Guard { key, revision }| (key.as_str().into(), Serial(revision))),
         clear: clear.map(|audit| audit_of("WriteState.clear", Some(audit))).transpose()?,
         change: change_of(change)?,
         claimed: claimed.into_iter().map(order_of).collect(),
@@ -115,8 +116,8 @@ pub(crate) fn bot_state_of(change: Vec<log::StateEntry>, files: i32) -> Result<B
 pub(crate) fn state_row((lease, key): &StateKey, value: &StateValue) -> log::StateRow {
     let StateValue { bytes, revision, written_at } = value;
     log::StateRow {
-        lease: lease.to_string(),
-        key: key.to_string(),
+        lease: lease.to_lean_string(),
+        key: key.to_lean_string(),
         value: bytes_of(bytes),
         revision: revision.0,
         written_at_ns: written_at.as_ns(),
@@ -130,7 +131,7 @@ pub(crate) fn state_of(row: log::StateRow) -> Result<(StateKey, StateValue), Dec
         revision: Serial(revision),
         written_at: LogTime::from_ns(written_at_ns),
     };
-    Ok(((lease_name_of("StateRow.lease", &lease)?, key.into()), value))
+    Ok(((lease_name_of("StateRow.lease", &lease)?, key.as_str().into()), value))
 }
 
 /// Encodes the values that a command writes into the state of a lease. An entry without a value deletes its
@@ -138,11 +139,15 @@ pub(crate) fn state_of(row: log::StateRow) -> Result<(StateKey, StateValue), Dec
 fn entries(StateChange(change): &StateChange) -> Vec<log::StateEntry> {
     let entries = change.iter();
     entries
-        .map(|(key, value)| log::StateEntry { key: key.to_string(), value: value.as_deref().map(bytes_of) })
+        .map(|(key, value)| log::StateEntry {
+            key: key.to_lean_string(),
+            value: value.as_deref().map(bytes_of),
+        })
         .collect()
 }
 
 fn change_of(entries: Vec<log::StateEntry>) -> Result<StateChange, DecodeError> {
-    let entries = entries.into_iter().map(|entry| Ok((entry.key.into(), entry.value.as_ref().map(value_of))));
+    let entries =
+        entries.into_iter().map(|entry| Ok((entry.key.as_str().into(), entry.value.as_ref().map(value_of))));
     ascending_map("StateEntry.key", entries).map(StateChange)
 }

@@ -5,6 +5,7 @@
 //! ended.
 
 use domain::reliability::bot_gaps::{BotGaps, Gap, GapCause, Phase, PresentBot, Progress, StrategyGaps};
+use lean_string::ToLeanString;
 
 use crate::error::enum_of;
 use crate::key::token_of;
@@ -29,7 +30,7 @@ pub(crate) fn rows(gaps: &BotGaps) -> Vec<log::StrategyGaps> {
     let mut rows = Vec::new();
     for (strategy, StrategyGaps { since_ms, bot, gaps }) in &gaps.0 {
         rows.push(log::StrategyGaps {
-            strategy: strategy.to_string(),
+            strategy: strategy.to_lean_string(),
             since_ms: *since_ms,
             bot: bot.map(bot_row),
             gaps: gaps.iter().map(gap_row).collect(),

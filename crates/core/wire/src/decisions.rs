@@ -44,7 +44,12 @@ pub(crate) fn row(decisions: &Decisions) -> Option<log::Decisions> {
     let mut silences = Vec::new();
     for (scope, silence) in &decisions.silences {
         let Silence { since_ms, until_ms, reason } = silence.clone();
-        silences.push(log::Silence { scope: Some(scope_row(scope)), since_ms, until_ms, reason });
+        silences.push(log::Silence {
+            scope: Some(scope_row(scope)),
+            since_ms,
+            until_ms,
+            reason: reason.into(),
+        });
     }
     Some(log::Decisions {
         permissions_off_ms: decisions.permissions_off_ms,
@@ -65,16 +70,17 @@ pub(crate) fn decisions_of(row: Option<log::Decisions>) -> Result<Decisions, Dec
 
 fn silence_of(row: log::Silence) -> Result<(SilenceScope, Silence), DecodeError> {
     let log::Silence { scope, since_ms, until_ms, reason } = row;
-    Ok((scope_of(required_field("Silence.scope", scope)?), Silence { since_ms, until_ms, reason }))
+    let silence = Silence { since_ms, until_ms, reason: reason.into() };
+    Ok((scope_of(required_field("Silence.scope", scope)?), silence))
 }
 
 fn scope_row(scope: &SilenceScope) -> log::SilenceScope {
     let SilenceScope { code, node } = scope.clone();
-    log::SilenceScope { code, node }
+    log::SilenceScope { code: code.map(Into::into), node: node.map(Into::into) }
 }
 
 fn scope_of(log::SilenceScope { code, node }: log::SilenceScope) -> SilenceScope {
-    SilenceScope { code, node }
+    SilenceScope { code: code.map(Into::into), node: node.map(Into::into) }
 }
 
 fn safeguard_number(safeguard: Safeguard) -> i32 {

@@ -22,6 +22,7 @@ pub mod error;
 pub mod fingerprint;
 pub mod image;
 pub mod key;
+mod lean_prost;
 pub mod level;
 mod long_rows;
 pub mod method;

@@ -60,7 +60,7 @@ pub enum Payload {
 pub fn encode_payload(payload: &Payload) -> Bytes {
     use log::entry;
     let version = entry_format(payload);
-    let needs = needs(payload);
+    let needs = needs(payload).into();
 
     let payload = match payload {
         Payload::Blank => entry::Payload::Blank(log::Blank {}),
@@ -299,7 +299,7 @@ pub fn decode_payload(bytes: &[u8]) -> Result<Payload, DecodeError> {
     match version {
         FORMAT_VERSION_MIN..=FORMAT_VERSION => {}
         0 => return Err(DecodeError::new("Entry.version", "missing")),
-        found => return Err(DecodeError::NewerFormat { found, needs }),
+        found => return Err(DecodeError::NewerFormat { found, needs: needs.into() }),
     }
 
     Ok(match required_field("Entry.payload", payload)? {
@@ -343,7 +343,7 @@ pub fn payload_kind(entry: &[u8]) -> Result<PayloadKind, DecodeError> {
             // `needs` comes after the payload, so only this case decodes the whole entry.
             let whole = decode_message::<log::Entry>("Entry", entry);
             let needs = whole.map(|entry| entry.needs).unwrap_or_default();
-            return Err(DecodeError::NewerFormat { found, needs });
+            return Err(DecodeError::NewerFormat { found, needs: needs.into() });
         }
     }
 

@@ -53,15 +53,27 @@ impl TryFrom<log::HistoryRecord> for HistoryRecord {
 
 impl From<&Audit> for log::Audit {
     fn from(audit: &Audit) -> Self {
-        let Audit { wall_ms, actor, action, subject, reason } = audit.clone();
-        Self { wall_ms, actor, action, subject, reason }
+        let Audit { wall_ms, actor, action, subject, reason } = audit;
+        Self {
+            wall_ms: *wall_ms,
+            actor: actor.into(),
+            action: action.into(),
+            subject: subject.into(),
+            reason: reason.into(),
+        }
     }
 }
 
 impl From<log::Audit> for Audit {
     fn from(audit: log::Audit) -> Self {
         let log::Audit { wall_ms, actor, action, subject, reason } = audit;
-        Self { wall_ms, actor, action, subject, reason }
+        Self {
+            wall_ms,
+            actor: actor.into(),
+            action: action.into(),
+            subject: subject.into(),
+            reason: reason.into(),
+        }
     }
 }
 

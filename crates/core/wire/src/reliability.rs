@@ -93,7 +93,14 @@ impl TryFrom<log::ReliabilityRow> for Reliability {
 impl From<&Job> for log::Job {
     fn from(job: &Job) -> Self {
         let Job { kind, passed, duration_ms, summary, warning, wall_ms } = job.clone();
-        Self { kind: log::JobKind::from(kind).into(), passed, duration_ms, summary, warning, wall_ms }
+        Self {
+            kind: log::JobKind::from(kind).into(),
+            passed,
+            duration_ms,
+            summary: summary.into(),
+            warning: warning.into(),
+            wall_ms,
+        }
     }
 }
 
@@ -106,8 +113,8 @@ impl TryFrom<log::Job> for Job {
             kind: enum_of::<log::JobKind>("Job.kind", kind)?.into(),
             passed,
             duration_ms,
-            summary,
-            warning,
+            summary: summary.into(),
+            warning: warning.into(),
             wall_ms,
         })
     }

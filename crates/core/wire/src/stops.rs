@@ -9,6 +9,7 @@ use domain::Reliability;
 use domain::reliability::stops::{AccountStops, Stop, StopKey, Stops};
 use domain::reliability::totals::Totals;
 use domain::trading::StopCause;
+use lean_string::ToLeanString;
 
 use crate::order::parse_stored;
 use crate::sorted_rows::ascending;
@@ -20,7 +21,7 @@ impl From<&Reliability> for log::StopsRow {
         let mut accounts = Vec::new();
         for (account, AccountStops { since_ms, ongoing, ended }) in &stops.0 {
             accounts.push(log::AccountStops {
-                account: account.to_string(),
+                account: account.to_lean_string(),
                 since_ms: *since_ms,
                 // An ongoing stop has no end. It is stored with 0, which the decoder ignores.
                 ongoing: ongoing.iter().map(|(key, start_ms)| stop_row(key, *start_ms, 0)).collect(),
@@ -68,7 +69,12 @@ impl TryFrom<log::StopsRow> for Reliability {
 }
 
 fn stop_row(StopKey { symbol, cause }: &StopKey, start_ms: i64, end_ms: i64) -> log::Stop {
-    log::Stop { symbol: symbol.as_ref().map(ToString::to_string), cause: cause.to_string(), start_ms, end_ms }
+    log::Stop {
+        symbol: symbol.as_ref().map(ToLeanString::to_lean_string),
+        cause: cause.to_lean_string(),
+        start_ms,
+        end_ms,
+    }
 }
 
 fn stop_of(log::Stop { symbol, cause, start_ms, end_ms }: log::Stop) -> Result<Stop, DecodeError> {

@@ -8,6 +8,7 @@ use std::str::FromStr;
 use domain::Serial;
 use domain::reliability::audits::{ReportedAudit, ReportedAudits};
 use domain::reliability::totals::{DayTotal, LostRecords, Series, Totals};
+use lean_string::{LeanString, ToLeanString};
 
 use crate::error::required_field;
 use crate::order::parse_stored;
@@ -17,7 +18,7 @@ use crate::{DecodeError, log};
 impl From<&Totals> for log::Totals {
     fn from(Totals { leases, accounts, strategies, lost }: &Totals) -> Self {
         Self {
-            leases: leases.as_ref().map(|series| series_row(String::new(), series)),
+            leases: leases.as_ref().map(|series| series_row(LeanString::new(), series)),
             accounts: named_rows(accounts),
             strategies: named_rows(strategies),
             outages_lost_until_ms: lost.outages_until_ms,
@@ -63,7 +64,7 @@ pub(crate) fn audits_of(rows: Vec<log::ReportedAudit>) -> Result<ReportedAudits,
 }
 
 fn named_rows<Name: Display>(all: &BTreeMap<Name, Series>) -> Vec<log::TotalsSeries> {
-    all.iter().map(|(name, series)| series_row(name.to_string(), series)).collect()
+    all.iter().map(|(name, series)| series_row(name.to_lean_string(), series)).collect()
 }
 
 fn named_of<Name: Ord + FromStr<Err: ToString>>(
@@ -74,7 +75,7 @@ fn named_of<Name: Ord + FromStr<Err: ToString>>(
     ascending_map(what, all)
 }
 
-fn series_row(name: String, Series { time, totals }: &Series) -> log::TotalsSeries {
+fn series_row(name: LeanString, Series { time, totals }: &Series) -> log::TotalsSeries {
     let totals = totals.iter().map(total_row).collect();
     log::TotalsSeries { name, since_ms: time.start, until_ms: time.end, totals }
 }

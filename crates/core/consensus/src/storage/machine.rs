@@ -503,7 +503,7 @@ pub(crate) fn encode_meta(meta: &SnapshotMeta, level: FeatureLevel, cluster_id: 
         membership_index: membership_id.map(|id| id.index),
         membership: Some(encode_membership(meta.last_membership.membership())),
         cluster_id: Bytes::copy_from_slice(&cluster_id),
-        needs: wire::level::needs(level),
+        needs: wire::level::needs(level).into(),
     };
     encoded.encode_to_vec().into()
 }
@@ -516,7 +516,7 @@ pub(crate) fn decode_meta(encoded: &[u8]) -> io::Result<SnapshotMeta> {
     if meta.version > FeatureLevel::NEWEST.0 {
         return Err(io::Error::other(wire::DecodeError::NewerFormat {
             found: meta.version,
-            needs: meta.needs,
+            needs: meta.needs.into(),
         }));
     }
     if meta.version != SNAPSHOT_VERSION && !FeatureLevel(meta.version).is_recorded() {

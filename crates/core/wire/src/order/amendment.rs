@@ -8,6 +8,7 @@
 use domain::orders::amendment::{AmendOutcome, Amendment, Size};
 use domain::orders::command::Amend;
 use domain::orders::report::Text;
+use lean_string::ToLeanString;
 
 use crate::error::required_field;
 use crate::key::token_of;
@@ -21,10 +22,10 @@ impl From<&Amend> for log::AmendOrder {
         let Amend { order, account, quantity, price, lease, token, wall_ms } = amend;
         Self {
             order: order.0.0,
-            account: account.to_string(),
+            account: account.to_lean_string(),
             quantity: quantity.as_ref().map(decimal_text),
             price: price.as_ref().map(decimal_text),
-            lease: lease.to_string(),
+            lease: lease.to_lean_string(),
             token: token.as_u64(),
             wall_ms: *wall_ms,
         }
@@ -53,7 +54,7 @@ impl From<&Amendment> for log::Amendment {
         let Amendment { authorization, lease, token, before, asked, outcome, as_of_ms } = amendment;
         Self {
             authorization: Some(authorization.into()),
-            lease: lease.to_string(),
+            lease: lease.to_lean_string(),
             token: token.as_u64(),
             before: Some(before.into()),
             asked: Some(asked.into()),
@@ -84,7 +85,7 @@ impl From<&AmendOutcome> for log::AmendOutcome {
     fn from(outcome: &AmendOutcome) -> Self {
         let outcome = match outcome {
             AmendOutcome::Unknown => Outcome::Unknown(PLAIN),
-            AmendOutcome::NotApplied(cause) => Outcome::NotApplied(cause.to_string()),
+            AmendOutcome::NotApplied(cause) => Outcome::NotApplied(cause.to_lean_string()),
             AmendOutcome::Applied => Outcome::Applied(PLAIN),
         };
         Self { outcome: Some(outcome) }

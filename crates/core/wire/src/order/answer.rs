@@ -7,6 +7,7 @@
 
 use domain::Serial;
 use domain::orders::command::{OrderAnswer, Signing};
+use lean_string::{LeanString, ToLeanString};
 
 use crate::error::required_field;
 use crate::log::order_answer::Answer as Kind;
@@ -94,7 +95,7 @@ impl TryFrom<log::OrderAnswer> for OrderAnswer {
 impl From<&Signing> for log::Signing {
     fn from(signing: &Signing) -> Self {
         let Signing { client_order_id, wall_ms, window_ms } = *signing;
-        let client_order_id = client_order_id.map_or_else(String::new, |client| client.to_string());
+        let client_order_id = client_order_id.map_or_else(LeanString::new, |client| client.to_lean_string());
         Self { client_order_id, wall_ms, window_ms }
     }
 }

@@ -7,6 +7,7 @@
 //! the *overflow*.
 
 use domain::orders::fills::{Fills, KeptFill, Layout, Overflow};
+use lean_string::ToLeanString;
 
 use crate::order::report::trade_of;
 use crate::order::{decimal_of, decimal_text, parse_stored};
@@ -50,7 +51,7 @@ pub(super) fn fills_of(
 
 impl From<&Overflow> for log::FillOverflow {
     fn from(Overflow { last, traded, busted }: &Overflow) -> Self {
-        Self { last: last.to_string(), traded: decimal_text(traded), busted: decimal_text(busted) }
+        Self { last: last.to_lean_string(), traded: decimal_text(traded), busted: decimal_text(busted) }
     }
 }
 

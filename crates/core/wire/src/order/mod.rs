@@ -17,6 +17,7 @@ use std::str::FromStr;
 
 use domain::orders::id::{ClientOrderId, OrderId, Tag};
 use domain::{Decimal, LeaseName, Serial};
+use lean_string::{LeanString, ToLeanString};
 
 use crate::DecodeError;
 
@@ -59,14 +60,14 @@ pub(crate) fn parse_stored<T: FromStr<Err: ToString>>(
 
 pub(crate) fn parse_stored_option<T: FromStr<Err: ToString>>(
     what: &'static str,
-    text: Option<String>,
+    text: Option<LeanString>,
 ) -> Result<Option<T>, DecodeError> {
     text.map(|text| parse_stored(what, &text)).transpose()
 }
 
 /// Encodes a decimal as text, which keeps its trailing zeros.
-pub(crate) fn decimal_text(number: &Decimal) -> String {
-    number.to_string()
+pub(crate) fn decimal_text(number: &Decimal) -> LeanString {
+    number.to_lean_string()
 }
 
 /// Parses a stored decimal. A computed one can have more digits than a request allows.
@@ -76,7 +77,7 @@ pub(crate) fn decimal_of(what: &'static str, text: &str) -> Result<Decimal, Deco
 
 pub(crate) fn decimal_option_of(
     what: &'static str,
-    text: Option<String>,
+    text: Option<LeanString>,
 ) -> Result<Option<Decimal>, DecodeError> {
     text.map(|text| decimal_of(what, &text)).transpose()
 }

@@ -7,6 +7,7 @@
 
 use domain::orders::command::SubmitOco;
 use domain::orders::oco::Target;
+use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
 use crate::order::request::time_in_force_of;
@@ -15,7 +16,7 @@ use crate::{DecodeError, log};
 
 impl From<&SubmitOco> for log::SubmitOco {
     fn from(SubmitOco { stop, target, name }: &SubmitOco) -> Self {
-        Self { stop: Some(stop.into()), target: Some(target.into()), name: name.to_string() }
+        Self { stop: Some(stop.into()), target: Some(target.into()), name: name.to_lean_string() }
     }
 }
 
@@ -44,7 +45,7 @@ impl From<&Target> for log::OcoTarget {
             venue_strategy_type,
         } = target;
         Self {
-            key: key.to_string(),
+            key: key.to_lean_string(),
             order_type: log::OrderType::from(*order_type).into(),
             time_in_force: time_in_force.map_or(log::TimeInForce::Unspecified, Into::into).into(),
             price: price.as_ref().map(decimal_text),

@@ -4,6 +4,7 @@
 
 use domain::orders::PositionSide;
 use domain::orders::options::{Options, SelfTradePrevention, WorkingType};
+use lean_string::ToLeanString;
 
 use crate::error::enum_of;
 use crate::order::{decimal_option_of, decimal_text, enum_conversions, parse_stored_option};
@@ -40,7 +41,7 @@ impl From<&Options> for log::OrderOptions {
             venue_strategy_id: *venue_strategy_id,
             venue_strategy_type: *venue_strategy_type,
             quote_quantity: quote_quantity.as_ref().map(decimal_text),
-            list_name: list_name.as_ref().map(ToString::to_string),
+            list_name: list_name.as_ref().map(ToLeanString::to_lean_string),
             position_side: position_side_number(*position_side),
             working_type: working_type.map_or(log::WorkingType::Unspecified, Into::into).into(),
             close_position: *close_position,

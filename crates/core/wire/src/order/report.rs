@@ -13,6 +13,7 @@ use domain::orders::report::{
     CancelOutcome, Conditions, Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, UnknownCause,
     VenueStatus,
 };
+use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
 use crate::order::options::{position_side_number, position_side_of};
@@ -35,8 +36,8 @@ impl From<&Report> for log::Report {
         let Report { account, symbol, order, by, venue_ms, venue_order_id, client_id, terms, fact } = report;
         let order = match order {
             OrderName::Id(order) => Order::Id(order.0.0),
-            OrderName::Client(client) => Order::ClientOrderId(client.to_string()),
-            OrderName::Venue(venue) => Order::VenueName(venue.to_string()),
+            OrderName::Client(client) => Order::ClientOrderId(client.to_lean_string()),
+            OrderName::Venue(venue) => Order::VenueName(venue.to_lean_string()),
         };
         Self {
             account: account.as_str().into(),
@@ -44,8 +45,8 @@ impl From<&Report> for log::Report {
             order: Some(order),
             by: log::Witness::from(*by).into(),
             venue_ms: *venue_ms,
-            venue_order_id: venue_order_id.as_ref().map(ToString::to_string),
-            external_client_id: client_id.as_ref().map(ToString::to_string),
+            venue_order_id: venue_order_id.as_ref().map(ToLeanString::to_lean_string),
+            external_client_id: client_id.as_ref().map(ToLeanString::to_lean_string),
             terms: terms.as_ref().map(Into::into),
             fact: Some(fact.into()),
         }
@@ -109,14 +110,14 @@ impl From<&Fact> for log::report::Fact {
             Fact::Unknown(cause) => Self::Unknown(log::UnknownCause::from(*cause).into()),
             Fact::Absent => Self::Absent(log::Absent {}),
             Fact::NotSent => Self::NotSent(log::NotSent {}),
-            Fact::Withheld(cause) => Self::Withheld(cause.to_string()),
+            Fact::Withheld(cause) => Self::Withheld(cause.to_lean_string()),
             Fact::Forgotten => Self::Forgotten(log::Plain {}),
-            Fact::Listed(list) => Self::Listed(list.to_string()),
+            Fact::Listed(list) => Self::Listed(list.to_lean_string()),
             Fact::Amend { amendment, outcome } => {
                 Self::Amend(log::AmendFact { amendment: amendment.0, outcome: Some(outcome.into()) })
             }
             Fact::Triggered => Self::Triggered(log::Plain {}),
-            Fact::TriggerFailed(reason) => Self::TriggerFailed(reason.to_string()),
+            Fact::TriggerFailed(reason) => Self::TriggerFailed(reason.to_lean_string()),
             Fact::Ended => Self::Ended(log::Plain {}),
             Fact::Forced(cause) => Self::Forced(log::ForcedCause::from(*cause).into()),
             Fact::Cancel { cancel, outcome } => {

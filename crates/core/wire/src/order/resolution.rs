@@ -12,6 +12,7 @@ use domain::orders::Contradiction;
 use domain::orders::command::OrderAction;
 use domain::orders::report::Text;
 use domain::orders::resolution::{Presence, Resolution};
+use lean_string::ToLeanString;
 
 use crate::error::enum_of;
 use crate::order::{decimal_of, decimal_text, enum_conversions, order_of};
@@ -41,7 +42,7 @@ impl From<&Resolution> for log::Resolution {
             instances: *instances,
         });
         Self {
-            reason: reason.to_string(),
+            reason: reason.to_lean_string(),
             missing: decimal_text(missing),
             is_closed: *is_closed,
             accepted: accepted.collect(),

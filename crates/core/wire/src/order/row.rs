@@ -18,6 +18,7 @@ use domain::orders::report::{Terms, Text};
 use domain::orders::tombstone::{StrategyKey, Tombstone, Watermark};
 use domain::trading::venue::{Market, Valuation};
 use domain::{Digest, LogTime, Serial, StrategyId};
+use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field, u128_of};
 use crate::image::epoch_of;
@@ -183,11 +184,11 @@ impl From<&External> for log::ExternalOrder {
         Self {
             account: account.as_str().into(),
             symbol: symbol.as_str().into(),
-            restored: restored.map(|id| id.to_string()),
-            list: list.as_ref().map(ToString::to_string),
-            owner: owner.as_ref().map(ToString::to_string),
+            restored: restored.map(|id| id.to_lean_string()),
+            list: list.as_ref().map(ToLeanString::to_lean_string),
+            owner: owner.as_ref().map(ToLeanString::to_lean_string),
             forced: forced.map_or(log::ForcedCause::Unspecified, Into::into).into(),
-            client_id: client_id.as_ref().map(ToString::to_string),
+            client_id: client_id.as_ref().map(ToLeanString::to_lean_string),
             adopted_at_ns: adopted_at.map(LogTime::as_ns),
         }
     }
@@ -305,15 +306,15 @@ impl From<&Evidence> for log::Evidence {
         } = evidence;
         Self {
             acknowledged: *acknowledged,
-            venue_order_ids: venue_order_ids.iter().map(ToString::to_string).collect(),
+            venue_order_ids: venue_order_ids.iter().map(ToLeanString::to_lean_string).collect(),
             refused: refused.as_ref().map(Into::into),
             unknown: unknown.iter().map(|cause| log::UnknownCause::from(*cause).into()).collect(),
             absent: *absent,
             not_sent: *not_sent,
-            withheld: withheld.as_ref().map(ToString::to_string),
+            withheld: withheld.as_ref().map(ToLeanString::to_lean_string),
             filled: ends.filled,
             canceled: ends.canceled,
-            expired: ends.expired.as_ref().map(ToString::to_string),
+            expired: ends.expired.as_ref().map(ToLeanString::to_lean_string),
             rejected: ends.rejected.as_ref().map(Into::into),
             cumulative: cumulative.as_ref().map(decimal_text),
             final_quantity: final_quantity.as_ref().map(decimal_text),

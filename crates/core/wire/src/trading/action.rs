@@ -3,6 +3,7 @@
 use domain::trading::breaker::BreakerTransition;
 use domain::trading::command::TradingAction;
 use domain::trading::configuration::{Day, Revision};
+use lean_string::ToLeanString;
 
 use crate::log;
 use crate::log::command as kind;
@@ -16,7 +17,7 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
         TradingAction::Configure { draft, expected, tag, audit } => kind::Action::Configure(log::Configure {
             configuration: Some(draft.into()),
             expected: expected.map(|Revision(revision)| u128_bytes(revision)),
-            tag: tag.to_string(),
+            tag: tag.to_lean_string(),
             audit: Some((&**audit).into()),
         }),
         TradingAction::SetKillSwitch { subject, engaged, audit } => {
@@ -33,7 +34,7 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
         }),
         TradingAction::SetBreaker { venue, forced_open, audit } => {
             kind::Action::SetBreaker(log::SetBreaker {
-                venue: venue.to_string(),
+                venue: venue.to_lean_string(),
                 forced_open: *forced_open,
                 audit: Some((&**audit).into()),
             })
@@ -41,7 +42,7 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
         TradingAction::TurnBreaker { venue, expected, turn, audit } => {
             let BreakerTransition { phase, pause_ms, openings } = *turn;
             kind::Action::TurnBreaker(log::TurnBreaker {
-                venue: venue.to_string(),
+                venue: venue.to_lean_string(),
                 expected: expected.0,
                 phase: log::BreakerPhase::from(phase).into(),
                 pause_ms,
@@ -56,14 +57,14 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
             kind::Action::RecordPrice(market::message(venue, symbol, price))
         }
         TradingAction::SetBlock { account, symbol, block, term } => kind::Action::SetBlock(log::SetBlock {
-            account: account.to_string(),
-            symbol: symbol.as_ref().map(ToString::to_string),
+            account: account.to_lean_string(),
+            symbol: symbol.as_ref().map(ToLeanString::to_lean_string),
             block: block.as_ref().map(Into::into),
             term: *term,
         }),
         TradingAction::RecordReconciled { account, term } => {
             kind::Action::RecordReconciled(log::RecordReconciled {
-                account: account.to_string(),
+                account: account.to_lean_string(),
                 term: *term,
             })
         }
@@ -97,7 +98,7 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
         TradingAction::EndFlatten { subject, account, rests, audit } => {
             kind::Action::EndFlatten(log::EndFlatten {
                 subject: Some(subject.into()),
-                account: account.to_string(),
+                account: account.to_lean_string(),
                 rests: rests.iter().map(flatten::rest_row).collect(),
                 audit: Some((&**audit).into()),
             })

@@ -13,7 +13,7 @@ use crate::{DecodeError, log};
 
 impl From<&TradingAnswer> for log::TradingAnswer {
     fn from(answer: &TradingAnswer) -> Self {
-        let problem = |Problem { at, what }: &Problem| log::Problem { at: at.clone(), what: what.clone() };
+        let problem = |Problem { at, what }: &Problem| log::Problem { at: at.into(), what: what.into() };
         let kind = match answer {
             TradingAnswer::Configured { changes, revision } => {
                 Kind::Configured(log::Configured { changes: *changes, revision: u128_bytes(revision.0) })
@@ -45,7 +45,7 @@ impl TryFrom<log::TradingAnswer> for TradingAnswer {
     type Error = DecodeError;
 
     fn try_from(answer: log::TradingAnswer) -> Result<Self, DecodeError> {
-        let problem = |log::Problem { at, what }| Problem { at, what };
+        let problem = |log::Problem { at, what }| Problem { at: at.into(), what: what.into() };
         Ok(match required_field("TradingAnswer.answer", answer.answer)? {
             Kind::Configured(log::Configured { changes, revision }) => {
                 Self::Configured { changes, revision: Revision(u128_of("Configured.revision", &revision)?) }

@@ -14,6 +14,7 @@ use domain::trading::Total;
 use domain::trading::balance::{Balance, BalanceEntry, Balances, Difference, Finding, Transfer};
 use domain::trading::command::TradingAction;
 use domain::{AccountId, Asset, Serial};
+use lean_string::ToLeanString;
 
 use crate::error::required_field;
 use crate::log::balances_row as row;
@@ -32,12 +33,12 @@ pub(crate) fn message(account: &AccountId, entry: &BalanceEntry) -> log::RecordB
         BalanceEntry::Confirmed => Entry::Confirmed(Confirmed {}),
         BalanceEntry::Actual(ref assets) => Entry::Actual(Actual { assets: amounts(assets) }),
         BalanceEntry::Difference(ref asset, difference) => Entry::Difference(SetDifference {
-            asset: asset.to_string(),
+            asset: asset.to_lean_string(),
             difference: difference.map(Into::into),
         }),
         BalanceEntry::Transfer(ref transfer) => Entry::Transfer(transfer.into()),
     };
-    log::RecordBalance { account: account.to_string(), entry: Some(entry) }
+    log::RecordBalance { account: account.to_lean_string(), entry: Some(entry) }
 }
 
 /// Decodes the command that records a fact about the balances of an account.
@@ -69,22 +70,22 @@ pub(crate) fn acceptance_of(
 pub(super) fn balances_row((account, balances): (&AccountId, &Balances)) -> log::BalancesRow {
     let Balances { opened_ms, is_provisional, assets, findings, transfers } = balances;
     let asset = |(asset, balance): (&Asset, &Balance)| row::Balance {
-        asset: asset.to_string(),
-        opening: balance.opening.to_string(),
-        fills: balance.fills.to_string(),
-        fees: balance.fees.to_string(),
-        transfers: balance.transfers.to_string(),
-        adjustments: balance.adjustments.to_string(),
-        actual: balance.actual.to_string(),
+        asset: asset.to_lean_string(),
+        opening: balance.opening.to_lean_string(),
+        fills: balance.fills.to_lean_string(),
+        fees: balance.fees.to_lean_string(),
+        transfers: balance.transfers.to_lean_string(),
+        adjustments: balance.adjustments.to_lean_string(),
+        actual: balance.actual.to_lean_string(),
         unrounded_fills: balance.unrounded_fills,
     };
     let finding = |(asset, finding): (&Asset, &Finding)| row::Finding {
-        asset: asset.to_string(),
+        asset: asset.to_lean_string(),
         id: finding.id.0,
         difference: Some(finding.difference.into()),
     };
     log::BalancesRow {
-        account: account.to_string(),
+        account: account.to_lean_string(),
         opened_ms: *opened_ms,
         is_provisional: *is_provisional,
         assets: assets.iter().map(asset).collect(),
@@ -125,7 +126,7 @@ pub(super) fn balances_of(row: log::BalancesRow) -> Result<(AccountId, Balances)
 pub(super) fn amounts(assets: &BTreeMap<Asset, Total>) -> Vec<log::Amount> {
     assets
         .iter()
-        .map(|(asset, amount)| log::Amount { asset: asset.to_string(), amount: amount.to_string() })
+        .map(|(asset, amount)| log::Amount { asset: asset.to_lean_string(), amount: amount.to_lean_string() })
         .collect()
 }
 
@@ -138,7 +139,7 @@ pub(super) fn amounts_of(rows: Vec<log::Amount>) -> Result<BTreeMap<Asset, Total
 
 impl From<Difference> for log::Difference {
     fn from(Difference { expected, actual, since_ms }: Difference) -> Self {
-        Self { expected: expected.to_string(), actual: actual.to_string(), since_ms }
+        Self { expected: expected.to_lean_string(), actual: actual.to_lean_string(), since_ms }
     }
 }
 
@@ -155,7 +156,7 @@ impl TryFrom<log::Difference> for Difference {
 
 impl From<&Transfer> for log::Transfer {
     fn from(Transfer { venue_ms, asset, amount }: &Transfer) -> Self {
-        Self { venue_ms: *venue_ms, asset: asset.to_string(), amount: amount.to_string() }
+        Self { venue_ms: *venue_ms, asset: asset.to_lean_string(), amount: amount.to_lean_string() }
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use domain::trading::command::TradingAction;
 use domain::trading::{BlockCause, TradingBlock, TradingBlocks};
 use domain::{AccountId, Symbol};
+use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
 use crate::order::{enum_conversions, parse_stored, parse_stored_option};
@@ -56,8 +57,8 @@ pub(crate) fn block_rows(blocks_by_account: &BTreeMap<AccountId, TradingBlocks>)
     let mut rows = Vec::new();
     for (id, TradingBlocks { account, symbols }) in blocks_by_account {
         let row = |symbol: Option<&Symbol>, block: &TradingBlock| log::BlockRow {
-            account: id.to_string(),
-            symbol: symbol.map(Symbol::to_string),
+            account: id.to_lean_string(),
+            symbol: symbol.map(Symbol::to_lean_string),
             block: Some(block.into()),
         };
         rows.extend(account.iter().map(|block| row(None, block)));

@@ -8,6 +8,7 @@ use domain::orders::OrderId;
 use domain::trading::bots::{Bots, Grants, UnsavedOrder};
 use domain::trading::lease_loss::Grant;
 use domain::{LeaseName, LogTime, StrategyId, Token};
+use lean_string::ToLeanString;
 
 use crate::error::required_field;
 use crate::key::token_of;
@@ -22,7 +23,7 @@ use crate::{DecodeError, log};
 pub(super) fn grants_row((strategy, grants): (&StrategyId, &Grants)) -> log::GrantsRow {
     let Grants { present, ended_at, failures, looping_until } = grants;
     log::GrantsRow {
-        strategy: strategy.to_string(),
+        strategy: strategy.to_lean_string(),
         present: present
             .map(|Grant { token, at }| lease_loss_row::Grant { token: token.as_u64(), at_ns: at.as_ns() }),
         ended_at_ns: ended_at.as_ns(),
@@ -37,7 +38,7 @@ pub(super) fn unsaved_order_row((order, unsaved): (&OrderId, &UnsavedOrder)) -> 
 }
 
 pub(super) fn hand_over_row((lease, token): (&LeaseName, &Token)) -> log::HandOverRow {
-    log::HandOverRow { lease: lease.to_string(), token: token.as_u64() }
+    log::HandOverRow { lease: lease.to_lean_string(), token: token.as_u64() }
 }
 
 pub(super) fn bots_of(

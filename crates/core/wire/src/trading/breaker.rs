@@ -8,6 +8,7 @@
 use domain::trading::breaker::{Breaker, BreakerTransition, Phase};
 use domain::trading::command::TradingAction;
 use domain::{LogTime, Serial, VenueId};
+use lean_string::ToLeanString;
 
 use crate::error::enum_of;
 use crate::order::{enum_conversions, parse_stored};
@@ -37,7 +38,7 @@ pub(crate) fn action_of(message: log::TurnBreaker) -> Result<TradingAction, Deco
 pub(crate) fn breaker_row((venue, breaker): (&VenueId, &Breaker)) -> log::TurnedBreakerRow {
     let Breaker { phase, since, until, openings, trials, note } = breaker;
     log::TurnedBreakerRow {
-        venue: venue.to_string(),
+        venue: venue.to_lean_string(),
         phase: log::BreakerPhase::from(*phase).into(),
         since_ns: since.as_ns(),
         until_ns: until.as_ns(),

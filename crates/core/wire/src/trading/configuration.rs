@@ -17,6 +17,7 @@ use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::strategy::Strategy;
 use domain::trading::venue::{Instrument, Market, Venue};
 use domain::{LeaseName, Symbol};
+use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
 use crate::order::{
@@ -134,7 +135,7 @@ impl From<&Account> for log::Account {
             id: id.as_str().into(),
             venue: venue.as_str().into(),
             mode: log::AccountMode::from(*mode).into(),
-            lease: lease.as_ref().map(LeaseName::to_string),
+            lease: lease.as_ref().map(LeaseName::to_lean_string),
             window_ms: *window_ms,
             bot_reports: log::BotReports::from(*bot_reports).into(),
             reconciliation: *reconciliation,
@@ -199,9 +200,9 @@ impl From<&Strategy> for log::Strategy {
         } = strategy;
         Self {
             id: id.as_str().into(),
-            accounts: accounts.iter().map(ToString::to_string).collect(),
+            accounts: accounts.iter().map(ToLeanString::to_lean_string).collect(),
             lease: lease.as_str().into(),
-            symbols: symbols.iter().map(ToString::to_string).collect(),
+            symbols: symbols.iter().map(ToLeanString::to_lean_string).collect(),
             cancel_after_lease_loss_ms: *cancel_after_lease_loss_ms,
             keep_stops: *keep_stops,
             protect_positions: *protect_positions,
@@ -309,7 +310,7 @@ impl TryFrom<log::Limits> for Limits {
 /// Encodes the configuration as a row of a snapshot.
 pub(crate) fn configuration_row(configured: &Configured) -> log::ConfigurationRow {
     let Configured { tag, configuration } = configured;
-    log::ConfigurationRow { tag: tag.to_string(), configuration: Some((&configuration.draft()).into()) }
+    log::ConfigurationRow { tag: tag.to_lean_string(), configuration: Some((&configuration.draft()).into()) }
 }
 
 /// Decodes the configuration of a snapshot, and validates it again. The error has its first problem.

@@ -8,6 +8,7 @@
 use domain::LogTime;
 use domain::orders::report::Text;
 use domain::trading::failures::{Failures, OrderKind, Streak};
+use lean_string::ToLeanString;
 
 use crate::error::enum_of;
 use crate::order::parse_stored;
@@ -16,7 +17,7 @@ use crate::{DecodeError, log};
 
 pub(super) fn failures_rows(failures: &Failures) -> Vec<log::FailuresRow> {
     let rows = failures.0.iter().map(|(account, streaks)| log::FailuresRow {
-        account: account.to_string(),
+        account: account.to_lean_string(),
         streaks: streaks.iter().map(streak_row).collect(),
     });
     rows.collect()
@@ -35,12 +36,12 @@ fn streak_row((kind, streak): (&Option<OrderKind>, &Streak)) -> log::Streak {
     let Streak { first, last, count, reason } = streak;
     let (symbol, order_type) = kind.clone().unzip();
     log::Streak {
-        symbol: symbol.map(|symbol| symbol.to_string()),
+        symbol: symbol.map(|symbol| symbol.to_lean_string()),
         order_type: order_type.map_or(log::OrderType::Unspecified, Into::into).into(),
         first_ns: first.as_ns(),
         last_ns: last.as_ns(),
         count: *count,
-        reason: reason.to_string(),
+        reason: reason.to_lean_string(),
     }
 }
 

@@ -13,6 +13,7 @@ use domain::orders::id::OrderId;
 use domain::orders::report::Text;
 use domain::trading::command::TradingAction;
 use domain::trading::flatten::{Flatten, LiftedStop, Rest, RestKind};
+use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
 use crate::log::flatten_row::{Rests, Round};
@@ -97,12 +98,12 @@ impl From<&Flatten> for log::FlattenRow {
         let Flatten { pending, rounds, orders, rests } = flatten;
         let rounds = rounds.iter().map(|(key, round)| Round { key: Some(key_row(key)), round: *round });
         let rests = rests.iter().map(|(account, rests)| Rests {
-            account: account.to_string(),
+            account: account.to_lean_string(),
             rests: rests.iter().map(rest_row).collect(),
         });
 
         Self {
-            pending: pending.iter().map(ToString::to_string).collect(),
+            pending: pending.iter().map(ToLeanString::to_lean_string).collect(),
             rounds: rounds.collect(),
             orders: *orders,
             rests: rests.collect(),
@@ -141,8 +142,8 @@ pub(super) fn rest_row(rest: &Rest) -> log::Rest {
     };
     log::Rest {
         name: name_row(symbol, *position_side),
-        quantity: quantity.to_string(),
-        cause: cause.to_string(),
+        quantity: quantity.to_lean_string(),
+        cause: cause.to_lean_string(),
         kind: kind.into(),
     }
 }

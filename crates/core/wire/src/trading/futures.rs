@@ -16,6 +16,7 @@ use domain::trading::futures::books::{
 use domain::trading::futures::income::{Income, IncomeKind, IncomeLog};
 use domain::trading::futures::margin::{AssetMargin, Margins, PositionMargin};
 use domain::{AccountId, Asset, Serial, Symbol};
+use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
 use crate::log::margins::{OfAsset, OfPosition};
@@ -47,7 +48,7 @@ pub(crate) fn message(account: &AccountId, entry: &FuturesEntry) -> log::RecordF
             })
         }
         FuturesEntry::TradesLost { symbol, from_ms, to_ms } => Entry::TradesLost(record::LostTrades {
-            symbol: symbol.to_string(),
+            symbol: symbol.to_lean_string(),
             from_ms: *from_ms,
             to_ms: *to_ms,
         }),
@@ -58,7 +59,7 @@ pub(crate) fn message(account: &AccountId, entry: &FuturesEntry) -> log::RecordF
         FuturesEntry::IncomeReadTo(venue_ms) => Entry::IncomeReadToMs(*venue_ms),
         FuturesEntry::Margins(margins) => Entry::Margins(margins.into()),
     };
-    log::RecordFutures { account: account.to_string(), entry: Some(entry) }
+    log::RecordFutures { account: account.to_lean_string(), entry: Some(entry) }
 }
 
 /// Decodes the command that records a fact about a futures account.
@@ -93,7 +94,7 @@ pub(super) fn books_row((account, books): (&AccountId, &FuturesBooks)) -> log::F
     let settings = setting_differences.iter().map(|(symbol, text)| setting_row(symbol.as_ref(), Some(text)));
 
     log::FuturesRow {
-        account: account.to_string(),
+        account: account.to_lean_string(),
         findings: findings.iter().map(finding_row).collect(),
         setting_differences: settings.collect(),
         income_read_to_ms: *read_to_ms,
@@ -127,7 +128,7 @@ pub(super) fn books_of(row: log::FuturesRow) -> Result<(AccountId, FuturesBooks)
 
 /// Encodes the name of a position. It is always `Some`, which is the type of a message in a protobuf field.
 pub(super) fn name_row(symbol: &Symbol, side: PositionSide) -> Option<log::PositionName> {
-    Some(log::PositionName { symbol: symbol.to_string(), position_side: position_side_number(side) })
+    Some(log::PositionName { symbol: symbol.to_lean_string(), position_side: position_side_number(side) })
 }
 
 pub(super) fn name_of(name: Option<log::PositionName>) -> Result<PositionName, DecodeError> {
@@ -159,7 +160,10 @@ fn shown_of(row: record::ShownPosition) -> Result<(PositionName, ShownPosition),
 }
 
 fn setting_row(symbol: Option<&Symbol>, text: Option<&Text>) -> log::SettingDifference {
-    log::SettingDifference { symbol: symbol.map(ToString::to_string), text: text.map(ToString::to_string) }
+    log::SettingDifference {
+        symbol: symbol.map(ToLeanString::to_lean_string),
+        text: text.map(ToLeanString::to_lean_string),
+    }
 }
 
 fn setting_of(row: log::SettingDifference) -> Result<(Option<Symbol>, Option<Text>), DecodeError> {
@@ -181,7 +185,7 @@ fn finding_row((id, SymbolFinding { symbol, kind }): (&Serial, &SymbolFinding)) 
             Kind::TradesLost(finding::TradesLost { from_ms, to_ms })
         }
     };
-    log::SymbolFinding { id: id.0, symbol: symbol.to_string(), kind: Some(kind) }
+    log::SymbolFinding { id: id.0, symbol: symbol.to_lean_string(), kind: Some(kind) }
 }
 
 fn finding_of(
@@ -226,11 +230,11 @@ impl From<&Income> for log::Income {
         let Income { venue_ms, id, kind, asset, amount, symbol } = income;
         Self {
             venue_ms: *venue_ms,
-            id: id.to_string(),
+            id: id.to_lean_string(),
             kind: log::IncomeKind::from(*kind).into(),
-            asset: asset.to_string(),
-            amount: amount.to_string(),
-            symbol: symbol.as_ref().map(ToString::to_string),
+            asset: asset.to_lean_string(),
+            amount: amount.to_lean_string(),
+            symbol: symbol.as_ref().map(ToLeanString::to_lean_string),
         }
     }
 }
@@ -276,7 +280,7 @@ impl TryFrom<log::Margins> for Margins {
 fn asset_margin_row((asset, margin): (&Asset, &AssetMargin)) -> OfAsset {
     let AssetMargin { margin_balance, maintenance_margin, available } = margin;
     OfAsset {
-        asset: asset.to_string(),
+        asset: asset.to_lean_string(),
         margin_balance: decimal_text(margin_balance),
         maintenance_margin: decimal_text(maintenance_margin),
         available: decimal_text(available),

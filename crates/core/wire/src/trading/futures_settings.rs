@@ -3,6 +3,7 @@
 //! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 
 use domain::trading::futures::settings::{FuturesSettings, MarginSettings, MarginType, PositionMode};
+use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
 use crate::log::futures_settings::OfSymbol;
@@ -19,9 +20,10 @@ impl From<&FuturesSettings> for log::FuturesSettings {
     fn from(settings: &FuturesSettings) -> Self {
         let FuturesSettings { position_mode, margin, symbols, countdown_ms, liquidation_distance_min_bps } =
             settings;
-        let symbols = symbols
-            .iter()
-            .map(|(symbol, margin)| OfSymbol { symbol: symbol.to_string(), margin: Some(margin.into()) });
+        let symbols = symbols.iter().map(|(symbol, margin)| OfSymbol {
+            symbol: symbol.to_lean_string(),
+            margin: Some(margin.into()),
+        });
         Self {
             position_mode: log::PositionMode::from(*position_mode).into(),
             margin: Some(margin.into()),

@@ -14,6 +14,7 @@ use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::reserve::Reserves;
 use domain::trading::{LimitKey, Owner, PositionKey};
 use domain::{LogTime, StrategyId};
+use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
 use crate::key::token_of;
@@ -87,7 +88,7 @@ pub(super) fn reserved_orders_row((owner, orders): (&Owner, &BTreeSet<OrderId>))
 }
 
 pub(super) fn reserved_keys_row((strategy, count): (&StrategyId, &u64)) -> log::ReservedKeysRow {
-    log::ReservedKeysRow { strategy: strategy.to_string(), count: *count }
+    log::ReservedKeysRow { strategy: strategy.to_lean_string(), count: *count }
 }
 
 pub(super) fn reserves_of(
@@ -114,7 +115,7 @@ pub(super) fn lease_loss_row(
 ) -> log::LeaseLossRow {
     let grant =
         grant.map(|Grant { token, at }| lease_loss_row::Grant { token: token.as_u64(), at_ns: at.as_ns() });
-    log::LeaseLossRow { strategy: strategy.to_string(), since_ns: since.as_ns(), grant }
+    log::LeaseLossRow { strategy: strategy.to_lean_string(), since_ns: since.as_ns(), grant }
 }
 
 pub(super) fn lease_loss_of(row: log::LeaseLossRow) -> Result<(StrategyId, LeaseLoss), DecodeError> {

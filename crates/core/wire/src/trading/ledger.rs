@@ -8,6 +8,7 @@
 use domain::trading::command::TradingAction;
 use domain::trading::{Ledger, LedgerEntry, Ledgers};
 use domain::{AccountId, Symbol, TradeCursor};
+use lean_string::ToLeanString;
 
 use crate::error::required_field;
 use crate::log::record_ledger::Entry;
@@ -35,17 +36,18 @@ pub(crate) fn action_of(message: log::RecordLedger) -> Result<TradingAction, Dec
 /// Encodes the command that records one fact in the ledger of an account.
 pub(crate) fn message(account: &AccountId, entry: &LedgerEntry) -> log::RecordLedger {
     let entry = match entry {
-        LedgerEntry::Number(number) => Entry::Number(number.to_string()),
-        LedgerEntry::Renumber { former, number } => {
-            Entry::Renumber(log::Renumber { former: former.to_string(), number: number.to_string() })
-        }
+        LedgerEntry::Number(number) => Entry::Number(number.to_lean_string()),
+        LedgerEntry::Renumber { former, number } => Entry::Renumber(log::Renumber {
+            former: former.to_lean_string(),
+            number: number.to_lean_string(),
+        }),
         LedgerEntry::ReadTo { symbol, cursor } => Entry::ReadTo(read_to((symbol, cursor))),
     };
-    log::RecordLedger { account: account.to_string(), entry: Some(entry) }
+    log::RecordLedger { account: account.to_lean_string(), entry: Some(entry) }
 }
 
 fn read_to((symbol, cursor): (&Symbol, &TradeCursor)) -> log::ReadTo {
-    log::ReadTo { symbol: symbol.to_string(), cursor: cursor.to_string() }
+    log::ReadTo { symbol: symbol.to_lean_string(), cursor: cursor.to_lean_string() }
 }
 
 fn read_to_of(message: log::ReadTo) -> Result<(Symbol, TradeCursor), DecodeError> {
@@ -55,8 +57,8 @@ fn read_to_of(message: log::ReadTo) -> Result<(Symbol, TradeCursor), DecodeError
 
 pub(crate) fn ledger_rows(ledgers: &Ledgers) -> Vec<log::LedgerRow> {
     let row = |(account, Ledger { number, read_to: read }): (&AccountId, &Ledger)| log::LedgerRow {
-        account: account.to_string(),
-        number: number.as_ref().map(ToString::to_string),
+        account: account.to_lean_string(),
+        number: number.as_ref().map(ToLeanString::to_lean_string),
         read_to: read.iter().map(read_to).collect(),
     };
     ledgers.0.iter().map(row).collect()

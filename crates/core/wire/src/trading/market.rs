@@ -8,6 +8,7 @@ use domain::trading::command::TradingAction;
 use domain::trading::counters::LastTrade;
 use domain::trading::{MarketPrice, MarketPrices};
 use domain::{AccountId, Decimal, Symbol, VenueId};
+use lean_string::ToLeanString;
 
 use crate::order::{decimal_of, decimal_text, parse_stored};
 use crate::sorted_rows::ascending_map;
@@ -23,8 +24,8 @@ pub(crate) fn action_of(message: log::MarketPrice) -> Result<TradingAction, Deco
 pub(crate) fn message(venue: &VenueId, symbol: &Symbol, price: &MarketPrice) -> log::MarketPrice {
     let MarketPrice { price, venue_ms } = price;
     log::MarketPrice {
-        venue: venue.to_string(),
-        symbol: symbol.to_string(),
+        venue: venue.to_lean_string(),
+        symbol: symbol.to_lean_string(),
         price: decimal_text(price),
         venue_ms: *venue_ms,
     }
@@ -37,10 +38,11 @@ pub(crate) fn reading(
     venue_ms: i64,
     prices: &BTreeMap<Symbol, Decimal>,
 ) -> log::RecordPrices {
-    let prices = prices
-        .iter()
-        .map(|(symbol, price)| log::SymbolPrice { symbol: symbol.to_string(), price: decimal_text(price) });
-    log::RecordPrices { venue: venue.to_string(), venue_ms, prices: prices.collect() }
+    let prices = prices.iter().map(|(symbol, price)| log::SymbolPrice {
+        symbol: symbol.to_lean_string(),
+        price: decimal_text(price),
+    });
+    log::RecordPrices { venue: venue.to_lean_string(), venue_ms, prices: prices.collect() }
 }
 
 /// Decodes the command that records the prices of several symbols.
@@ -75,10 +77,10 @@ pub(super) fn reported_trade_row(
     ((account, symbol), last): (&(AccountId, Symbol), &LastTrade),
 ) -> log::ReportedTradeRow {
     log::ReportedTradeRow {
-        account: account.to_string(),
-        symbol: symbol.to_string(),
+        account: account.to_lean_string(),
+        symbol: symbol.to_lean_string(),
         venue_ms: last.venue_ms,
-        trade: last.trade.to_string(),
+        trade: last.trade.to_lean_string(),
         price: decimal_text(&last.price),
     }
 }

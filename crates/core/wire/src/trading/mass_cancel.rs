@@ -5,6 +5,7 @@
 use domain::trading::Subject;
 use domain::trading::command::TradingAction;
 use domain::trading::mass_cancel::{MassCancel, Stage};
+use lean_string::ToLeanString;
 
 use crate::error::enum_of;
 use crate::log::mass_cancel_row::OpenOrders;
@@ -52,7 +53,7 @@ pub(super) fn mass_cancel_row((subject, mass_cancel): (&Subject, &MassCancel)) -
         ref flatten,
     } = *mass_cancel;
     let open = open.iter().map(|(account, orders)| OpenOrders {
-        account: account.to_string(),
+        account: account.to_lean_string(),
         orders: orders.iter().map(|order| order.0.0).collect(),
     });
     let kept_stops = kept_stops.iter().map(|order| order.0.0).collect();

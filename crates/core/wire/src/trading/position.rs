@@ -13,6 +13,7 @@ use domain::trading::counters::NotionalKey;
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
 use domain::trading::{Holder, PositionKey, Total, Unassigned};
 use domain::{AccountId, Asset, Audit, Symbol};
+use lean_string::{LeanString, ToLeanString};
 
 use crate::error::required_field;
 use crate::log::adjust_position::From as Source;
@@ -28,14 +29,14 @@ use crate::{DecodeError, log};
 pub(crate) fn message(adjustment: &Adjustment, audit: &Audit) -> log::AdjustPosition {
     let Adjustment { account, symbol, position_side, from, to, quantity, price } = adjustment;
     log::AdjustPosition {
-        account: account.to_string(),
-        symbol: symbol.to_string(),
+        account: account.to_lean_string(),
+        symbol: symbol.to_lean_string(),
         position_side: position_side_number(*position_side),
         from: from.map(|from| match from {
             Unassigned::ByHand => Source::ByHand(log::Plain {}),
             Unassigned::Restored => Source::Restored(log::Plain {}),
         }),
-        to: to.as_ref().map(ToString::to_string),
+        to: to.as_ref().map(ToLeanString::to_lean_string),
         quantity: decimal_text(quantity),
         price: price.as_ref().map(decimal_text),
         audit: Some(audit.into()),
@@ -61,8 +62,10 @@ pub(crate) fn action_of(message: log::AdjustPosition) -> Result<TradingAction, D
 }
 
 pub(super) fn position_rows(positions: &BTreeMap<PositionKey, Total>) -> Vec<log::PositionRow> {
-    let row =
-        |(key, position): (_, &Total)| log::PositionRow { position: position.to_string(), ..key_row(key) };
+    let row = |(key, position): (_, &Total)| log::PositionRow {
+        position: position.to_lean_string(),
+        ..key_row(key)
+    };
     positions.iter().map(row).collect()
 }
 
@@ -76,11 +79,11 @@ pub(super) fn sums_row((key, sums): (&PositionKey, &PositionSums)) -> log::Posit
     let PositionSums { cost, fees, price, income } = sums;
     log::PositionSumsRow {
         key: Some(key_row(key)),
-        cost: cost.to_string(),
+        cost: cost.to_lean_string(),
         fees: amounts(fees),
         price: decimal_text(price),
         // An income of zero is left out, so that positions without any keep the bytes of older formats.
-        income: (!income.is_zero()).then(|| income.to_string()),
+        income: (!income.is_zero()).then(|| income.to_lean_string()),
     }
 }
 
@@ -88,22 +91,30 @@ pub(super) fn sums_row((key, sums): (&PositionKey, &PositionSums)) -> log::Posit
 pub(super) fn day_row((key, DayProfit { now, lowest }): (&NotionalKey, &DayProfit)) -> log::DayProfitRow {
     log::DayProfitRow {
         limit: Some((&key.limit).into()),
-        quote: key.quote.to_string(),
-        now: now.to_string(),
-        lowest: lowest.to_string(),
+        quote: key.quote.to_lean_string(),
+        now: now.to_lean_string(),
+        lowest: lowest.to_lean_string(),
     }
 }
 
 /// Encodes today's fees of a position in an asset that has no price yet.
 pub(super) fn unpriced_fee_row(((key, asset), fee): (&(PositionKey, Asset), &Total)) -> log::UnpricedFeeRow {
-    log::UnpricedFeeRow { key: Some(key_row(key)), asset: asset.to_string(), amount: fee.to_string() }
+    log::UnpricedFeeRow {
+        key: Some(key_row(key)),
+        asset: asset.to_lean_string(),
+        amount: fee.to_lean_string(),
+    }
 }
 
 /// Encodes the base asset of a traded symbol that the configuration no longer has.
 pub(super) fn former_base_row(
     ((account, symbol), base): (&(AccountId, Symbol), &Asset),
 ) -> log::FormerBaseRow {
-    log::FormerBaseRow { account: account.to_string(), symbol: symbol.to_string(), base: base.to_string() }
+    log::FormerBaseRow {
+        account: account.to_lean_string(),
+        symbol: symbol.to_lean_string(),
+        base: base.to_lean_string(),
+    }
 }
 
 /// Decodes the four tables of profits: the sums of each position, the profits of the day, the fees in assets
@@ -161,11 +172,11 @@ pub(super) fn key_row(
     PositionKey { account, symbol, position_side, holder }: &PositionKey,
 ) -> log::PositionRow {
     log::PositionRow {
-        account: account.to_string(),
-        symbol: symbol.to_string(),
-        strategy: holder.strategy().map(ToString::to_string),
+        account: account.to_lean_string(),
+        symbol: symbol.to_lean_string(),
+        strategy: holder.strategy().map(ToLeanString::to_lean_string),
         restored: *holder == Holder::Restored,
-        position: String::new(),
+        position: LeanString::new(),
         position_side: position_side_number(*position_side),
     }
 }

@@ -13,6 +13,7 @@ use domain::trading::protection::{EndedStop, FailedExits, Protection, StopEnd, W
 use domain::trading::scope::SymbolSide;
 use domain::trading::{PositionKey, Total};
 use domain::{Audit, LogTime, Serial};
+use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
 use crate::log::protection_row as row;
@@ -46,9 +47,10 @@ pub(super) fn protection_row(protection: &Protection) -> Option<log::ProtectionR
     let Protection { watches, exit_clocks, old_fees, entered_beside_exits } = protection;
     let clocks = exit_clocks
         .iter()
-        .map(|(id, clock)| row::ExitClock { strategy: id.to_string(), clock_ns: clock.as_ns() });
-    let fees =
-        old_fees.iter().map(|(key, fees)| row::OldFees { key: Some(key_row(key)), amount: fees.to_string() });
+        .map(|(id, clock)| row::ExitClock { strategy: id.to_lean_string(), clock_ns: clock.as_ns() });
+    let fees = old_fees
+        .iter()
+        .map(|(key, fees)| row::OldFees { key: Some(key_row(key)), amount: fees.to_lean_string() });
 
     (*protection != Protection::default()).then(|| log::ProtectionRow {
         watches: watches.iter().map(watch_row).collect(),
@@ -79,10 +81,10 @@ pub(super) fn protection_of(row: Option<log::ProtectionRow>) -> Result<Protectio
 
 fn entered_row(((account, symbol, side), quantity): (&SymbolSide, &Total)) -> row::Entered {
     row::Entered {
-        account: account.to_string(),
-        symbol: symbol.to_string(),
+        account: account.to_lean_string(),
+        symbol: symbol.to_lean_string(),
         side: log::OrderSide::from(*side).into(),
-        quantity: quantity.to_string(),
+        quantity: quantity.to_lean_string(),
     }
 }
 
@@ -104,8 +106,8 @@ fn watch_row((key, watch): (&PositionKey, &Watch)) -> row::Watch {
         ended_stop: ended_stop.map(|EndedStop { order, end, covered, uncovered }| row::EndedStop {
             order: order.0.0,
             end: log::StopEnd::from(end).into(),
-            covered: covered.to_string(),
-            uncovered: uncovered.to_string(),
+            covered: covered.to_lean_string(),
+            uncovered: uncovered.to_lean_string(),
         }),
         uncovered_since_ns: uncovered_since.map(LogTime::as_ns),
         acknowledged: acknowledged.map(|serial| serial.0),
@@ -114,7 +116,7 @@ fn watch_row((key, watch): (&PositionKey, &Watch)) -> row::Watch {
                 first_at_ns: first_at.as_ns(),
                 last_at_ns: last_at.as_ns(),
                 are_stops,
-                cause: cause.to_string(),
+                cause: cause.to_lean_string(),
             }
         }),
     }

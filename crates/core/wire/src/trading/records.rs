@@ -16,6 +16,7 @@ use domain::trading::scope::{LimitKey, Owner, Subject};
 use domain::trading::switch::{SwitchNote, Switches};
 use domain::trading::total::Total;
 use domain::{LogTime, Serial, Symbol};
+use lean_string::{LeanString, ToLeanString};
 
 use crate::error::{enum_of, required_field};
 use crate::order::{decimal_of, decimal_text, parse_stored, parse_stored_option};
@@ -44,12 +45,12 @@ use crate::{DecodeError, log};
 impl From<&Subject> for log::Subject {
     fn from(subject: &Subject) -> Self {
         let name = match subject {
-            Subject::All => String::new(),
-            Subject::Venue(id) => id.to_string(),
-            Subject::Account(id) => id.to_string(),
-            Subject::Strategy(id) => id.to_string(),
-            Subject::Trader(id) => id.to_string(),
-            Subject::Symbol(id) => id.to_string(),
+            Subject::All => LeanString::new(),
+            Subject::Venue(id) => id.to_lean_string(),
+            Subject::Account(id) => id.to_lean_string(),
+            Subject::Strategy(id) => id.to_lean_string(),
+            Subject::Trader(id) => id.to_lean_string(),
+            Subject::Symbol(id) => id.to_lean_string(),
         };
         Self { scope: log::SwitchScope::from(subject.scope()).into(), name }
     }
@@ -85,14 +86,14 @@ pub(crate) fn subject_of(what: &'static str, subject: Option<log::Subject>) -> R
 impl From<&SwitchNote> for log::Note {
     fn from(note: &SwitchNote) -> Self {
         let SwitchNote { actor, reason, serial, wall_ms } = note;
-        Self { actor: actor.clone(), reason: reason.clone(), serial: serial.0, wall_ms: *wall_ms }
+        Self { actor: actor.into(), reason: reason.into(), serial: serial.0, wall_ms: *wall_ms }
     }
 }
 
 /// Decodes the note of a switch: the actor, the reason and the time of its last change.
 pub(crate) fn note_of(note: Option<log::Note>) -> Result<SwitchNote, DecodeError> {
     let log::Note { actor, reason, serial, wall_ms } = required_field("Note", note)?;
-    Ok(SwitchNote { actor, reason, serial: Serial(serial), wall_ms })
+    Ok(SwitchNote { actor: actor.into(), reason: reason.into(), serial: Serial(serial), wall_ms })
 }
 
 impl From<&LimitKey> for log::LimitKey {
@@ -100,10 +101,10 @@ impl From<&LimitKey> for log::LimitKey {
         use log::limit_key::Owner as Kind;
         let LimitKey { owner, symbol } = key;
         let owner = match owner {
-            Owner::Account(id) => Kind::Account(id.to_string()),
-            Owner::Strategy(id) => Kind::Strategy(id.to_string()),
+            Owner::Account(id) => Kind::Account(id.to_lean_string()),
+            Owner::Strategy(id) => Kind::Strategy(id.to_lean_string()),
         };
-        Self { owner: Some(owner), symbol: symbol.as_ref().map(Symbol::to_string) }
+        Self { owner: Some(owner), symbol: symbol.as_ref().map(Symbol::to_lean_string) }
     }
 }
 
@@ -152,8 +153,8 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
     };
     let notional = |(key, notional): (&NotionalKey, &Total)| log::NotionalRow {
         limit: Some((&key.limit).into()),
-        quote: key.quote.to_string(),
-        notional: notional.to_string(),
+        quote: key.quote.to_lean_string(),
+        notional: notional.to_lean_string(),
     };
     let clock = |(key, clock): (&LimitKey, &LogTime)| log::ClockRow {
         limit: Some(key.into()),
@@ -165,12 +166,12 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         modes: modes.iter().map(mode).collect(),
         breakers: breakers
             .iter()
-            .map(|(venue, note)| log::BreakerRow { venue: venue.to_string(), note: Some(note.into()) })
+            .map(|(venue, note)| log::BreakerRow { venue: venue.to_lean_string(), note: Some(note.into()) })
             .collect(),
         reconciled: reconciled
             .terms
             .iter()
-            .map(|(account, term)| log::RecordReconciled { account: account.to_string(), term: *term })
+            .map(|(account, term)| log::RecordReconciled { account: account.to_lean_string(), term: *term })
             .collect(),
         day: day.0,
         positions: position_rows(positions),
@@ -179,10 +180,10 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         last_trades: last_trades
             .iter()
             .map(|((venue, symbol), last)| log::LastTradeRow {
-                venue: venue.to_string(),
-                symbol: symbol.to_string(),
+                venue: venue.to_lean_string(),
+                symbol: symbol.to_lean_string(),
                 venue_ms: last.venue_ms,
-                trade: last.trade.to_string(),
+                trade: last.trade.to_lean_string(),
                 price: decimal_text(&last.price),
             })
             .collect(),

@@ -381,8 +381,8 @@ fn membership() -> impl Strategy<Value = log::Membership> {
     let set = vec(any::<u64>(), 0..4).prop_map(|ids| log::NodeSet { ids });
     let node = (any::<u64>(), "[a-z]{0,4}", "[a-z]{0,4}:[0-9]{0,2}").prop_map(|(id, name, peer)| log::Node {
         id,
-        name,
-        peer,
+        name: name.into(),
+        peer: peer.into(),
         ..log::Node::default()
     });
     (vec(set, 0..3), vec(node, 0..4)).prop_map(|(configs, nodes)| log::Membership { configs, nodes })

@@ -83,7 +83,7 @@ fn decode_blocks(blocks: &[&[u8]]) -> Result<(Image, Digest), DecodeError> {
 /// Decodes an entry with this format version, which names the release 9.8.7 as the one that can read it. Also
 /// checks that `payload_kind` rejects the same versions as `decode_payload`.
 fn decode_entry(version: u32, payload: Option<log::entry::Payload>) -> Result<Payload, DecodeError> {
-    let needs = "9.8.7".to_owned();
+    let needs = "9.8.7".into();
     let bytes = log::Entry { version, payload, needs }.encode_to_vec();
     let decoded = wire::decode_payload(&bytes);
     if !(1..=FORMAT_VERSION).contains(&version) && !bytes.is_empty() {

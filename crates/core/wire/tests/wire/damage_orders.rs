@@ -9,6 +9,7 @@ use domain::orders::Evidence;
 use domain::orders::command::OrderAnswer;
 use domain::orders::order::Denial;
 use domain::orders::reason::Reason;
+use lean_string::LeanString;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use prost::Message;
@@ -83,7 +84,7 @@ fn invalid_intent_field_is_named() {
     let bad_field = |change: fn(&mut log::Intent)| bad_field_after::<_, Intent>(&valid, change);
     assert_eq!(bad_field(|intent| intent.key = INVALID_NAME.into()), "Intent.key");
     assert_eq!(bad_field(|intent| intent.account.clear()), "Intent.account");
-    assert_eq!(bad_field(|intent| intent.strategy = "x".repeat(65)), "Intent.strategy");
+    assert_eq!(bad_field(|intent| intent.strategy = "x".repeat(65).into()), "Intent.strategy");
     assert_eq!(bad_field(|intent| intent.algorithm = INVALID_NAME.into()), "Intent.algorithm");
     assert_eq!(bad_field(|intent| intent.trader = INVALID_NAME.into()), "Intent.trader");
     assert_eq!(bad_field(|intent| intent.symbol = INVALID_NAME.into()), "Intent.symbol");
@@ -94,7 +95,7 @@ fn invalid_intent_field_is_named() {
     assert_eq!(bad_field(|intent| intent.time_in_force = UNKNOWN_VARIANT), "Intent.time_in_force");
     assert_eq!(bad_field(|intent| intent.quantity = INVALID_NUMBER.into()), "Intent.quantity");
     assert_eq!(bad_field(|intent| intent.quantity.clear()), "Intent.quantity");
-    assert_eq!(bad_field(|intent| intent.quantity = "9".repeat(30)), "Intent.quantity");
+    assert_eq!(bad_field(|intent| intent.quantity = "9".repeat(30).into()), "Intent.quantity");
     assert_eq!(bad_field(|intent| intent.price = Some(INVALID_NUMBER.into())), "Intent.price");
     assert_eq!(bad_field(|intent| intent.stop_price = Some(INVALID_NUMBER.into())), "Intent.stop_price");
     assert_eq!(bad_field(|intent| intent.lease.clear()), "Intent.lease");
@@ -145,7 +146,7 @@ fn invalid_report_field_is_named() {
     assert_eq!(bad_field(&|message| message.account.clear()), "Report.account");
     assert_eq!(bad_field(&|message| message.symbol = INVALID_NAME.into()), "Report.symbol");
     assert_eq!(bad_field(&|message| message.order = None), "Report.order");
-    let foreign = || "xab01001000000003".to_owned();
+    let foreign = || LeanString::from("xab01001000000003");
     assert_eq!(
         bad_field(&|message| message.order = Some(Order::ClientOrderId(foreign()))),
         "Report.client_order_id"
@@ -210,7 +211,7 @@ fn unsorted_evidence_is_named() {
     assert_eq!(bad_field(|evidence| evidence.unknown = vec![UNKNOWN_VARIANT]), "Evidence.unknown");
     assert_eq!(bad_field(|evidence| evidence.fills.push(evidence.fills[0].clone())), "Evidence.fills");
     assert_eq!(bad_field(|evidence| evidence.cancels.push(evidence.cancels[0].clone())), "Evidence.cancels");
-    assert_eq!(bad_field(|evidence| evidence.cumulative = Some(String::new())), "Evidence.cumulative");
+    assert_eq!(bad_field(|evidence| evidence.cumulative = Some(LeanString::new())), "Evidence.cumulative");
     assert_eq!(
         bad_field(|evidence| evidence.final_quantity = Some(INVALID_NUMBER.into())),
         "Evidence.final_quantity"
@@ -268,11 +269,11 @@ fn invalid_reason_field_is_named() {
     assert_eq!(bad_field(invalid(UNKNOWN_VARIANT, Some(Fault::Missing(log::Plain {})))), "Reason.field");
     assert_eq!(bad_field(invalid(0, Some(Fault::Missing(log::Plain {})))), "OrderField");
     assert_eq!(bad_field(invalid(1, None)), "InvalidField.fault");
-    assert_eq!(bad_field(invalid(1, Some(Fault::Precision(String::new())))), "Fault.precision");
-    assert_eq!(bad_field(invalid(1, Some(Fault::BelowMinimum(String::new())))), "Fault.below_minimum");
-    assert_eq!(bad_field(invalid(1, Some(Fault::AboveMaximum(String::new())))), "Fault.above_maximum");
+    assert_eq!(bad_field(invalid(1, Some(Fault::Precision(LeanString::new())))), "Fault.precision");
+    assert_eq!(bad_field(invalid(1, Some(Fault::BelowMinimum(LeanString::new())))), "Fault.below_minimum");
+    assert_eq!(bad_field(invalid(1, Some(Fault::AboveMaximum(LeanString::new())))), "Fault.above_maximum");
     assert_eq!(bad_field(Some(Kind::Unknown(UNKNOWN_VARIANT))), "Reason.field");
-    assert_eq!(bad_field(Some(Kind::WrongLease(String::new()))), "Reason.wrong_lease");
+    assert_eq!(bad_field(Some(Kind::WrongLease(LeanString::new()))), "Reason.wrong_lease");
     assert_eq!(bad_field(Some(Kind::Fenced(1 << 53))), "Reason.fenced");
     assert_eq!(bad_field(Some(Kind::Killed(UNKNOWN_VARIANT))), "Reason.scope");
     assert_eq!(bad_field(Some(Kind::Killed(0))), "SwitchScope");
@@ -294,7 +295,7 @@ fn invalid_reason_field_is_named() {
     assert_eq!(bad_field(limit(1, 1, "1", "")), "LimitReason.found");
 
     let bad_collar_field = |change: fn(&mut log::CollarReason)| {
-        let [allowed, found, reference] = ["1", "2", "3"].map(str::to_owned);
+        let [allowed, found, reference] = ["1", "2", "3"].map(LeanString::from);
         let mut valid = log::CollarReason { scope: 1, allowed, found, reference, source: 1, age_ms: None };
         change(&mut valid);
         bad_field(Some(Kind::Collar(valid)))

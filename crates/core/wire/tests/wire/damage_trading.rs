@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use domain::Image;
 use domain::trading::command::TradingAnswer;
+use lean_string::LeanString;
 use prost::Message;
 use wire::log;
 use wire::log::command::Action;
@@ -38,7 +39,7 @@ fn invalid_configuration_field_is_named() {
     assert_eq!(bad_field(|config| instrument(config).notional_min.clear()), "Instrument.notional_min");
     assert_eq!(bad_field(|config| instrument(config).contract_size.clear()), "Instrument.contract_size");
     assert_eq!(
-        bad_field(|config| instrument(config).reference_price = Some(String::new())),
+        bad_field(|config| instrument(config).reference_price = Some(LeanString::new())),
         "Instrument.reference_price"
     );
     assert_eq!(
@@ -56,7 +57,7 @@ fn invalid_configuration_field_is_named() {
     assert_eq!(bad_field(|config| config.accounts[0].venue.clear()), "Account.venue");
     assert_eq!(bad_field(|config| config.accounts[0].mode = UNKNOWN_VARIANT), "Account.mode");
     assert_eq!(bad_field(|config| config.accounts[0].mode = 0), "AccountMode");
-    assert_eq!(bad_field(|config| config.accounts[0].lease = Some(String::new())), "Account.lease");
+    assert_eq!(bad_field(|config| config.accounts[0].lease = Some(LeanString::new())), "Account.lease");
     assert_eq!(bad_field(|config| config.accounts[0].bot_reports = UNKNOWN_VARIANT), "Account.bot_reports");
     assert_eq!(bad_field(|config| config.accounts[0].limits = None), "Account.limits");
     assert_eq!(bad_field(|config| config.accounts[0].symbol_limits[0].limits = None), "SymbolLimits.limits");
@@ -78,11 +79,20 @@ fn invalid_configuration_field_is_named() {
     fn limits(config: &mut log::Configuration) -> &mut log::Limits {
         config.accounts[0].limits.as_mut().unwrap()
     }
-    assert_eq!(bad_field(|config| limits(config).quantity_max = Some(String::new())), "Limits.quantity_max");
-    assert_eq!(bad_field(|config| limits(config).notional_max = Some(String::new())), "Limits.notional_max");
-    assert_eq!(bad_field(|config| limits(config).position_max = Some(String::new())), "Limits.position_max");
     assert_eq!(
-        bad_field(|config| limits(config).daily_notional_max = Some(String::new())),
+        bad_field(|config| limits(config).quantity_max = Some(LeanString::new())),
+        "Limits.quantity_max"
+    );
+    assert_eq!(
+        bad_field(|config| limits(config).notional_max = Some(LeanString::new())),
+        "Limits.notional_max"
+    );
+    assert_eq!(
+        bad_field(|config| limits(config).position_max = Some(LeanString::new())),
+        "Limits.position_max"
+    );
+    assert_eq!(
+        bad_field(|config| limits(config).daily_notional_max = Some(LeanString::new())),
         "Limits.daily_notional_max"
     );
 }
@@ -103,7 +113,7 @@ fn invalid_trading_answer_is_named() {
 #[test]
 fn invalid_trading_command_is_named() {
     let audit = || Some(log::Audit::default());
-    let all = || Some(log::Subject { scope: 1, name: String::new() });
+    let all = || Some(log::Subject { scope: 1, name: LeanString::new() });
 
     let configure_if = |configuration, tag: &str, audit, expected| {
         let tag = tag.into();
@@ -184,7 +194,7 @@ fn invalid_trading_command_is_named() {
 
 /// Returns a valid market price after `change`.
 fn market_price(change: fn(&mut log::MarketPrice)) -> log::MarketPrice {
-    let [venue, symbol, price] = ["sim", "BTCUSDT", "1"].map(str::to_owned);
+    let [venue, symbol, price] = ["sim", "BTCUSDT", "1"].map(LeanString::from);
     let mut valid = log::MarketPrice { venue, symbol, price, venue_ms: 1 };
     change(&mut valid);
     valid
@@ -193,7 +203,7 @@ fn market_price(change: fn(&mut log::MarketPrice)) -> log::MarketPrice {
 /// Returns a ledger row in which the same symbol occurs `repetitions` times.
 fn ledger(number: Option<&str>, repetitions: usize) -> log::LedgerRow {
     let read_to = vec![log::ReadTo { symbol: "BTCUSDT".into(), cursor: "1".into() }; repetitions];
-    log::LedgerRow { account: "main".into(), number: number.map(str::to_owned), read_to }
+    log::LedgerRow { account: "main".into(), number: number.map(LeanString::from), read_to }
 }
 
 /// Adds the record of an automatic circuit breaker: a valid one after `change`.
@@ -258,7 +268,7 @@ fn invalid_trading_record_is_named() {
     assert_eq!(bad_field(|records| records.positions[0].account.clear()), "PositionRow.account");
     assert_eq!(bad_field(|records| records.positions[0].symbol.clear()), "PositionRow.symbol");
     assert_eq!(
-        bad_field(|records| records.positions[0].strategy = Some(String::new())),
+        bad_field(|records| records.positions[0].strategy = Some(LeanString::new())),
         "PositionRow.strategy"
     );
     assert_eq!(
@@ -269,7 +279,7 @@ fn invalid_trading_record_is_named() {
     assert_eq!(bad_field(|records| records.clocks[0].limit = None), "LimitKey");
     assert_eq!(bad_field(|records| records.clocks[0].limit.as_mut().unwrap().owner = None), "LimitKey.owner");
     assert_eq!(
-        bad_field(|records| records.clocks[0].limit.as_mut().unwrap().symbol = Some(String::new())),
+        bad_field(|records| records.clocks[0].limit.as_mut().unwrap().symbol = Some(LeanString::new())),
         "LimitKey.symbol"
     );
     assert_eq!(

@@ -101,7 +101,7 @@ fn payloads() -> Vec<(&'static str, Payload)> {
             "membership",
             Payload::Membership(wire::log::Membership {
                 configs: vec![wire::log::NodeSet { ids: vec![1, 2] }],
-                nodes: vec![wire::log::Node { id: 1, name: "n1".to_owned(), ..Default::default() }],
+                nodes: vec![wire::log::Node { id: 1, name: "n1".into(), ..Default::default() }],
             }),
         ),
         ("by-client", batch(vec![Command { once: Some(client), action: Action::Tick }])),
