@@ -32,6 +32,7 @@ use tokio::time::{sleep, timeout};
 use venue::Exchange;
 
 use crate::account::{AccountHandle, missing_key};
+use crate::duplicates::Proposals;
 use crate::event_watch::EventWatch;
 use crate::giving_way;
 use crate::in_flight::InFlight;
@@ -102,6 +103,7 @@ pub(crate) struct Inner {
     pub(crate) canceling: InFlight,
     /// Orders whose amendment waits for an answer.
     pub(crate) amending: InFlight,
+    pub(crate) proposals: Proposals,
 }
 
 impl Controller {
@@ -127,6 +129,7 @@ impl Controller {
             placing: InFlight::default(),
             canceling: InFlight::default(),
             amending: InFlight::default(),
+            proposals: Proposals::default(),
         }));
 
         spawn.task("orders", Box::pin(controller.clone().send_all(authorized)));

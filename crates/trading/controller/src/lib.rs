@@ -17,6 +17,7 @@
 //! | [`mass_cancel`], [`lost_leases`], [`cancel_queue`] | cancels for a kill switch, and after the loss of a lease; their order |
 //! | [`countdown`] | the exchange's own cancel of all orders, for a cluster that has failed |
 //! | [`reconciler`], [`recorder`], [`budget`] | one account in one term, with its flatten; reports to the log; the rate limit of queries |
+//! | [`duplicates`] | reports that the answer to an order and its events have in common |
 //! | [`event_watch`], [`identity`] | whether the event stream delivers; whether a key belongs to its account |
 //! | [`breaker`], [`reachability`], [`keys`], [`giving_way`] | the circuit breaker; whether this node can trade, and the hand-over if it cannot |
 //! | [`prices`], [`rules`], [`rule_differences`], [`notes`] | market prices; rules of symbols, and where the desk differs; observations for `tenure status` |
@@ -32,6 +33,7 @@ mod cancel_queue;
 mod cancels;
 pub mod controller;
 mod countdown;
+mod duplicates;
 mod event_watch;
 mod gate;
 mod giving_way;

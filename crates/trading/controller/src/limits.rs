@@ -293,6 +293,10 @@ pub const ORDER_LIMITS_PAUSE: Duration = Duration::from_secs(300);
 /// Pause before a report that could not be recorded is proposed again.
 pub const PROPOSE_PAUSE: Duration = Duration::from_millis(100);
 
+/// Longest wait of a report for another proposal that has the same facts. A commit takes milliseconds, and a
+/// proposal that keeps failing must not hold up others.
+pub const DUPLICATE_WAIT_MAX: Duration = Duration::from_millis(100);
+
 /// How long a planned stop waits for pending answers. The exchange itself gives up after 10 s.
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 

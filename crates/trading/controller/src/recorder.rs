@@ -8,21 +8,50 @@ use consensus::ProposeError;
 use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::reason::Reason;
 use domain::orders::report::{Fact, Report, VenueStatus};
+use domain::orders::table::Row;
 use domain::trading::command::{TradingAction, TradingAnswer};
-use domain::{Action, Answer, Outcome, level};
-use tokio::time::sleep;
+use domain::{Action, Answer, Outcome, State, level};
+use tokio::time::{sleep, timeout};
 
 use crate::controller::Controller;
-use crate::limits::{PROPOSE_PAUSE, REPORTS_PER_STEP_MAX};
+use crate::duplicates::is_outdated;
+use crate::limits::{DUPLICATE_WAIT_MAX, PROPOSE_PAUSE, REPORTS_PER_STEP_MAX};
 
 impl Controller {
     /// Proposes the reports that would change the state until the log has them, whichever node leads. Returns
     /// false if it had to skip one.
     pub(crate) async fn record(&self, reports: Vec<Report>) -> bool {
+        let reports = self.note_new_reports(reports);
+        self.propose_reports(&reports).await
+    }
+
+    /// Records the answer to a new order, or events, which have [facts in common](crate::duplicates). A report
+    /// whose facts are being proposed waits for that, and is then proposed only if the log still lacks them.
+    pub(crate) async fn record_without_duplicates(&self, reports: Vec<Report>) {
+        let reports = self.note_new_reports(reports);
+
+        // The first report of an external order creates it, so its reports keep their order.
+        let is_own = |report: &Report| own_order(&self.0.replica.local(), report).is_some();
+        let (proposal, deferred) = self.0.proposals.begin(reports, is_own);
+        self.propose_reports(&proposal.reports).await;
+        drop(proposal);
+
+        if !deferred.is_empty() {
+            let _ = timeout(DUPLICATE_WAIT_MAX, self.0.proposals.until_uncovered(&deferred)).await;
+            self.propose_reports(&self.new_reports(deferred)).await;
+        }
+    }
+
+    /// Returns the reports that would change the state, and notes their fills for their accounts.
+    fn note_new_reports(&self, reports: Vec<Report>) -> Vec<Report> {
         let reports = self.new_reports(reports);
         self.note_first_fills(&reports);
         self.await_events_of_fills(&reports);
+        reports
+    }
 
+    /// Proposes reports until the log has them. Returns false if it had to skip one.
+    async fn propose_reports(&self, reports: &[Report]) -> bool {
         // A stack with the first batch on top, so that a retry goes before the later batches.
         let mut batches: Vec<Vec<Report>> =
             reports.chunks(REPORTS_PER_STEP_MAX).rev().map(Vec::from).collect();
@@ -60,8 +89,8 @@ impl Controller {
         is_complete
     }
 
-    /// Returns the reports that would change the state, as its feature level can hold them. It locks the
-    /// state for one batch at a time.
+    /// Returns the reports that would add facts to the state, as its feature level can hold them. It locks
+    /// the state for one batch at a time.
     pub(crate) fn new_reports(&self, reports: Vec<Report>) -> Vec<Report> {
         let mut remaining = reports.into_iter();
         let mut new_reports = Vec::new();
@@ -69,7 +98,7 @@ impl Controller {
             let state = self.0.replica.local();
             for mut report in remaining.by_ref().take(REPORTS_PER_STEP_MAX) {
                 report.fit_to(state.level());
-                if state.is_news(&report) {
+                if adds_facts(&state, &report) {
                     new_reports.push(report);
                 }
             }
@@ -139,6 +168,16 @@ impl Controller {
         }
         true
     }
+}
+
+/// Returns whether a report has facts that the committed state lacks.
+fn adds_facts(state: &State, report: &Report) -> bool {
+    state.is_news(report) && !own_order(state, report).is_some_and(|order| is_outdated(report, &order.venue))
+}
+
+/// Returns the order of a report, unless it is external or not in memory.
+fn own_order<'a>(state: &'a State, report: &Report) -> Option<&'a Row> {
+    state.find_reported(report).filter(|order| !order.is_external())
 }
 
 fn report_action(report: &Report) -> Action {

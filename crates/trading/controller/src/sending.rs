@@ -175,10 +175,7 @@ impl Controller {
     /// Records the outcome of a new order or a new list.
     async fn record_placement(&self, order: &Order, outcome: Outcome) {
         let fact = match outcome {
-            Outcome::Accepted(reports) => {
-                self.record(reports).await;
-                return;
-            }
+            Outcome::Accepted(reports) => return self.record_without_duplicates(reports).await,
             Outcome::NotSent(reason) => {
                 tracing::warn!(order = %order.id, reason = reason.0, "an authorised order was not sent");
                 let log_keeps_reason = self.0.replica.local().level() >= level::RESOLUTIONS;

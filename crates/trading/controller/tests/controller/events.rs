@@ -6,7 +6,8 @@ use domain::orders::Status;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::harness::Harness;
+use crate::harness::{Harness, authorized_order};
+use crate::symbols::within;
 
 /// Waits until fills reach the log as events. Only an event is as fast as 20 ms; a query comes later.
 async fn until_events_arrive(harness: &mut Harness) {
@@ -40,6 +41,21 @@ async fn fills_are_logged_within_milliseconds() {
     harness.kill_leader().await;
     harness.until_reconciled().await;
     until_events_arrive(&mut harness).await;
+}
+
+/// The answer and the event of an order that is filled at once have most facts in common. Only the event
+/// shows the maker.
+#[tokio::test(start_paused = true)]
+async fn immediate_fill_keeps_details_of_event() {
+    let mut harness = Harness::with_all_orders(json!({})).await;
+    until_events_arrive(&mut harness).await;
+
+    let order = authorized_order(&harness.take_rounded("0.0123").await);
+    within(1, "the log has the status and the maker", async || {
+        let logged = harness.order(order).await;
+        logged.venue.ends.filled && logged.venue.fills.iter().any(|(_, fill)| fill.maker == Some(false))
+    })
+    .await;
 }
 
 /// The stream stays connected, so nothing shows that an event is lost. The regular comparison, every 30 s,
