@@ -10,7 +10,7 @@ use futures_util::StreamExt;
 use serde_json::Value;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
-use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message};
+use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message, Utf8Bytes};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::refusal::Refusal;
@@ -76,8 +76,18 @@ async fn upgrade(
     }
 }
 
-/// Returns the next JSON message. The WebSocket library answers pings by itself, with the next read.
+/// Returns the next message as JSON of any shape.
 pub(super) async fn receive(connection: &mut Connection, silence_max: Duration) -> Result<Value, ReadError> {
+    let text = receive_text(connection, silence_max).await?;
+    serde_json::from_str(text.as_str()).map_err(|error| stream_error(&error))
+}
+
+/// Returns the next message, not parsed yet. The WebSocket library answers pings by itself, with the next
+/// read.
+pub(super) async fn receive_text(
+    connection: &mut Connection,
+    silence_max: Duration,
+) -> Result<Utf8Bytes, ReadError> {
     loop {
         let received = timeout(silence_max, connection.next()).await;
         let Ok(received) = received else {
@@ -85,9 +95,7 @@ pub(super) async fn receive(connection: &mut Connection, silence_max: Duration) 
         };
 
         match received {
-            Some(Ok(Message::Text(text))) => {
-                return serde_json::from_str(&text).map_err(|error| stream_error(&error));
-            }
+            Some(Ok(Message::Text(text))) => return Ok(text),
             Some(Ok(Message::Close(_))) | None => {
                 return Err(stream_error(&"the exchange closed the connection"));
             }

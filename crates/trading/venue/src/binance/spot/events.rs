@@ -8,6 +8,7 @@
 //! a day. The stream ends at the first error, and the caller must then subscribe again and compare the open
 //! orders.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use domain::AccountId;
@@ -15,6 +16,7 @@ use futures_util::stream::try_unfold;
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use parking_lot::Mutex;
 use serde::Deserialize;
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use tokio::sync::broadcast;
 use tokio::time::Instant;
@@ -23,10 +25,12 @@ use tokio_tungstenite::tungstenite::Message;
 use super::account::Account;
 use super::list::ListStatus;
 use super::message::{BalanceUpdate, ExecutionReport};
-use crate::binance::message::InvalidMessage;
+use crate::binance::message::{InvalidMessage, parse_json};
 use crate::binance::refusal::{ApiError, Refusal};
 use crate::binance::signature::signature;
-use crate::binance::socket::{Connection, await_on_route, connect, receive, report_refusal, stream_error};
+use crate::binance::socket::{
+    Connection, await_on_route, connect, receive, receive_text, report_refusal, stream_error,
+};
 use crate::binance::transport::Transport;
 use crate::breaker::Purpose;
 use crate::credentials::ApiKey;
@@ -125,6 +129,20 @@ struct Subscription {
     relayed: broadcast::Sender<BalanceEvent>,
 }
 
+/// A message with an event, which is not parsed yet.
+#[derive(Deserialize)]
+struct Envelope<'a> {
+    #[serde(borrow)]
+    event: &'a RawValue,
+}
+
+/// The field of an event that decides how it is parsed.
+#[derive(Deserialize)]
+struct EventHead<'a> {
+    #[serde(rename = "e", borrow)]
+    kind: Cow<'a, str>,
+}
+
 /// Subscribes to the events of an account.
 pub(super) async fn subscribe(account: &Account) -> Result<Events, ReadError> {
     let opened = open_subscribed(account).await;
@@ -198,37 +216,78 @@ fn retry_after(error: &Value) -> Option<Duration> {
 async fn next_event(mut subscription: Subscription) -> Result<Option<(Event, Subscription)>, ReadError> {
     loop {
         let Subscription { connection, account, relayed } = &mut subscription;
-        let message = receive(connection, EVENTS_SILENCE_MAX).await?;
-        let event = &message["event"];
+        let message = receive_text(connection, EVENTS_SILENCE_MAX).await?;
+        let Some((EventHead { kind }, event)) = event_in(message.as_str())? else { continue };
 
-        let is_of_balances = matches!(event["e"].as_str(), Some("balanceUpdate" | "outboundAccountPosition"));
-        if is_of_balances && relayed.receiver_count() > 0 {
-            let _ = relayed.send(BalanceEvent::Json(event.to_string()));
+        // The exchange is about to close this connection. A new one reaches another server.
+        if matches!(&*kind, "serverShutdown" | "eventStreamTerminated") {
+            return Err(stream_error(&kind));
         }
 
-        // The outer result is that of the JSON's shape, and the inner one that of its values.
-        let parsed = match event["e"].as_str() {
-            Some("executionReport") => {
-                ExecutionReport::deserialize(event).map(|report| report.reports(account).map(Event::Order))
-            }
-            Some("balanceUpdate") => {
-                BalanceUpdate::deserialize(event).map(|update| update.transfer().map(Event::Transfer))
-            }
-            // `L` is the status of an OCO list. Only its end is an event for the caller.
-            Some("listStatus") if event["L"] == "ALL_DONE" => {
-                ListStatus::deserialize(event).map(|list| list.closed())
-            }
-            // The exchange is about to close this connection. A new one reaches another server.
-            Some(last @ ("serverShutdown" | "eventStreamTerminated")) => return Err(stream_error(&last)),
-            _ => continue,
-        };
+        let is_of_balances = matches!(&*kind, "balanceUpdate" | "outboundAccountPosition");
+        if is_of_balances && relayed.receiver_count() > 0 {
+            let _ = relayed.send(BalanceEvent::Json(event.to_owned()));
+        }
 
         // Nothing depends on a single event, so a bad one does not end the stream.
-        match parsed {
-            Ok(Ok(event)) => return Ok(Some((event, subscription))),
-            Ok(Err(InvalidMessage)) | Err(_) => {
-                tracing::warn!(%account, %event, "skipped an event that cannot be parsed")
-            }
+        match convert(&kind, event.as_bytes(), account) {
+            Ok(Some(event)) => return Ok(Some((event, subscription))),
+            Ok(None) => {}
+            Err(InvalidMessage) => tracing::warn!(%account, %event, "skipped an event that cannot be parsed"),
         }
+    }
+}
+
+/// Returns the head and the JSON of the event in a message; `None` if it has none. Fails if the message is no
+/// JSON.
+fn event_in(message: &str) -> Result<Option<(EventHead<'_>, &str)>, ReadError> {
+    let event = match serde_json::from_str::<Envelope<'_>>(message) {
+        Ok(envelope) => envelope.event.get(),
+        Err(error) if error.is_data() => return Ok(None),
+        Err(error) => return Err(stream_error(&error)),
+    };
+    let head = serde_json::from_str::<EventHead<'_>>(event).ok();
+    Ok(head.map(|head| (head, event)))
+}
+
+/// Converts an event; `None` if it has no news for the log.
+fn convert(kind: &str, event: &[u8], account: &AccountId) -> Result<Option<Event>, InvalidMessage> {
+    Ok(match kind {
+        "executionReport" => Some(Event::Order(parse_json::<ExecutionReport>(event)?.reports(account)?)),
+        "balanceUpdate" => Some(Event::Transfer(parse_json::<BalanceUpdate>(event)?.transfer()?)),
+        "listStatus" => parse_json::<ListStatus>(event)?.closed()?,
+        _ => None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn event_is_found_in_its_envelope() {
+        let event = r#"{"E":7,"e":"balanceUpdate","B":[{"e":1}]}"#;
+        let message = format!(r#"{{"subscriptionId":0,"event":{event}}}"#);
+        let (head, found) = event_in(&message).unwrap().unwrap();
+        assert_eq!((&*head.kind, found), ("balanceUpdate", event));
+    }
+
+    #[test]
+    fn only_invalid_json_ends_the_stream() {
+        for message in ["7", "[]", r#"{"id":1}"#, r#"{"event":null}"#, r#"{"event":{"e":7}}"#] {
+            assert!(matches!(event_in(message), Ok(None)), "{message}");
+        }
+        for message in ["", "<html>", r#"{"event":{"e":"#] {
+            assert!(event_in(message).is_err(), "{message}");
+        }
+    }
+
+    #[test]
+    fn only_end_of_list_is_reported() {
+        let is_reported = |status: &str| {
+            let event = format!(r#"{{"s":"BTCUSDT","L":"{status}","O":[{{"i":8}}]}}"#);
+            convert("listStatus", event.as_bytes(), &"main".parse().unwrap()).unwrap().is_some()
+        };
+        assert_eq!(["EXECUTING", "ALL_DONE"].map(is_reported), [false, true]);
     }
 }

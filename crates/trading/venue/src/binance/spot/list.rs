@@ -22,6 +22,8 @@ struct ListMessage {
 pub(super) struct ListStatus {
     #[serde(rename = "s")]
     symbol: String,
+    #[serde(rename = "L")]
+    status: String,
     #[serde(rename = "O")]
     legs: Vec<Leg>,
 }
@@ -55,9 +57,13 @@ fn orders_in(body: &[u8]) -> Result<Vec<OrderMessage>, InvalidMessage> {
 }
 
 impl ListStatus {
-    /// Converts the event of a list that is done.
-    pub(super) fn closed(&self) -> Result<Event, InvalidMessage> {
+    /// Converts the event; `None` unless the list is done.
+    pub(super) fn closed(&self) -> Result<Option<Event>, InvalidMessage> {
+        if self.status != "ALL_DONE" {
+            return Ok(None);
+        }
+
         let legs = self.legs.iter().map(|leg| parse(&leg.order_id.to_string())).collect::<Result<_, _>>()?;
-        Ok(Event::ListClosed { symbol: parse(&self.symbol)?, legs })
+        Ok(Some(Event::ListClosed { symbol: parse(&self.symbol)?, legs }))
     }
 }
