@@ -59,6 +59,10 @@ pub(crate) const REQUEST_BYTES_MAX: usize = 16 << 10;
 /// Size of a WebSocket message that is still read and refused. A larger one closes the connection.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 1 << 20;
 
+/// Size of one read of a bot's WebSocket. The library fills that much with zeros before each read, and tries
+/// one after each event that it sends.
+pub(crate) const SOCKET_READ_BYTES: usize = 4 << 10;
+
 /// Open connections. A market stream takes two descriptors, and the renewals need some of the usual 1,024.
 pub(crate) const CONNECTIONS_MAX: usize = 256;
 

@@ -22,7 +22,7 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use crate::events::Subscription;
 use crate::filter::Filter;
 use crate::key::Proof;
-use crate::limits::{MESSAGE_BYTES_MAX, REQUEST_BYTES_MAX, SOCKET_REQUESTS_MAX};
+use crate::limits::{MESSAGE_BYTES_MAX, REQUEST_BYTES_MAX, SOCKET_READ_BYTES, SOCKET_REQUESTS_MAX};
 use crate::params::Params;
 use crate::refusal::Refusal;
 use crate::routes::{self, Reply, check_names};
@@ -70,6 +70,7 @@ enum Outgoing {
 pub(crate) async fn accept(upgraded: OnUpgrade) -> Option<WebSocketStream<TokioIo<Upgraded>>> {
     let upgraded = upgraded.await.ok()?;
     let config = WebSocketConfig::default()
+        .read_buffer_size(SOCKET_READ_BYTES)
         .max_message_size(Some(MESSAGE_BYTES_MAX))
         .max_frame_size(Some(MESSAGE_BYTES_MAX));
     Some(WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await)

@@ -102,6 +102,10 @@ pub const CURSOR_AGE_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Maximum size of an event. An order event takes 1 KiB, an event with balances a few.
 pub const EVENT_BYTES_MAX: usize = 256 << 10;
 
+/// Size of one read of an event stream. The WebSocket library fills that much with zeros before each read,
+/// also one that finds nothing. A larger event takes several reads.
+pub const EVENT_READ_BYTES: usize = 8 << 10;
+
 /// Balance events that wait for a slow exchange port. Beyond them it reads the balances instead.
 pub const BALANCE_EVENTS_QUEUED_MAX: usize = 256;
 

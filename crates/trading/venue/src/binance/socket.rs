@@ -18,7 +18,7 @@ use super::transport::{AGENT, Transport};
 use crate::breaker::Purpose;
 use crate::connect::{Endpoint, Socket};
 use crate::exchange::{ReadError, Signal};
-use crate::limits::{EVENT_BYTES_MAX, READ_TIMEOUT};
+use crate::limits::{EVENT_BYTES_MAX, EVENT_READ_BYTES, READ_TIMEOUT};
 use crate::pool::Reply;
 use crate::routes::Route;
 
@@ -51,6 +51,7 @@ async fn upgrade(
     socket: Box<dyn Socket>,
 ) -> Result<Connection, ReadError> {
     let config = WebSocketConfig::default()
+        .read_buffer_size(EVENT_READ_BYTES)
         .max_message_size(Some(EVENT_BYTES_MAX))
         .max_frame_size(Some(EVENT_BYTES_MAX));
 
