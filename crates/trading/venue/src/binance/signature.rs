@@ -1,5 +1,7 @@
 //! Query strings and their signatures, HMAC-SHA256 or Ed25519. A signature must never appear in a log.
 
+use std::fmt::{self, Display, Write};
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ed25519_dalek::Signer;
@@ -12,9 +14,51 @@ use crate::credentials::{ApiKey, Secret};
 /// All characters except those that RFC 3986 calls unreserved.
 const RESERVED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
+/// Room for the query string of a usual order with its signature.
+const QUERY_CAPACITY: usize = 384;
+
+/// A query string: `name=value` pairs, joined with `&`.
+pub(super) struct QueryString(String);
+
+impl QueryString {
+    pub(super) fn new() -> Self {
+        Self(String::with_capacity(QUERY_CAPACITY))
+    }
+
+    pub(super) fn push(&mut self, name: &str, value: impl Display) {
+        let separator = if self.0.is_empty() { "" } else { "&" };
+        self.0.extend([separator, name, "="]);
+        write!(PercentEncoder(&mut self.0), "{value}").expect("a string takes any text");
+    }
+
+    /// Appends a parameter if it has a value.
+    pub(super) fn push_optional(&mut self, name: &str, value: Option<impl Display>) {
+        if let Some(value) = value {
+            self.push(name, value);
+        }
+    }
+
+    pub(super) fn finish(self) -> String {
+        self.0
+    }
+}
+
+/// Appends percent-encoded text to a string.
+struct PercentEncoder<'a>(&'a mut String);
+
+impl Write for PercentEncoder<'_> {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        self.0.extend(utf8_percent_encode(text, &RESERVED));
+        Ok(())
+    }
+}
+
 /// Returns the query with its signature appended.
 pub(super) fn sign(key: &ApiKey, query: &str) -> String {
-    format!("{query}&signature={}", encode(&signature(key, query)))
+    let mut signed = QueryString::new();
+    signed.0.push_str(query);
+    signed.push("signature", signature(key, query));
+    signed.finish()
 }
 
 /// Signs a text. Binance expects an HMAC in hexadecimal, and an Ed25519 signature in Base64.
@@ -30,14 +74,13 @@ pub(super) fn signature(key: &ApiKey, text: &str) -> String {
     }
 }
 
-/// Returns a query string: `name=value` pairs, joined with `&`.
+/// Returns the query string with these parameters.
 pub(super) fn query(parameters: &[(&str, String)]) -> String {
-    let pairs = parameters.iter().map(|(name, value)| format!("{name}={}", encode(value)));
-    pairs.collect::<Vec<_>>().join("&")
-}
-
-fn encode(value: &str) -> String {
-    utf8_percent_encode(value, &RESERVED).to_string()
+    let mut query = QueryString::new();
+    for (name, value) in parameters {
+        query.push(name, value);
+    }
+    query.finish()
 }
 
 #[cfg(test)]
@@ -56,6 +99,15 @@ mod tests {
             signed.ends_with("c8db56825ae71d6d79447849e617115f4a920fa2acdcab2b053c4b2838bd6b71"),
             "{signed}"
         );
+    }
+
+    #[test]
+    fn missing_value_leaves_no_parameter() {
+        let mut query = QueryString::new();
+        query.push_optional("a", None::<u32>);
+        query.push_optional("b", Some(7));
+        query.push("c", format_args!("{}/{}", 'é', 2));
+        assert_eq!(query.finish(), "b=7&c=%C3%A9%2F2");
     }
 
     #[test]

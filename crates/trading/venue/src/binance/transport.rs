@@ -323,7 +323,7 @@ pub(super) fn unsigned_request(
     query: &str,
     key_id: Option<&str>,
 ) -> Result<Request<Body>, NotSentReason> {
-    let target = if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") };
+    let target = if query.is_empty() { path.to_owned() } else { [path, "?", query].concat() };
 
     let mut request = Request::builder().method(&method).uri(target).header(USER_AGENT, AGENT);
     if method == Method::POST || method == Method::PUT {

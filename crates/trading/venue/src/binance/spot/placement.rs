@@ -7,8 +7,7 @@
 use domain::orders::intent::Side;
 use domain::orders::options::Options;
 
-use crate::binance::session::Parameters;
-use crate::binance::signature::query;
+use crate::binance::signature::QueryString;
 use crate::exchange::Placement;
 
 /// Names of the parameters in which the legs of a list can differ.
@@ -58,7 +57,10 @@ const BELOW: Names = Names {
 
 /// Returns the query string of a new order.
 pub(super) fn order_query(placement: &Placement) -> String {
-    query(&[own_parameters(placement, &SINGLE), shared_parameters(placement)].concat())
+    let mut query = QueryString::new();
+    push_own_parameters(&mut query, placement, &SINGLE);
+    push_shared_parameters(&mut query, placement);
+    query.finish()
 }
 
 /// Returns the query string of a new OCO list. The parameters that its legs share are those of the first.
@@ -70,21 +72,24 @@ pub(super) fn oco_query([first, second]: &[Placement; 2]) -> String {
     let (above, below) = if is_first_above { (first, second) } else { (second, first) };
 
     // The list needs an id of its own, which is that of its first leg with an `L`.
-    let list_id = vec![("listClientOrderId", format!("{}L", first.client_order_id))];
-    let parts =
-        [list_id, own_parameters(above, &ABOVE), own_parameters(below, &BELOW), shared_parameters(first)];
-    query(&parts.concat())
+    let mut query = QueryString::new();
+    query.push("listClientOrderId", format_args!("{}L", first.client_order_id));
+    push_own_parameters(&mut query, above, &ABOVE);
+    push_own_parameters(&mut query, below, &BELOW);
+    push_shared_parameters(&mut query, first);
+    query.finish()
 }
 
-/// Returns the parameters of an order that each leg of a list has for itself, under these names. Leaves out
-/// those without a value.
-fn own_parameters(Placement { client_order_id, intent, .. }: &Placement, names: &Names) -> Parameters {
+/// Appends the parameters of an order that each leg of a list has for itself, under these names.
+fn push_own_parameters(query: &mut QueryString, placement: &Placement, names: &Names) {
+    let Placement { client_order_id, intent, .. } = placement;
+
     // Every option is named, so that a new one does not compile until it has its place.
     let Options {
         trailing_delta_bps,
         venue_strategy_id,
         venue_strategy_type,
-        // `shared_parameters` sends these.
+        // `push_shared_parameters` sends these.
         self_trade_prevention: _,
         quote_quantity: _,
         // This label is never sent.
@@ -99,42 +104,34 @@ fn own_parameters(Placement { client_order_id, intent, .. }: &Placement, names: 
         made_reducing: _,
     } = intent.options;
 
-    let parameters = [
-        (names.order_type, text(Some(intent.order_type.as_str()))),
-        (names.time_in_force, text(intent.time_in_force.map(|time_in_force| time_in_force.as_str()))),
-        (names.price, text(intent.price)),
-        (names.stop_price, text(intent.stop_price)),
-        (names.trailing_delta, text(trailing_delta_bps)),
-        (names.strategy_id, text(venue_strategy_id)),
-        (names.strategy_type, text(venue_strategy_type)),
-        (names.client_order_id, text(Some(client_order_id))),
-    ];
-    parameters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+    query.push(names.order_type, intent.order_type.as_str());
+    query
+        .push_optional(names.time_in_force, intent.time_in_force.map(|time_in_force| time_in_force.as_str()));
+    query.push_optional(names.price, intent.price);
+    query.push_optional(names.stop_price, intent.stop_price);
+    query.push_optional(names.trailing_delta, trailing_delta_bps);
+    query.push_optional(names.strategy_id, venue_strategy_id);
+    query.push_optional(names.strategy_type, venue_strategy_type);
+    query.push(names.client_order_id, client_order_id);
 }
 
-/// Returns the other parameters of an order, which the legs of a list share.
-fn shared_parameters(Placement { intent, timestamp_ms, window_ms, .. }: &Placement) -> Parameters {
-    let mut parameters =
-        vec![("symbol", intent.symbol.to_string()), ("side", intent.side.as_str().to_owned())];
+/// Appends the other parameters of an order, which the legs of a list share.
+fn push_shared_parameters(query: &mut QueryString, placement: &Placement) {
+    let Placement { intent, timestamp_ms, window_ms, .. } = placement;
+    query.push("symbol", &intent.symbol);
+    query.push("side", intent.side.as_str());
 
     // The quantity of an order by amount is only the estimate with which it counts in the limits.
-    parameters.push(match intent.options.quote_quantity {
-        Some(amount) => ("quoteOrderQty", amount.to_string()),
-        None => ("quantity", intent.quantity.to_string()),
-    });
+    match intent.options.quote_quantity {
+        Some(amount) => query.push("quoteOrderQty", amount),
+        None => query.push("quantity", intent.quantity),
+    }
     if let Some(mode) = intent.options.self_trade_prevention {
-        parameters.push(("selfTradePreventionMode", mode.as_str().to_owned()));
+        query.push("selfTradePreventionMode", mode.as_str());
     }
 
     // `FULL` makes the answer list the fills that the order gets at once.
-    parameters.extend([
-        ("newOrderRespType", "FULL".into()),
-        ("recvWindow", window_ms.to_string()),
-        ("timestamp", timestamp_ms.to_string()),
-    ]);
-    parameters
-}
-
-fn text(value: Option<impl ToString>) -> Option<String> {
-    value.map(|value| value.to_string())
+    query.push("newOrderRespType", "FULL");
+    query.push("recvWindow", window_ms);
+    query.push("timestamp", timestamp_ms);
 }
