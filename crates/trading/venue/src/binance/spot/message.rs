@@ -17,6 +17,7 @@ use domain::orders::report::{
 };
 use domain::trading::balance::Transfer;
 use domain::{AccountId, Asset, Decimal, Symbol, VenueOrderId};
+use lean_string::{LeanString, ToLeanString};
 use planted::Bug;
 use serde::Deserialize;
 
@@ -28,28 +29,28 @@ use crate::queries::{Holdings, Trade};
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct OrderMessage {
-    symbol: String,
+    symbol: LeanString,
     pub(super) order_id: u64,
     /// -1 outside an order list.
     order_list_id: Option<i64>,
     /// In the answer to a cancel, this is the id of the cancel.
-    client_order_id: String,
+    client_order_id: LeanString,
     /// In the answer to a cancel, this is the id of the order.
-    orig_client_order_id: Option<String>,
-    side: String,
+    orig_client_order_id: Option<LeanString>,
+    side: LeanString,
     #[serde(rename = "type")]
-    order_type: String,
-    time_in_force: Option<String>,
-    price: String,
+    order_type: LeanString,
+    time_in_force: Option<LeanString>,
+    price: LeanString,
     /// Missing or 0 in an order without one.
-    stop_price: Option<String>,
+    stop_price: Option<LeanString>,
     trailing_delta: Option<u32>,
     /// Missing in a leg that takes its quantity from the fill of another order.
-    orig_qty: Option<String>,
-    executed_qty: String,
-    prevented_quantity: Option<String>,
-    status: String,
-    expiry_reason: Option<String>,
+    orig_qty: Option<LeanString>,
+    executed_qty: LeanString,
+    prevented_quantity: Option<LeanString>,
+    status: LeanString,
+    expiry_reason: Option<LeanString>,
     /// Only in the answer to a query.
     #[serde(rename = "time")]
     pub(super) created_ms: Option<i64>,
@@ -67,10 +68,10 @@ pub(super) struct OrderMessage {
 #[serde(rename_all = "camelCase")]
 struct OrderFill {
     trade_id: i64,
-    price: String,
-    qty: String,
-    commission: String,
-    commission_asset: Option<String>,
+    price: LeanString,
+    qty: LeanString,
+    commission: LeanString,
+    commission_asset: Option<LeanString>,
 }
 
 /// A row in the list of trades, or in that of allocations.
@@ -79,13 +80,13 @@ struct OrderFill {
 pub(super) struct TradeMessage {
     #[serde(alias = "allocationId")]
     id: i64,
-    allocation_type: Option<String>,
+    allocation_type: Option<LeanString>,
     order_id: u64,
-    price: String,
-    qty: String,
-    quote_qty: Option<String>,
-    commission: String,
-    commission_asset: Option<String>,
+    price: LeanString,
+    qty: LeanString,
+    quote_qty: Option<LeanString>,
+    commission: LeanString,
+    commission_asset: Option<LeanString>,
     time: i64,
     is_buyer: Option<bool>,
     is_maker: bool,
@@ -96,54 +97,54 @@ pub(super) struct TradeMessage {
 pub(super) struct ExecutionReport {
     /// The kind of event, as opposed to the current status of the order.
     #[serde(rename = "x")]
-    execution: String,
+    execution: LeanString,
     #[serde(rename = "s")]
-    symbol: String,
+    symbol: LeanString,
     #[serde(rename = "i")]
     order_id: u64,
     #[serde(rename = "g")]
     order_list_id: Option<i64>,
     #[serde(rename = "c")]
-    client_order_id: String,
+    client_order_id: LeanString,
     /// Empty or null except in the event of a cancel.
     #[serde(rename = "C")]
-    orig_client_order_id: Option<String>,
+    orig_client_order_id: Option<LeanString>,
     #[serde(rename = "S")]
-    side: String,
+    side: LeanString,
     #[serde(rename = "o")]
-    order_type: String,
+    order_type: LeanString,
     #[serde(rename = "f")]
-    time_in_force: String,
+    time_in_force: LeanString,
     #[serde(rename = "p")]
-    price: String,
+    price: LeanString,
     #[serde(rename = "P")]
-    stop_price: Option<String>,
+    stop_price: Option<LeanString>,
     #[serde(rename = "d")]
     trailing_delta: Option<u32>,
     #[serde(rename = "q")]
-    orig_qty: Option<String>,
+    orig_qty: Option<LeanString>,
     #[serde(rename = "z")]
-    executed_qty: String,
+    executed_qty: LeanString,
     #[serde(rename = "A")]
-    prevented_quantity: Option<String>,
+    prevented_quantity: Option<LeanString>,
     #[serde(rename = "X")]
-    status: String,
+    status: LeanString,
     #[serde(rename = "eR")]
-    expiry_reason: Option<String>,
+    expiry_reason: Option<LeanString>,
     #[serde(rename = "T")]
     time: i64,
     #[serde(rename = "t")]
     trade_id: i64,
     #[serde(rename = "L")]
-    last_price: String,
+    last_price: LeanString,
     #[serde(rename = "l")]
-    last_qty: String,
+    last_qty: LeanString,
     #[serde(rename = "Y")]
-    last_quote_qty: Option<String>,
+    last_quote_qty: Option<LeanString>,
     #[serde(rename = "n")]
-    commission: String,
+    commission: LeanString,
     #[serde(rename = "N")]
-    commission_asset: Option<String>,
+    commission_asset: Option<LeanString>,
     #[serde(rename = "m")]
     is_maker: bool,
 }
@@ -250,7 +251,7 @@ pub(super) fn plant_misnaming(reports: &mut [Report]) {
 impl OrderMessage {
     /// Returns the exchange's own id of the order.
     pub(super) fn venue_order_id(&self) -> Result<VenueOrderId, InvalidMessage> {
-        parse(&self.order_id.to_string())
+        parse(&self.order_id.to_lean_string())
     }
 
     /// Returns the client order id; `None` if no Tenure cluster placed the order.
@@ -352,7 +353,7 @@ impl OrderMessage {
     /// Returns the terms of the order. A type or a time in force that Tenure does not know is left out.
     fn terms(&self) -> Result<Terms, InvalidMessage> {
         let side = side(&self.side)?;
-        let order_type = OrderType::ALL.into_iter().find(|known| known.as_str() == self.order_type);
+        let order_type = OrderType::ALL.into_iter().find(|known| known.as_str() == self.order_type.as_str());
         let time_in_force =
             TimeInForce::ALL.into_iter().find(|known| Some(known.as_str()) == self.time_in_force.as_deref());
 
@@ -441,8 +442,10 @@ impl OrderFill {
     /// Converts the fill. The answer to an order has neither its time, nor its quote amount, nor whether it
     /// was the maker.
     fn fill(&self, venue_order_id: &VenueOrderId) -> Result<(FillKey, Fill), InvalidMessage> {
-        let key =
-            FillKey { trade: parse(&self.trade_id.to_string())?, venue_order_id: venue_order_id.clone() };
+        let key = FillKey {
+            trade: parse(&self.trade_id.to_lean_string())?,
+            venue_order_id: venue_order_id.clone(),
+        };
         let commission = commission(&self.commission, self.commission_asset.as_deref())?;
         let quantity = parse(&self.qty)?;
         let price = parse(&self.price)?;
@@ -464,7 +467,7 @@ impl OrderFill {
 
 impl TradeMessage {
     fn venue_order_id(&self) -> Result<VenueOrderId, InvalidMessage> {
-        parse(&self.order_id.to_string())
+        parse(&self.order_id.to_lean_string())
     }
 
     /// Converts the row to a fill with its side, if the row has one.
