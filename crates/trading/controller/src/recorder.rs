@@ -25,8 +25,8 @@ impl Controller {
         self.propose_reports(&reports).await
     }
 
-    /// Records the answer to a new order, or events, which have [facts in common](crate::duplicates). A report
-    /// whose facts are being proposed waits for that, and is then proposed only if the log still lacks them.
+    /// Records the answer to a new order, or events, which have [facts in common](crate::duplicates). A
+    /// report whose facts are being proposed waits for that, and is proposed only if the log then lacks them.
     pub(crate) async fn record_without_duplicates(&self, reports: Vec<Report>) {
         let reports = self.note_new_reports(reports);
 
