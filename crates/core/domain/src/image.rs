@@ -13,7 +13,7 @@ use crate::deduplication::StoredOutcome;
 use crate::history::HistoryRecord;
 use crate::orders::Tag;
 use crate::orders::table::Row;
-use crate::orders::tombstone::{StrategyKey, Tombstone, TombstoneMap, Watermark};
+use crate::orders::tombstone::{StrategyKey, Tombstone, TombstonesSnapshot, Watermark};
 use crate::slab::SlabSnapshot;
 use crate::trading::balance::Balances;
 use crate::trading::bots::Bots;
@@ -108,7 +108,7 @@ pub struct StateSnapshot {
     /// copied.
     pub(crate) image: Image,
     pub(crate) outcomes: SlabSnapshot<(RequestId, StoredOutcome)>,
-    pub(crate) tombstones: TombstoneMap,
+    pub(crate) tombstones: TombstonesSnapshot,
 }
 
 impl StateSnapshot {
@@ -117,9 +117,7 @@ impl StateSnapshot {
     pub fn image(self) -> Image {
         let mut outcomes: Vec<_> = self.outcomes.rows().cloned().collect();
         outcomes.sort_unstable_by_key(|(id, _)| *id);
-        let mut tombstones = Vec::with_capacity(self.tombstones.size());
-        tombstones.extend(self.tombstones.iter().map(|(key, row)| (key.clone(), row.clone())));
-        Image { outcomes, tombstones, ..self.image }
+        Image { outcomes, tombstones: self.tombstones.unpack(), ..self.image }
     }
 }
 

@@ -197,7 +197,7 @@ impl Orders {
     }
 
     /// Returns the tombstone of an archived order by its key.
-    pub fn tombstone(&self, key: &StrategyKey) -> Option<&Tombstone> {
+    pub fn tombstone(&self, key: &StrategyKey) -> Option<Tombstone> {
         self.tombstones.get(key)
     }
 

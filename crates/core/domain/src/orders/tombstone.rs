@@ -14,16 +14,21 @@
 //!   archived key has a tombstone or is at or below a watermark.
 //! * Eviction follows the timestamps in the keys, not the time of archiving: a key from a fast clock goes
 //!   last, and does not raise the watermark above the keys that other bots make now.
+//!
+//! `map` stores the tombstones, and `page` packs them.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod map;
+mod page;
 
-use rpds::RedBlackTreeMapSync;
+use std::collections::BTreeMap;
 
 use crate::change_tracker::ChangeTracker;
 use crate::digest::{Hasher, Sum};
 use crate::limits::{TOMBSTONE_MS, TOMBSTONES_MAX};
 use crate::orders::id::OrderId;
 use crate::{Decimal, Digest, LogTime, OrderKey, StrategyId};
+use map::TombstoneMap;
+pub(crate) use map::TombstonesSnapshot;
 
 /// Idempotency key of an order: its strategy and its order key.
 pub type StrategyKey = (StrategyId, OrderKey);
@@ -51,17 +56,10 @@ pub struct Watermark {
     pub until: LogTime,
 }
 
-/// Copy-on-write map of tombstones: a snapshot shares it.
-pub(crate) type TombstoneMap = RedBlackTreeMapSync<StrategyKey, Tombstone>;
-
 /// All tombstones, and the watermarks of the evicted ones.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tombstones {
-    pub(crate) rows: TombstoneMap,
-    /// Keys with a timestamp, by the expiry of their tombstones.
-    by_expiry: BTreeSet<(LogTime, StrategyKey)>,
-    /// The same keys by their timestamps, which is the order of eviction.
-    by_timestamp: BTreeSet<(i64, StrategyKey)>,
+    rows: TombstoneMap,
     /// Sum of the hashes of all tombstones, so that the digest reads none of them.
     sum: Sum,
     pub(crate) touched: ChangeTracker<StrategyKey>,
@@ -77,12 +75,32 @@ pub(crate) fn until(key: &OrderKey, now: LogTime) -> Option<LogTime> {
 }
 
 impl Tombstones {
-    pub(crate) fn get(&self, key: &StrategyKey) -> Option<&Tombstone> {
+    /// Returns the tombstones and the watermarks of an image.
+    ///
+    /// # Panics
+    /// If two tombstones have the same key.
+    pub(crate) fn restored(
+        rows: Vec<(StrategyKey, Tombstone)>,
+        watermarks: BTreeMap<StrategyId, Watermark>,
+    ) -> Self {
+        let mut sum = Sum::default();
+        for (key, tombstone) in &rows {
+            sum.add(hash_tombstone(key, tombstone));
+        }
+        Self { rows: TombstoneMap::of(rows), sum, watermarks, ..Self::default() }
+    }
+
+    pub(crate) fn get(&self, key: &StrategyKey) -> Option<Tombstone> {
         self.rows.get(key)
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.rows.size()
+        self.rows.len()
+    }
+
+    /// Returns a snapshot, which shares the memory of the tombstones.
+    pub(crate) fn snapshot(&self) -> TombstonesSnapshot {
+        self.rows.snapshot()
     }
 
     /// Returns the number of tombstones beyond which keys are evicted. Only tests and simulations change it.
@@ -92,7 +110,7 @@ impl Tombstones {
 
     /// Returns the number of tombstones that are never removed.
     pub(crate) fn permanent_count(&self) -> usize {
-        self.len() - self.by_expiry.len()
+        self.rows.permanent_count()
     }
 
     /// Returns the timestamp of the strategy's watermark, if the key is at or below it: such a key may have
@@ -106,30 +124,19 @@ impl Tombstones {
     ///
     /// # Panics
     /// If the key has a tombstone already.
-    pub(crate) fn insert(&mut self, key: StrategyKey, tombstone: Tombstone) {
-        self.touched.note(&key);
-        self.sum.add(hash_tombstone(&key, &tombstone));
-
-        // A permanent tombstone is in neither index, so it never expires and is never evicted.
-        if let Some(until) = tombstone.until {
-            self.by_expiry.insert((until, key.clone()));
-            let (_, order_key) = &key;
-            if let Some(made_ms) = order_key.made_ms() {
-                self.by_timestamp.insert((made_ms, key.clone()));
-            }
-        }
-
-        let len_before = self.len();
-        self.rows.insert_mut(key, tombstone);
-        assert!(self.len() > len_before, "a key belongs to one order");
+    pub(crate) fn insert(&mut self, key: &StrategyKey, tombstone: &Tombstone) {
+        self.touched.note(key);
+        self.sum.add(hash_tombstone(key, tombstone));
+        self.rows.insert(key, tombstone);
     }
 
     /// Evicts the keys with the oldest timestamps while there are too many tombstones.
     pub(crate) fn evict_surplus(&mut self) {
         while self.len() > self.capacity() {
             // Without such a key only permanent tombstones are left, and the surplus stays.
-            let Some((made_ms, key)) = self.by_timestamp.first().cloned() else { return };
-            let until = self.remove(&key);
+            let Some((made_ms, key, tombstone)) = self.rows.pop_oldest() else { return };
+            let until = tombstone.until.expect("a permanent tombstone is not evicted");
+            self.note_removal(&key, &tombstone);
 
             // The watermark takes the tombstone's place: it refuses the key for at least as long.
             let (strategy, _) = key;
@@ -142,11 +149,8 @@ impl Tombstones {
 
     /// Removes expired tombstones. Their keys have long been rejected by their age.
     pub(crate) fn remove_expired(&mut self, now: LogTime) {
-        while let Some((until, key)) = self.by_expiry.first()
-            && *until <= now
-        {
-            let key = key.clone();
-            self.remove(&key);
+        while let Some((key, tombstone)) = self.rows.pop_expired(now) {
+            self.note_removal(&key, &tombstone);
         }
     }
 
@@ -161,22 +165,10 @@ impl Tombstones {
         });
     }
 
-    /// Removes the tombstone of a key with a timestamp, and returns its expiry.
-    fn remove(&mut self, key: &StrategyKey) -> LogTime {
-        let tombstone = self.rows.get(key).expect("an indexed key has a tombstone");
-        let until = tombstone.until.expect("an indexed key expires");
-
-        self.sum.remove(hash_tombstone(key, tombstone));
-        self.rows.remove_mut(key);
-
-        self.by_expiry.remove(&(until, key.clone()));
-        let (_, order_key) = key;
-        if let Some(made_ms) = order_key.made_ms() {
-            self.by_timestamp.remove(&(made_ms, key.clone()));
-        }
-
+    /// Takes a removed tombstone out of the digest, and records the change.
+    fn note_removal(&mut self, key: &StrategyKey, tombstone: &Tombstone) {
         self.touched.note(key);
-        until
+        self.sum.remove(hash_tombstone(key, tombstone));
     }
 
     /// Adds the tombstones and the watermarks to the digest of the state.
@@ -222,7 +214,7 @@ mod tests {
             let fills = Digest::default();
             let order = OrderId(Serial(number));
             let tombstone = Tombstone { payload: 0, order, filled: Decimal::ZERO, fills, until };
-            tombstones.insert((strategy.clone(), key(text)), tombstone);
+            tombstones.insert(&(strategy.clone(), key(text)), &tombstone);
         }
 
         // The first stays until the last nanosecond of its time, and the second forever.
@@ -231,6 +223,7 @@ mod tests {
         assert_eq!(tombstones.len(), 2);
         tombstones.remove_expired(end);
         tombstones.remove_expired(LogTime::MAX);
-        assert_eq!(tombstones.rows.keys().map(|(_, key)| key.as_str()).collect::<Vec<_>>(), ["k1"]);
+        assert_eq!(tombstones.len(), 1);
+        assert!(tombstones.get(&(strategy, key("k1"))).is_some());
     }
 }

@@ -136,7 +136,7 @@ impl State {
                 fills: row.venue.fills.digest(),
                 until: tombstone::until(&intent.key, self.now),
             };
-            self.orders.tombstones.insert(intent.strategy_key(), tombstone);
+            self.orders.tombstones.insert(&intent.strategy_key(), &tombstone);
             if self.level >= level::KEY_EVICTION {
                 self.orders.tombstones.evict_surplus();
             }

@@ -14,6 +14,7 @@ use crate::changes::{Changes, RowCounts, TakenChanges};
 use crate::digest::Hasher;
 use crate::history::History;
 use crate::image::{Configured, Image, StateSnapshot, TradingRecords, WrongDigest};
+use crate::orders::tombstone::Tombstones;
 use crate::trading::Trading;
 use crate::{Digest, Scripts, TermClock};
 
@@ -81,7 +82,7 @@ impl State {
             reliability: self.reliability.clone(),
             ..self.image_without_rows()
         };
-        let tombstones = self.orders.tombstones.rows.clone();
+        let tombstones = self.orders.tombstones.snapshot();
         StateSnapshot { image, outcomes: self.outcomes.snapshot(), tombstones }
     }
 
@@ -222,10 +223,7 @@ impl State {
         for order in image.orders {
             state.restore_order(order);
         }
-        for (key, tombstone) in image.tombstones {
-            state.orders.tombstones.insert(key, tombstone);
-        }
-        state.orders.tombstones.watermarks = image.watermarks;
+        state.orders.tombstones = Tombstones::restored(image.tombstones, image.watermarks);
 
         // The traces come after the keys, or each insertion would count as a change.
         state.keys.traces = image.traces;
@@ -321,7 +319,7 @@ impl State {
             reliability,
             orders: rows(orders.touched.take(), |id| orders.get(*id).cloned()),
             removed_order_bytes_max: touched.removed_order_bytes_max,
-            tombstones: rows(orders.tombstones.touched.take(), |key| orders.tombstones.get(key).cloned()),
+            tombstones: rows(orders.tombstones.touched.take(), |key| orders.tombstones.get(key)),
             watermarks: rows(watermarks, |strategy| orders.tombstones.watermarks.get(strategy).copied()),
             lease_states: rows(lease_states.touched.take(), |key| lease_states.get(key).cloned()),
             counts: RowCounts {

@@ -276,7 +276,7 @@ fn order(view: View<'_>, id: OrderId, key: Option<&StrategyKey>) -> v1::Order {
     // Tombstones are stored by key. Without the tombstone of this very order, only its id is known.
     let tombstone = key.and_then(|key| Some((key, view.state.orders().tombstone(key)?)));
     match tombstone.filter(|(_, tombstone)| tombstone.order == id) {
-        Some((key, tombstone)) => archived(key, tombstone),
+        Some((key, tombstone)) => archived(key, &tombstone),
         None => v1::Order { order_id: id.0.0, flags: vec!["archived".into()], ..v1::Order::default() },
     }
 }
