@@ -80,7 +80,7 @@ fn is_under_priced_limit(trading: &Trading, account: &Account, position: &Positi
     }
 
     let keys = LimitKey::all(&account.id, position.holder.strategy(), &position.symbol);
-    let mut limits = keys.iter().filter_map(|key| trading.configuration.limits(key));
+    let mut limits = keys.filter_map(|key| trading.configuration.limits(&key));
     limits.any(|limits| limits.daily_loss_max.is_some() || needs_price(limits, account))
 }
 

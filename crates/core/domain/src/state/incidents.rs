@@ -51,7 +51,7 @@ impl State {
     /// Returns the first limit on notionals that applies to the order even as an exit. Such a limit needs a
     /// price, and so explains the reason `NoReferencePrice`.
     fn notional_limit_on_exits(&self, intent: &Intent) -> Option<(Limit, LimitScope)> {
-        LimitKey::all(&intent.account, Some(&intent.strategy), &intent.symbol).into_iter().find_map(|key| {
+        LimitKey::all(&intent.account, Some(&intent.strategy), &intent.symbol).find_map(|key| {
             let limits = self.trading.configuration.limits(&key)?;
             let limit = if limits.notional_max.is_some() { Limit::Notional } else { Limit::DailyNotional };
             (limits.has_notional() && limits.limits_exits()).then_some((limit, key.scope()))

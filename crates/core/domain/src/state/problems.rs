@@ -266,8 +266,8 @@ impl State {
 
     /// Returns the limits of a scope if they still hold exits back.
     fn limits_on_exits(&self, position: &PositionKey, scope: LimitScope) -> Option<LimitKey> {
-        let keys = LimitKey::all(&position.account, position.holder.strategy(), &position.symbol);
-        let key = keys.into_iter().find(|key| key.scope() == scope)?;
+        let mut keys = LimitKey::all(&position.account, position.holder.strategy(), &position.symbol);
+        let key = keys.find(|key| key.scope() == scope)?;
         let limits = self.trading.configuration.limits(&key)?;
         (limits.has_size() && limits.limits_exits()).then_some(key)
     }
@@ -312,8 +312,7 @@ impl State {
     fn fees_left_out(&self) -> Vec<RiskProblem> {
         let has_loss_limit = |position: &PositionKey| {
             let keys = LimitKey::all(&position.account, position.holder.strategy(), &position.symbol);
-            keys.iter()
-                .filter_map(|key| self.trading.configuration.limits(key))
+            keys.filter_map(|key| self.trading.configuration.limits(&key))
                 .any(|limits| limits.daily_loss_max.is_some())
         };
 

@@ -21,6 +21,7 @@ use crate::orders::intent::PositionSide;
 use crate::orders::order::Order;
 use crate::trading::command::Adjustment;
 use crate::trading::configuration::Configuration;
+use crate::trading::counters::NotionalKey;
 use crate::trading::execution::{Execution, ExecutionChange};
 use crate::trading::exposure::update_or_remove;
 use crate::trading::profit::PositionSums;
@@ -160,7 +161,8 @@ impl Trading {
                 for key in keys {
                     let Some(price) = market_price.or_else(|| fallback(&key)) else { continue };
                     let change = self.set_price(&key, price, instrument, level);
-                    day_keys.extend(self.profits.add_to_day(&key, &instrument.quote, change));
+                    self.profits.add_to_day(&key, &instrument.quote, change);
+                    day_keys.extend(NotionalKey::all(&key, &instrument.quote));
                 }
             }
         }

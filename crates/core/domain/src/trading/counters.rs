@@ -27,6 +27,15 @@ pub struct NotionalKey {
     pub quote: Asset,
 }
 
+impl NotionalKey {
+    /// Returns the key of every limit that covers a position.
+    pub(crate) fn all(position: &PositionKey, quote: &Asset) -> impl Iterator<Item = Self> + use<> {
+        let quote = quote.clone();
+        let limits = LimitKey::all(&position.account, position.holder.strategy(), &position.symbol);
+        limits.map(move |limit| Self { limit, quote: quote.clone() })
+    }
+}
+
 /// Last trade in a symbol. Trades are ordered by their fields: the greatest is the last.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LastTrade {
@@ -274,13 +283,13 @@ impl Counters {
 /// Returns the keys of the daily notionals that count the trades of a position.
 fn notional_limits(configuration: &Configuration, position: &PositionKey) -> Vec<LimitKey> {
     let PositionKey { account, symbol, holder, .. } = position;
-    let mut limits = LimitKey::all(account, holder.strategy(), symbol);
+    let mut limits: Vec<_> = LimitKey::all(account, holder.strategy(), symbol).collect();
 
     // The strategy of a restored order is unknown, so it counts for every strategy of its account.
     if *holder == Holder::Restored {
         for strategy in configuration.strategies().filter(|strategy| strategy.accounts.contains(account)) {
             let keys = LimitKey::all(account, Some(&strategy.id), symbol);
-            limits.extend(keys.into_iter().filter(|key| matches!(key.owner, Owner::Strategy(_))));
+            limits.extend(keys.filter(|key| matches!(key.owner, Owner::Strategy(_))));
         }
     }
     limits

@@ -435,7 +435,7 @@ mod tests {
         }
 
         // The account and the strategy each count the orders for all symbols, and for this one.
-        let all = LimitKey::all(&key.account, key.holder.strategy(), &key.symbol);
+        let all: Vec<_> = LimitKey::all(&key.account, key.holder.strategy(), &key.symbol).collect();
         assert_eq!(all.len(), 4);
         for key in &all {
             assert_eq!(exposures.open(key).orders, 3);

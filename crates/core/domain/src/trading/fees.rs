@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::trading::counters::NotionalKey;
 use crate::trading::records::Trading;
 use crate::trading::venue::Venue;
 use crate::{AccountId, Asset, Decimal, Symbol, VenueId};
@@ -43,7 +44,8 @@ impl Trading {
         // The day's lowest profit is taken once, after all fees: it is what a loss limit compares with.
         let mut day_keys = Vec::new();
         for (key, asset, quote, value) in converted {
-            day_keys.extend(self.profits.add_to_day(&key, &quote, value.negated()));
+            self.profits.add_to_day(&key, &quote, value.negated());
+            day_keys.extend(NotionalKey::all(&key, &quote));
             self.profits.unpriced_fees.remove(&(key, asset));
         }
         self.profits.keep_lowest(day_keys);

@@ -110,25 +110,21 @@ impl Profits {
         self.today.get(&key).map_or(Total::ZERO, |day| day.loss())
     }
 
-    /// Adds a change of a position's profit to the day of every limit that covers it. Returns their keys, for
-    /// [`Self::keep_lowest`].
-    pub(crate) fn add_to_day(&mut self, key: &PositionKey, quote: &Asset, change: Total) -> Vec<NotionalKey> {
-        let limits = LimitKey::all(&key.account, key.holder.strategy(), &key.symbol);
-        let keys: Vec<_> =
-            limits.into_iter().map(|limit| NotionalKey { limit, quote: quote.clone() }).collect();
+    /// Adds a change of a position's profit to the day of every limit that covers it. The day's lowest profit
+    /// stays until [`Self::keep_lowest`].
+    pub(crate) fn add_to_day(&mut self, position: &PositionKey, quote: &Asset, change: Total) {
         if change.is_zero() {
-            return keys;
+            return;
         }
 
-        for key in &keys {
-            let day = self.today.entry(key.clone()).or_default();
+        for key in NotionalKey::all(position, quote) {
+            let day = self.today.entry(key).or_default();
             day.now = day.now.plus(change);
         }
-        keys
     }
 
     /// Records the present profit of the day as its lowest, for each of these keys where it is a new low.
-    pub(crate) fn keep_lowest(&mut self, keys: Vec<NotionalKey>) {
+    pub(crate) fn keep_lowest(&mut self, keys: impl IntoIterator<Item = NotionalKey>) {
         for key in keys {
             if let Some(day) = self.today.get_mut(&key) {
                 day.lowest = day.lowest.min(day.now);

@@ -202,15 +202,17 @@ impl fmt::Display for LimitKey {
 
 impl LimitKey {
     /// Returns every key that counts an order: four, or two if its strategy is unknown.
-    pub fn all(account: &AccountId, strategy: Option<&StrategyId>, symbol: &Symbol) -> Vec<Self> {
+    pub fn all(
+        account: &AccountId,
+        strategy: Option<&StrategyId>,
+        symbol: &Symbol,
+    ) -> impl Iterator<Item = Self> + use<> {
         let owners = [Some(Owner::Account(account.clone())), strategy.cloned().map(Owner::Strategy)];
+        let symbol = symbol.clone();
 
-        let mut keys = Vec::with_capacity(4);
-        for owner in owners.into_iter().flatten() {
-            keys.push(Self { owner: owner.clone(), symbol: None });
-            keys.push(Self { owner, symbol: Some(symbol.clone()) });
-        }
-        keys
+        owners.into_iter().flatten().flat_map(move |owner| {
+            [Self { owner: owner.clone(), symbol: None }, Self { owner, symbol: Some(symbol.clone()) }]
+        })
     }
 
     /// Returns the kind of the key without its names, as a refusal reports it.

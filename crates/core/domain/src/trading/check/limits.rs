@@ -242,7 +242,7 @@ impl DeskView<'_> {
     /// Returns each set of limits that covers an order, with the key of its counters.
     pub(crate) fn limits(&self, intent: &Intent) -> impl Iterator<Item = (LimitKey, &Limits)> {
         let keys = LimitKey::all(&intent.account, Some(&intent.strategy), &intent.symbol);
-        keys.into_iter().filter_map(|key| self.trading.configuration.limits(&key).map(|limits| (key, limits)))
+        keys.filter_map(|key| self.trading.configuration.limits(&key).map(|limits| (key, limits)))
     }
 }
 

@@ -14,6 +14,7 @@ use planted::Bug;
 use crate::digest::Hasher;
 use crate::limits::INCOME_KEPT;
 use crate::orders::intent::PositionSide;
+use crate::trading::counters::NotionalKey;
 use crate::trading::profit::PositionSums;
 use crate::trading::records::Trading;
 use crate::trading::scope::PositionKey;
@@ -137,8 +138,8 @@ impl Trading {
         let sums = self.profits.sums.entry(key.clone()).or_insert(first_sums);
         sums.income = sums.income.plus(income.amount);
 
-        let day_keys = self.profits.add_to_day(&key, &income.asset, income.amount);
-        self.profits.keep_lowest(day_keys);
+        self.profits.add_to_day(&key, &income.asset, income.amount);
+        self.profits.keep_lowest(NotionalKey::all(&key, &income.asset));
     }
 
     /// Returns the position for which income in a symbol counts. The venue names no side, so in hedge mode it
