@@ -63,6 +63,7 @@ class Sent:
     name: str
     request: object
     is_canceled: bool = False
+    is_parked: bool = False
 
     def __post_init__(self):
         self.arrived = Signal()
@@ -79,6 +80,13 @@ class Sent:
     def take(self):
         self.arrived.is_set = False
         return self.items.pop(0) if self.items else None
+
+    def park(self):
+        self.is_parked = True
+
+    def unpark(self):
+        self.is_parked = False
+        return not self.is_canceled
 
     def cancel(self):
         self.is_canceled = True

@@ -149,7 +149,7 @@ def test_wait_needs_all_fills(cluster):
     read = order_pb2.GetOrderResponse(header=common_pb2.ReplyHeader(serial=20), order=AUTHORIZED.order)
     cluster.nodes = [healthy([read, (filled(8, 21), filled(9, 22, "fills_pending"), filled(9, 23))])] * 3
     assert cluster.run(Order(cluster.session, AUTHORIZED.order)._wait(None)).serial == 23
-    assert cluster.sent[1].request.after_serial == 20 and cluster.sent[1].is_canceled
+    assert cluster.sent[1].request.after_serial == 20 and cluster.sent[1].is_parked
 
 
 def test_wait_times_out_in_outage(cluster):

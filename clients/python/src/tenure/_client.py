@@ -58,8 +58,7 @@ class BaseClient(Generic[OrderT]):
             for lease in list(self._held):
                 yield from lease._release()
         finally:
-            for nodes in (self._session.calls, self._session.leases, self._session.watches):
-                nodes.close()
+            self._session.close()
 
     def _get_lease(self, name: str) -> Plan[LeaseState]:
         """Returns the holder and the standbys of a lease."""

@@ -66,11 +66,21 @@ HOLD_PAUSE_MAX = 1.0
 # `Order.wait` reads its order this often: a status that changes only with time causes no message of a watch.
 ORDER_READ_INTERVAL = 2.0
 
+# For this time, the response to a change of an order can replace the first read of `Order.wait`.
+RESPONSE_AGE_MAX = 0.01
+
+# `Order.wait` then reads its order after this time, because the node that has responded may have failed since.
+FIRST_READ_AFTER = 0.1
+
 # A watch that has shown progress and is then silent for this long is opened at another node.
 WATCH_SILENCE_MAX = 15.0
 
 # Messages that a watch reads ahead. Beyond them, backpressure stops the node.
 WATCH_BUFFER = 64
+
+# A watch that is parked between two calls of `Order.wait` ends at this many unread messages: more would cost more than a new watch.
+# A node reports progress every 5 s, so an idle watch ends after 40 s.
+PARKED_MESSAGES_MAX = 8
 
 # Largest page of a list of orders.
 PAGE_SIZE_MAX = 1000

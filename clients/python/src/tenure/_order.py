@@ -1,5 +1,6 @@
 """New orders, and the wait until an order is closed."""
 
+import contextlib
 import copy
 import os
 import time
@@ -10,9 +11,9 @@ from tenure import _clock
 from tenure._arguments import require_text, require_type
 from tenure._errors import Error, is_final
 from tenure._lease import BaseLease
-from tenure._limits import HEDGE_AFTER, ORDER_READ_INTERVAL, PAGE_SIZE_MAX
+from tenure._limits import FIRST_READ_AFTER, HEDGE_AFTER, ORDER_READ_INTERVAL, PAGE_SIZE_MAX
 from tenure._plan import Plan, checked
-from tenure._session import Session
+from tenure._session import OrderResponse, Session
 from tenure._state import entries
 from tenure._values import (
     ORDER_TYPES,
@@ -31,7 +32,6 @@ from tenure._values import (
     WorkingType,
     amount_text,
 )
-from tenure._watch import OrderCursor
 from tenure.v1 import order_pb2
 
 OrderT = TypeVar("OrderT", bound="BaseOrder")
@@ -173,9 +173,20 @@ class BaseOrder(OrderValue):
         """Returns the order once it meets the condition, or its last known state after the timeout."""
         deadline = _clock.deadline_after(timeout)
         order = self
+
+        # Right after `buy` or `cancel`, a read would only repeat their response. If the watch fails, the read reports the cause.
+        if response := self._session.fresh_response(self.order_id):
+            with contextlib.suppress(Error):
+                order = yield from self._follow(response, condition, min(deadline, _clock.now() + FIRST_READ_AFTER))
+                if condition(order):
+                    return order
+
         while True:
+            until = min(deadline, _clock.now() + ORDER_READ_INTERVAL)
+            request = order_pb2.GetOrderRequest(order_id=self.order_id)
             try:
-                order = yield from self._follow(condition, min(deadline, _clock.now() + ORDER_READ_INTERVAL))
+                read: order_pb2.GetOrderResponse = yield from self._session.call("OrderService.Get", request, max(until - _clock.now(), HEDGE_AFTER))
+                order = yield from self._follow(read, condition, until)
             except Error as error:
                 if is_final(error):
                     raise
@@ -183,22 +194,26 @@ class BaseOrder(OrderValue):
             if condition(order) or _clock.now() >= deadline:
                 return order
 
-    def _follow(self: OrderT, condition: Callable[[OrderValue], bool], until: float) -> Plan[OrderT]:
-        """Reads the order, and follows its changes until it meets the condition or the time is over. Returns its last state."""
-        request = order_pb2.GetOrderRequest(order_id=self.order_id)
-        read: order_pb2.GetOrderResponse = yield from self._session.call("OrderService.Get", request, max(until - _clock.now(), HEDGE_AFTER))
-        order = type(self)(self._session, read.order, self.existing)
+    def _follow(self: OrderT, start: OrderResponse, condition: Callable[[OrderValue], bool], until: float) -> Plan[OrderT]:
+        """Follows the order from a response until it meets the condition or the time is over. Returns its last state."""
+        order = type(self)(self._session, start.order, self.existing)
         if condition(order):
             return order
 
-        watch = self._session.watch(OrderCursor(self.account, self.strategy, read.header.serial, lambda message: message))
+        watch = self._session.take_watch(self.account, self.strategy, start.header.serial)
+        is_met = False
         try:
-            while not condition(order) and (remaining := until - _clock.now()) > 0:
+            while not is_met and (remaining := until - _clock.now()) > 0:
                 changed = yield from watch._next(remaining)
-                if changed is not None and changed.order_id == self.order_id:
+                if changed is not None and changed.order_id == self.order_id and changed.serial >= order.serial:
                     order = type(self)(self._session, changed, self.existing)
+                    is_met = condition(order)
         finally:
-            watch.close()
+            # Only a watch that has just delivered is known to work.
+            if is_met:
+                self._session.park_watch(self.account, self.strategy, watch)
+            else:
+                watch.close()
         return order
 
 

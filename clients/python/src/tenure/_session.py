@@ -1,14 +1,14 @@
 """The state that a client shares with its leases, strategies and orders: connections, timeout and the cluster's feature level."""
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, TypeAlias
 
-from tenure import _failover
+from tenure import _clock, _failover
 from tenure._errors import Refused
-from tenure._limits import QUORUM_WAIT_MS
+from tenure._limits import QUORUM_WAIT_MS, RESPONSE_AGE_MAX
 from tenure._plan import Plan
 from tenure._transport import Nodes
-from tenure._watch import BaseWatch, Cursor, T
+from tenure._watch import WaitWatch
 from tenure.v1 import account_pb2, cluster_pb2, order_pb2
 
 # Feature level from which a cluster takes OCO lists and the options of an order.
@@ -19,6 +19,12 @@ STATE_LEVEL = 7
 
 # Feature level from which a futures order can have `price_protect` and an expiry.
 FUTURES_ORDERS_LEVEL = 7
+
+# A response whose `order` has every change up to the sequence number in its `header`.
+OrderResponse: TypeAlias = order_pb2.GetOrderResponse | order_pb2.SubmitResponse | order_pb2.ReplaceResponse | order_pb2.CancelResponse
+
+# The statuses in which an order awaits the exchange's answer.
+_IN_FLIGHT = (order_pb2.ORDER_STATUS_SUBMITTING, order_pb2.ORDER_STATUS_PENDING_CANCEL)
 
 
 class Session:
@@ -31,12 +37,45 @@ class Session:
         self.timeout = timeout
         self._seen_level = 0
         self._known_names: set[tuple[str, str, str]] = set()
+        # The response to the last call and its time, if its order is in flight.
+        self._last_response: tuple[OrderResponse, float] | None = None
+        # At most one for each account and strategy. A wait removes it, so that no other thread or task reads it.
+        self._parked_watches: dict[tuple[str, str], WaitWatch] = {}
 
     def call(self, name: str, request: Any, timeout: float | None = None) -> Plan[Any]:
+        self._last_response = None
         return _failover.call(self.calls, name, request, timeout or self.timeout)
 
-    def watch(self, cursor: Cursor[T]) -> BaseWatch[T]:
-        return BaseWatch(self.watches, cursor, self.calls.first)
+    def note_response(self, response: OrderResponse) -> None:
+        """Keeps the response to a change of an order until the next call, which could change the order again."""
+        if response.order.status in _IN_FLIGHT:
+            self._last_response = (response, _clock.now())
+
+    def fresh_response(self, order_id: int) -> OrderResponse | None:
+        """Returns the response to the last call, if it has just arrived and shows this order in flight."""
+        if (last := self._last_response) is None:
+            return None
+
+        response, arrived_at = last
+        return response if response.order.order_id == order_id and _clock.now() - arrived_at <= RESPONSE_AGE_MAX else None
+
+    def take_watch(self, account: str, strategy: str, after: int) -> WaitWatch:
+        """Returns a watch at the node that answered last. It has every change after a sequence number, and can begin earlier."""
+        if watch := self._parked_watches.pop((account, strategy), None):
+            if watch.unpark(after, self.calls.first):
+                return watch
+            watch.close()
+        return WaitWatch(self.watches, account, strategy, after, self.calls.first)
+
+    def park_watch(self, account: str, strategy: str, watch: WaitWatch) -> None:
+        """Keeps a watch for the next wait. One that it replaces ends when it is dropped."""
+        watch.park()
+        self._parked_watches[account, strategy] = watch
+
+    def close(self) -> None:
+        self._parked_watches.clear()
+        for nodes in (self.calls, self.leases, self.watches):
+            nodes.close()
 
     def require_names(self, account: str, strategy: str, symbol: str) -> Plan[None]:
         """Refuses a filter with a name that the desk does not have. Each filter is checked once.

@@ -146,6 +146,7 @@ class BaseStrategy(Generic[OrderT]):
             request.request_id = b""
             response = yield from self._place("OrderService.Replace", request, request.order, 0)
 
+        self._session.note_response(response)
         return self._order(response.order, response.existing)
 
     def _amend(self, order: OrderValue | int, *, quantity: Amount | None = None, price: Amount | None = None) -> Plan[OrderT]:
@@ -188,6 +189,8 @@ class BaseStrategy(Generic[OrderT]):
         if response.HasField("timestamp_ms"):
             response.order.timestamp_ms = response.timestamp_ms
             response.order.window_ms = response.window_ms
+
+        self._session.note_response(response)
         return self._order(response.order)
 
     def _authorize(self, side: Side, symbol: str, quantity: Amount | None = None, *, hold: float = 0, **terms: "Unpack[Terms]") -> Plan[OrderT]:
@@ -320,6 +323,7 @@ class BaseStrategy(Generic[OrderT]):
     def _submit(self, side: Side, symbol: str, quantity: Amount | None, hold: float, terms: Terms) -> Plan[OrderT]:
         request = order_pb2.SubmitRequest(order=new_order(side, symbol, quantity, terms))
         response: order_pb2.SubmitResponse = yield from self._place("OrderService.Submit", request, request.order, hold)
+        self._session.note_response(response)
         return self._order(response.order, response.existing)
 
     def _place(self, method: str, request: Any, order: order_pb2.NewOrder, hold: float) -> Plan[Any]:

@@ -113,6 +113,8 @@ class Stream:
         self._call = call
         self._endpoint = endpoint
         self._items: collections.deque[Message | Error] = collections.deque()
+        self._is_parked = False
+        self._has_ended = False
         self.arrived = Signal()
 
         # The reader takes one credit for each message. A SimpleQueue is safe in `__del__`, which a semaphore is not.
@@ -130,20 +132,38 @@ class Stream:
         self._credits.put(None)
         return self._items.popleft()
 
+    def park(self) -> None:
+        """Leaves the stream open without a consumer. It ends itself once `PARKED_MESSAGES_MAX` messages are unread."""
+        self._is_parked = True
+        self._end_if_abandoned()
+
+    def unpark(self) -> bool:
+        """Takes the stream into use again. Returns False if it has ended."""
+        self._is_parked = False
+        return not self._has_ended
+
     def cancel(self) -> None:
+        self._has_ended = True
         self._call.cancel()
         self._credits.put(None)
+
+    def _end_if_abandoned(self) -> None:
+        if self._is_parked and len(self._items) >= _limits.PARKED_MESSAGES_MAX:
+            self.cancel()
 
     def _read(self) -> None:
         try:
             for message in self._call:
                 self._items.append(message)
                 self.arrived.set()
+                self._end_if_abandoned()
                 self._credits.get()
         except grpc.RpcError:
             self._items.append(classify(self._call, self._endpoint))
         else:
             self._items.append(OutcomeUnknown(f"the node at {self._endpoint} has ended the watch"))
+
+        self._has_ended = True
         self.arrived.set()
 
 

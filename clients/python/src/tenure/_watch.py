@@ -2,6 +2,7 @@
 
 import logging
 import math
+import sys
 from collections.abc import Callable
 from typing import Any, Generic, Protocol, TypeVar
 
@@ -69,6 +70,10 @@ class OrderCursor(Generic[T]):
         # A node of 0.3.0 sends no progress, and is silent while no order changes.
         return not response.HasField("order")
 
+    def has_passed(self, serial: int) -> bool:
+        """Returns whether the cursor has moved past a change that is later than this sequence number."""
+        return self.resume_after > serial or any(returned > serial for returned, _ in self._returned)
+
 
 class LeaseCursor:
     method = "LeaseService.Watch"
@@ -121,7 +126,9 @@ class BaseWatch(Generic[T]):
             stream.cancel()
 
     def __del__(self) -> None:
-        self.close()
+        # At its exit, Python can stop the stream's thread while that has the lock that `cancel` needs.
+        if not sys.is_finalizing():
+            self.close()
 
     def _next_change(self) -> Plan[T]:
         change = yield from self._next(None)
@@ -182,3 +189,25 @@ class BaseWatch(Generic[T]):
         self._breaks += 1
         if self._breaks == len(self._nodes.endpoints) + 1:
             _log.warning("no node accepts a watch; retrying: %s", error)
+
+
+class WaitWatch(BaseWatch[order_pb2.Order]):
+    """The watch of `Order.wait`. It serves one wait after another, because opening it costs a thread and a quorum round."""
+
+    _cursor: OrderCursor[order_pb2.Order]
+
+    def __init__(self, nodes: Nodes, account: str, strategy: str, after: int, first_node: int) -> None:
+        super().__init__(nodes, OrderCursor(account, strategy, after, lambda message: message), first_node)
+
+    def park(self) -> None:
+        if self._stream:
+            self._stream.park()
+
+    def unpark(self, after: int, node: int) -> bool:
+        """Returns whether the watch is still open at this node, and will return every change after this sequence number."""
+        if self._stream is None or not self._stream.unpark() or self._node != node or self._cursor.has_passed(after):
+            return False
+
+        # If the stream breaks, the next node could refuse a position from long ago.
+        self._cursor.resume_after = after
+        return True
