@@ -1,4 +1,5 @@
-//! Keeps text of users from acting on the program that shows it: a terminal, a log viewer or a spreadsheet.
+//! Keeps text of users from acting on the program that shows it: a terminal, a log viewer, a browser or a
+//! spreadsheet.
 
 use std::borrow::Cow;
 
@@ -24,6 +25,32 @@ fn is_control(character: char) -> bool {
     character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
+/// Appends a text as one line that can stand between HTML tags.
+pub fn push_html(out: &mut String, text: &str) {
+    for character in printable(text).chars() {
+        push_html_character(out, character);
+    }
+}
+
+/// Appends a text that can stand within a line of Markdown. That can contain HTML, which is escaped too.
+pub fn push_markdown(out: &mut String, text: &str) {
+    for character in printable(text).chars() {
+        if matches!(character, '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '~' | '$') {
+            out.push('\\');
+        }
+        push_html_character(out, character);
+    }
+}
+
+fn push_html_character(out: &mut String, character: char) {
+    match character {
+        '&' => out.push_str("&amp;"),
+        '<' => out.push_str("&lt;"),
+        '>' => out.push_str("&gt;"),
+        _ => out.push(character),
+    }
+}
+
 /// Returns the cell with an apostrophe before it if a spreadsheet would take it for a formula. A negative
 /// number stays as it is.
 pub fn csv_cell(text: &str) -> Cow<'_, str> {
@@ -43,6 +70,19 @@ mod tests {
         let escaped = printable(text);
         assert_eq!(escaped, r"\u001b[31m币\r\n\t\u0000\u007f\u009b\u2028\u202e");
         assert_eq!(serde_json::from_str::<String>(&format!("\"{escaped}\"")).unwrap(), text);
+    }
+
+    #[test]
+    fn markup_is_escaped() {
+        let text = "<&>\\`*_[]|~$(币)\n";
+
+        let mut html = String::from("<p>");
+        push_html(&mut html, text);
+        assert_eq!(html, r"<p>&lt;&amp;&gt;\`*_[]|~$(币)\n");
+
+        let mut markdown = String::from("| ");
+        push_markdown(&mut markdown, text);
+        assert_eq!(markdown, r"| &lt;&amp;&gt;\\\`\*\_\[\]\|\~\$(币)\\n");
     }
 
     #[test]

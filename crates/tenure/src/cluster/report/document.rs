@@ -1,35 +1,24 @@
 //! A report for people as headings, paragraphs, tables and plots, written as Markdown or as HTML.
 //!
 //! Paragraphs and cells are plain text, and are escaped here: no text of a user can become markup. The HTML
-//! has no script, and loads nothing.
+//! has no script, and loads nothing. A table can have thousands of rows, so each is written at once.
+
+use text::{push_html, push_markdown};
 
 const STYLE: &str = include_str!("report.css");
 
 /// A cell of at most this many bytes, such as a time, is not wrapped in HTML.
 const SHORT_CELL_BYTES_MAX: usize = 24;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Markup {
+    Markdown,
+    Html,
+}
+
 pub(super) struct Document {
-    title: &'static str,
-    blocks: Vec<Block>,
-}
-
-enum Block {
-    Heading(&'static str),
-    Text(String),
-    Table {
-        head: Vec<&'static str>,
-        rows: Vec<Row>,
-    },
-    /// Only in HTML: a paragraph that stands out, with the count of missed objectives.
-    Alert(String),
-    /// Only in HTML. The tables have the same facts.
-    Plot(Plot),
-}
-
-struct Row {
-    cells: Vec<String>,
-    /// The column with the result of an objective, and whether that is met.
-    verdict: Option<(usize, bool)>,
+    markup: Markup,
+    out: String,
 }
 
 /// A figure. Neither part contains text of a user.
@@ -39,16 +28,26 @@ pub(super) struct Plot {
 }
 
 impl Document {
-    pub(super) fn new(title: &'static str) -> Self {
-        Self { title, blocks: Vec::new() }
+    pub(super) fn new(title: &'static str, markup: Markup) -> Self {
+        let out = match markup {
+            Markup::Markdown => format!("# {title}\n"),
+            Markup::Html => html_start(title),
+        };
+        Self { markup, out }
     }
 
     pub(super) fn heading(&mut self, heading: &'static str) {
-        self.blocks.push(Block::Heading(heading));
+        self.out += &match self.markup {
+            Markup::Markdown => format!("\n## {heading}\n"),
+            Markup::Html => format!("<h2>{heading}</h2>\n"),
+        };
     }
 
-    pub(super) fn text(&mut self, text: String) {
-        self.blocks.push(Block::Text(text));
+    pub(super) fn text(&mut self, text: &str) {
+        match self.markup {
+            Markup::Markdown => self.enclose("\n", text, "\n"),
+            Markup::Html => self.enclose("<p>", text, "</p>\n"),
+        }
     }
 
     /// Adds a table, or the word "None" if it has no rows.
@@ -68,109 +67,99 @@ impl Document {
         column: usize,
         rows: impl IntoIterator<Item = (Option<bool>, [String; N])>,
     ) {
-        let row = |(met, cells): (Option<bool>, [String; N])| Row {
-            cells: cells.into(),
-            verdict: met.map(|met| (column, met)),
-        };
-        let rows = Vec::from_iter(rows.into_iter().map(row));
-        self.blocks.push(if rows.is_empty() {
-            Block::Text("None.".into())
-        } else {
-            Block::Table { head: head.into(), rows }
-        });
-    }
-
-    pub(super) fn alert(&mut self, text: String) {
-        self.blocks.push(Block::Alert(text));
-    }
-
-    pub(super) fn plot(&mut self, plot: Option<Plot>) {
-        self.blocks.extend(plot.map(Block::Plot));
-    }
-
-    pub(super) fn markdown(&self) -> String {
-        let mut out = format!("# {}\n", self.title);
-        for block in &self.blocks {
-            match block {
-                Block::Heading(heading) => out += &format!("\n## {heading}\n"),
-                Block::Text(text) => out += &format!("\n{}\n", markdown(text)),
-                Block::Table { head, rows } => {
-                    out += &format!("\n| {} |\n|{}\n", head.join(" | "), "---|".repeat(head.len()));
-                    for row in rows {
-                        let cells: Vec<String> = row.cells.iter().map(|cell| markdown(cell)).collect();
-                        out += &format!("| {} |\n", cells.join(" | "));
-                    }
-                }
-                Block::Alert(_) | Block::Plot(_) => {}
-            }
+        let mut rows = rows.into_iter().peekable();
+        if rows.peek().is_none() {
+            return self.text("None.");
         }
-        out
-    }
 
-    pub(super) fn html(&self) -> String {
-        let title = self.title;
-        let mut out = format!(
-            "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
-             <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\
-             <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-             <title>{title}</title>\n<style>{STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>\n"
-        );
-        for block in &self.blocks {
-            match block {
-                Block::Heading(heading) => out += &format!("<h2>{heading}</h2>\n"),
-                Block::Text(text) => out += &format!("<p>{}</p>\n", html(text)),
-                Block::Table { head, rows } => out += &html_table(head, rows),
-                Block::Alert(text) => out += &format!("<p class=\"missed\"><b>{}</b></p>\n", html(text)),
-                Block::Plot(Plot { caption, html }) => {
-                    out += &format!("<figure>\n<figcaption>{caption}</figcaption>\n{html}\n</figure>\n");
+        match self.markup {
+            Markup::Markdown => {
+                self.out += &format!("\n| {} |\n|{}\n", head.join(" | "), "---|".repeat(N));
+                for (_, cells) in rows {
+                    self.markdown_row(&cells);
                 }
             }
+            Markup::Html => {
+                self.out += &html_table_start(&head);
+                for (met, cells) in rows {
+                    self.html_row(&cells, met, column);
+                }
+                self.out += "</table>\n";
+            }
         }
-        out + "</body>\n</html>\n"
     }
-}
 
-fn html_table(head: &[&str], rows: &[Row]) -> String {
-    // On a phone the style sheet puts the name of its column before each cell.
-    let names = String::from_iter((1..).zip(head).map(|(number, name)| format!("--{number}:'{name}';")));
-    let mut out =
-        format!("<table style=\"{names}\">\n<thead><tr><th>{}</th></tr></thead>\n", head.join("</th><th>"));
+    /// Adds a paragraph that stands out, only in HTML.
+    pub(super) fn alert(&mut self, text: &str) {
+        if self.markup == Markup::Html {
+            self.enclose("<p class=\"missed\"><b>", text, "</b></p>\n");
+        }
+    }
 
-    for Row { cells, verdict } in rows {
-        out += match verdict {
-            Some((_, true)) => "<tr class=\"met\">",
-            Some((_, false)) => "<tr class=\"missed\">",
+    /// Draws a plot, only in HTML. The tables have the same facts.
+    pub(super) fn plot(&mut self, draw: impl FnOnce() -> Option<Plot>) {
+        if self.markup == Markup::Html
+            && let Some(Plot { caption, html }) = draw()
+        {
+            self.out += &format!("<figure>\n<figcaption>{caption}</figcaption>\n{html}\n</figure>\n");
+        }
+    }
+
+    pub(super) fn finish(self) -> String {
+        match self.markup {
+            Markup::Markdown => self.out,
+            Markup::Html => self.out + "</body>\n</html>\n",
+        }
+    }
+
+    fn markdown_row(&mut self, cells: &[String]) {
+        for cell in cells {
+            self.enclose("| ", cell, " ");
+        }
+        self.out += "|\n";
+    }
+
+    fn html_row(&mut self, cells: &[String], met: Option<bool>, judged_column: usize) {
+        self.out += match met {
+            Some(true) => "<tr class=\"met\">",
+            Some(false) => "<tr class=\"missed\">",
             None => "<tr>",
         };
-        for (column, text) in cells.iter().enumerate() {
-            out += &html_cell(text, verdict.is_some_and(|(judged, _)| judged == column));
+        for (column, cell) in cells.iter().enumerate() {
+            self.out += if cell.len() <= SHORT_CELL_BYTES_MAX { "<td class=\"short\">" } else { "<td>" };
+            if met.is_some() && column == judged_column {
+                self.enclose("<b>", cell, "</b></td>");
+            } else {
+                self.enclose("", cell, "</td>");
+            }
         }
-        out += "</tr>\n";
+        self.out += "</tr>\n";
     }
-    out + "</table>\n"
-}
 
-fn html_cell(text: &str, is_verdict: bool) -> String {
-    let class = if text.len() <= SHORT_CELL_BYTES_MAX { " class=\"short\"" } else { "" };
-    let content = if is_verdict { format!("<b>{}</b>", html(text)) } else { html(text) };
-    format!("<td{class}>{content}</td>")
-}
-
-/// Escapes text between tags.
-fn html(text: &str) -> String {
-    text::printable(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
-}
-
-/// Escapes text within a line. Markdown can contain HTML, so that is escaped too.
-fn markdown(text: &str) -> String {
-    let mut escaped = String::new();
-    for character in html(text).chars() {
-        if "\\`*_[]|~$".contains(character) {
-            escaped.push('\\');
+    /// Writes an escaped text between two pieces of markup.
+    fn enclose(&mut self, before: &'static str, text: &str, after: &'static str) {
+        self.out += before;
+        match self.markup {
+            Markup::Markdown => push_markdown(&mut self.out, text),
+            Markup::Html => push_html(&mut self.out, text),
         }
-        escaped.push(character);
+        self.out += after;
     }
-    escaped
+}
+
+fn html_start(title: &str) -> String {
+    format!(
+        "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
+         <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
+         <title>{title}</title>\n<style>{STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>\n"
+    )
+}
+
+fn html_table_start(head: &[&str]) -> String {
+    // On a phone the style sheet puts the name of its column before each cell.
+    let names = String::from_iter((1..).zip(head).map(|(number, name)| format!("--{number}:'{name}';")));
+    format!("<table style=\"{names}\">\n<thead><tr><th>{}</th></tr></thead>\n", head.join("</th><th>"))
 }
 
 /// Formats a duration with at most two units, rounded down.

@@ -12,7 +12,7 @@ use serde::Serialize;
 use tenure_client::Client;
 use wire::v1;
 
-use super::document::{Document, duration};
+use super::document::{Document, Markup, duration};
 use super::records::{self, Records};
 use super::reliability::{Reliability, is_planned};
 use super::{plot, sections};
@@ -116,15 +116,15 @@ impl Incident {
         Self { summary: summary(&impact), impact, timeline: timeline(records), timeline_omitted }
     }
 
-    pub(super) fn document(&self, records: &Records) -> Document {
-        let mut document = Document::new("Post-mortem (draft)");
+    pub(super) fn document(&self, records: &Records, markup: Markup) -> String {
+        let mut document = Document::new("Post-mortem (draft)", markup);
         sections::introduction(&mut document, &self.impact);
         document.heading("Summary");
-        document.text(self.summary.clone());
+        document.text(&self.summary);
 
         document.heading("Impact");
         sections::availability(&mut document, &self.impact);
-        document.plot(plot::states(&records.leases));
+        document.plot(|| plot::states(&records.leases));
         sections::outages(&mut document, &self.impact, &records.leases);
         sections::trading(&mut document, &self.impact);
         sections::totals(&mut document, &self.impact);
@@ -143,14 +143,14 @@ impl Incident {
         document.table(["at", "source", "event", "audit serial"], self.timeline.iter().map(row));
         if self.timeline_omitted > 0 {
             let omitted = self.timeline_omitted;
-            document.text(format!("{omitted} later audit records are left out: choose a shorter period."));
+            document.text(&format!("{omitted} later audit records are left out: choose a shorter period."));
         }
 
         for (heading, question) in QUESTIONS {
             document.heading(heading);
-            document.text(format!("To be written. {question}"));
+            document.text(&format!("To be written. {question}"));
         }
-        document
+        document.finish()
     }
 }
 

@@ -27,7 +27,7 @@ use cli_common::output::{Format, rfc3339, warn};
 use serde::Serialize;
 use tenure_client::Client;
 
-use self::document::Document;
+use self::document::Markup;
 use self::incident::Incident;
 use self::records::Audits;
 use self::reliability::Reliability;
@@ -80,7 +80,7 @@ pub async fn run(client: &Client, command: ReportCommand, format: Format) -> Res
             check_period(since, options.until)?;
             let records = records::read(client, since, options.until, Audits::Reported).await?;
             let report = Reliability::new(&records);
-            options.print(format, &report, &report.document(&records), &records.gaps)
+            options.print(format, &report, |markup| report.document(&records, markup), &records.gaps)
         }
         ReportCommand::Incident { since, options } => {
             let (from_ms, to_ms) = match since {
@@ -90,7 +90,7 @@ pub async fn run(client: &Client, command: ReportCommand, format: Format) -> Res
             // The timeline needs the audit records of every action.
             let records = records::read(client, from_ms, to_ms, Audits::All).await?;
             let report = Incident::new(&records);
-            options.print(format, &report, &report.document(&records), &records.gaps)
+            options.print(format, &report, |markup| report.document(&records, markup), &records.gaps)
         }
     }
 }
@@ -112,15 +112,15 @@ impl Options {
         &self,
         output: Format,
         report: &impl Serialize,
-        document: &Document,
+        document: impl FnOnce(Markup) -> String,
         gaps: &[String],
     ) -> Result<()> {
         gaps.iter().for_each(warn);
         Ok(match self.format {
-            None => output.one(report, |_| document.markdown()),
+            None => output.one(report, |_| document(Markup::Markdown)),
             Some(ReportFormat::Json) => Format::Json.one(report, |_| ""),
-            Some(ReportFormat::Markdown) => Format::Table.one(report, |_| document.markdown()),
-            Some(ReportFormat::Html) => Format::Table.one(report, |_| document.html()),
+            Some(ReportFormat::Markdown) => Format::Table.one(report, |_| document(Markup::Markdown)),
+            Some(ReportFormat::Html) => Format::Table.one(report, |_| document(Markup::Html)),
         }?)
     }
 }

@@ -8,7 +8,7 @@ use tenure_json::account::Finding;
 use tenure_json::availability::{AccountAvailability, DayTotal, StrategyAvailability};
 use wire::v1;
 
-use super::document::{Document, duration};
+use super::document::{Document, Markup, duration};
 use super::objectives::{self, Objective};
 use super::records::Records;
 use super::trading::{self, BreakerOpening, Recovery};
@@ -160,8 +160,8 @@ impl Reliability {
         }
     }
 
-    pub(super) fn document(&self, records: &Records) -> Document {
-        let mut document = Document::new("Reliability report");
+    pub(super) fn document(&self, records: &Records, markup: Markup) -> String {
+        let mut document = Document::new("Reliability report", markup);
         sections::introduction(&mut document, self);
         sections::objectives(&mut document, self);
 
@@ -169,12 +169,12 @@ impl Reliability {
         sections::availability(&mut document, self);
         let left = duration(self.error_budget_left_ms.unsigned_abs());
         let budget = duration(self.error_budget_ms);
-        document.text(match self.error_budget_left_ms {
+        document.text(&match self.error_budget_left_ms {
             0.. => format!("The error budget of the period is {budget}, and {left} of it is left."),
             _ => format!("The error budget of the period is {budget}. It is exceeded by {left}."),
         });
-        document.plot(plot::states(&records.leases));
-        document.plot(plot::error_budget(&records.leases));
+        document.plot(|| plot::states(&records.leases));
+        document.plot(|| plot::error_budget(&records.leases));
 
         sections::trading(&mut document, self);
         sections::bots(&mut document, self);
@@ -187,7 +187,7 @@ impl Reliability {
         sections::breakers(&mut document, self);
         sections::findings(&mut document, self);
         sections::drills(&mut document, self);
-        document
+        document.finish()
     }
 }
 

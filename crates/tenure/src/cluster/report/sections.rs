@@ -39,16 +39,16 @@ pub(super) fn explanation(cause: &str) -> &str {
 pub(super) fn introduction(document: &mut Document, report: &Reliability) {
     let Reliability { cluster_id, from, to, gaps, .. } = report;
     let cluster = if cluster_id.is_empty() { "not initialised yet" } else { cluster_id };
-    document.text(format!("Cluster {cluster}, from {from} to {to}."));
+    document.text(&format!("Cluster {cluster}, from {from} to {to}."));
     for gap in gaps {
-        document.text(gap.clone());
+        document.text(gap);
     }
 }
 
 pub(super) fn objectives(document: &mut Document, report: &Reliability) {
     let missed = report.objectives.iter().filter(|objective| objective.met == Some(false)).count();
     if missed > 0 {
-        document.alert(format!("{missed} of {} objectives missed", report.objectives.len()));
+        document.alert(&format!("{missed} of {} objectives missed", report.objectives.len()));
     }
 
     document.heading("Objectives");
@@ -151,7 +151,7 @@ pub(super) fn scope(account: &str, symbol: Option<&str>) -> String {
 }
 
 pub(super) fn outages(document: &mut Document, report: &Reliability, leases: &v1::AvailabilityResponse) {
-    document.plot(plot::recoveries(leases, &report.outages));
+    document.plot(|| plot::recoveries(leases, &report.outages));
 
     let row = |outage: &Outage| {
         let accounts = outage.trading.iter().map(|recovery| {
@@ -199,8 +199,7 @@ pub(super) fn totals(document: &mut Document, report: &Reliability) {
     }
 
     document.heading("Totals of older records");
-    document
-        .text("These records are no longer listed one by one. The figures and verdicts include them.".into());
+    document.text("These records are no longer listed one by one. The figures and verdicts include them.");
     let row = |(scope, total): (String, &DayTotal)| {
         let cut = if total.cut { ", partly outside the period" } else { "" };
         let cells = [
@@ -234,7 +233,7 @@ pub(super) fn all_totals(report: &Reliability) -> Vec<(String, &DayTotal)> {
 
 pub(super) fn breakers(document: &mut Document, report: &Reliability) {
     document.heading("Circuit breaker openings");
-    let Some(openings) = &report.breaker_openings else { return document.text(WITHOUT_AUDITS.into()) };
+    let Some(openings) = &report.breaker_openings else { return document.text(WITHOUT_AUDITS) };
     let rows = openings.iter().map(|opening| {
         let length = opening.duration_ms.map_or_else(|| "still open".into(), duration);
         [opening.at.clone(), opening.venue.clone(), opening.state.clone(), length, opening.reason.clone()]
@@ -263,7 +262,7 @@ pub(super) fn findings(document: &mut Document, report: &Reliability) {
 
 pub(super) fn drills(document: &mut Document, report: &Reliability) {
     document.heading("Drills");
-    let Some(drills) = &report.drills else { return document.text(WITHOUT_AUDITS.into()) };
+    let Some(drills) = &report.drills else { return document.text(WITHOUT_AUDITS) };
     let rows = drills.iter().map(|drill| {
         let cells = [
             drill.at.clone(),

@@ -4,7 +4,7 @@ use domain::reliability::audits::RECONCILED;
 use serde_json::{Value, json};
 use wire::v1;
 
-use super::document::{duration, percent};
+use super::document::{Document, Markup, duration, percent};
 use super::doubts::{lost_at_older_node, note_start_of_stops};
 use super::incident::{EVENT_CHARS_MAX, Incident, TIMELINE_AUDITS_MAX, latest_incident};
 use super::records::Records;
@@ -191,8 +191,8 @@ fn draft_escapes_text_and_names_nobody() {
     let incident = Incident::new(&records);
     let sources: Vec<_> = incident.timeline.iter().map(|event| event.source).collect();
     assert_eq!(sources, ["operator", "leases", "leader", "leases"]);
-    let document = incident.document(&records);
-    let (markdown, html) = (document.markdown(), document.html());
+    let markdown = incident.document(&records, Markup::Markdown);
+    let html = incident.document(&records, Markup::Html);
     assert!(
         markdown.contains(r"| drain: 2: &lt;b&gt;&amp;amp; \| \[a\](b) \`c\` \\; \\u001b |"),
         "{markdown}"
@@ -201,12 +201,47 @@ fn draft_escapes_text_and_names_nobody() {
     assert!(html.contains("<svg") && !html.contains("NaN") && !markdown.contains("ann"));
 }
 
+/// Returns a document with each kind of block, and whether its plot was drawn.
+fn sample(markup: Markup) -> (String, bool) {
+    let mut is_drawn = false;
+    let mut document = Document::new("Title", markup);
+    document.alert("late");
+    document.heading("Part");
+    document.judged_table(["a", "b"], 1, [(Some(false), ["x".repeat(25), "<".to_owned()])]);
+    document.table(["c"], Vec::<[String; 1]>::new());
+    document.plot(|| {
+        is_drawn = true;
+        None
+    });
+    (document.finish(), is_drawn)
+}
+
+#[test]
+fn markdown_draws_no_plot() {
+    let long = "x".repeat(25);
+    let expected = format!("# Title\n\n## Part\n\n| a | b |\n|---|---|\n| {long} | &lt; |\n\nNone.\n");
+    assert_eq!(sample(Markup::Markdown), (expected, false));
+}
+
+#[test]
+fn html_has_all_blocks() {
+    let long = "x".repeat(25);
+    let body = format!(
+        "<h1>Title</h1>\n<p class=\"missed\"><b>late</b></p>\n<h2>Part</h2>\n\
+         <table style=\"--1:'a';--2:'b';\">\n<thead><tr><th>a</th><th>b</th></tr></thead>\n\
+         <tr class=\"missed\"><td>{long}</td><td class=\"short\"><b>&lt;</b></td></tr>\n</table>\n\
+         <p>None.</p>\n</body>\n</html>\n"
+    );
+    let (html, is_drawn) = sample(Markup::Html);
+    assert!(html.ends_with(&body) && is_drawn, "{html}");
+}
+
 #[test]
 fn html_marks_missed_objectives() {
     let html = |duration_ms| {
         let records =
             Records { accounts: Vec::new(), ..day(&[(1_000, duration_ms, "quorum", 1)], Vec::new()) };
-        Reliability::new(&records).document(&records).html()
+        Reliability::new(&records).document(&records, Markup::Html)
     };
     let marks =
         |html: &str| (html.matches("class=\"missed\"").count(), html.matches("<path class=\"late\"").count());
@@ -447,7 +482,7 @@ fn dropped_stop_outranks_planned_ones() {
     records.leases.trading[0].totals.push(total);
 
     assert_eq!(latest_incident(&records.leases), Some(1_000..10_000));
-    let draft = Incident::new(&records).document(&records).markdown();
+    let draft = Incident::new(&records).document(&records, Markup::Markdown);
     assert!(
         draft.contains("5.0 s of unplanned downtime") && draft.contains("Totals of older records"),
         "{draft}"

@@ -77,7 +77,7 @@ fn until_last_symbol(records: &Records, account: &str, from_ms: i64, mut recover
     let is_of_failover =
         |stop: &&v1::TradingStop| StopCause::from_name(&stop.cause).is_some_and(StopCause::is_of_failover);
 
-    for stop in stops.filter(is_of_failover).filter(|stop| stop.at_unix_ms >= from_ms) {
+    for stop in stops.filter(|stop| stop.at_unix_ms >= from_ms).filter(is_of_failover) {
         let after_ms = records.elapsed_ms(from_ms, stop.at_unix_ms);
 
         // A stop that began after the account had recovered belongs to a later failover.
