@@ -31,7 +31,8 @@ use crate::storage::machine::Machine;
 use crate::storage::raft::Raft;
 use crate::storage::sealed::HistoryFiles;
 use crate::storage::snapshot_repair;
-use crate::storage::state_writer::{self, StateWriter};
+use crate::storage::state_loader;
+use crate::storage::state_writer::StateWriter;
 use crate::types::Contact;
 use crate::write::request_id::RequestIds;
 use crate::write::router::Router;
@@ -105,7 +106,7 @@ impl Replica {
         let sealed = HistoryFiles::open(shared.clone(), disk.clone(), history_index)?;
         let mut machine = Machine::new(shared.clone(), snapshots.clone(), sealed.clone());
         let mut state_store = match state_store {
-            Some(store) => state_writer::open(&shared, &wal, store).await,
+            Some(store) => state_loader::open(&shared, &wal, store).await,
             None => None,
         };
         if let Some((_, restored)) = &mut state_store {

@@ -7,6 +7,7 @@ pub(crate) mod machine;
 pub(crate) mod raft;
 pub(crate) mod sealed;
 pub(crate) mod snapshot_repair;
+pub(crate) mod state_loader;
 pub(crate) mod state_writer;
 #[cfg(test)]
 mod suite;

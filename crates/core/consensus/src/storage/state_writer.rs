@@ -1,20 +1,16 @@
 //! State store: a copy of the applied state beside the log, for a fast restart. Changed rows are written
 //! about every second.
 //!
-//! It is only a cache. It may lag behind the log or be lost, and is never ahead. It is read once, at start,
-//! and used only if the log holds the last entry that the stored state has applied, and if its rows have the
-//! digest that was written with them.
+//! It is only a cache. It may lag behind the log or be lost, and is never ahead. `state_loader` reads and
+//! verifies it once, at start.
 //!
 //! It never delays a command. The state records which rows change, which costs little, and the writer takes
 //! them between two entries. When more rows change than can be written cheaply, the store lags. If it lags so
 //! far that the state no longer tracks single rows, the store needs a *rebuild*: a write of the whole state.
 //! A rebuild waits until the load is so low that the store can keep up afterwards.
 //!
-//! The store is opened at every start, and the writer runs as a task. A store that cannot be used is emptied,
-//! and the state comes from snapshot and log. After a failed write nothing more is written until the next
-//! start.
+//! The writer runs as a task. After a failed write nothing more is written until the next start.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,10 +18,8 @@ use domain::limits::TOUCHED_ROWS_MAX;
 use domain::{Changes, Digest, State, TakenChanges};
 use domain::{Extent, NodeId};
 use parking_lot::Mutex;
-use planted::Bug;
 use store::{StateStore, StoredVersion, Wal};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
-use wire::StateDecoder;
 
 use crate::limits::{
     STATE_BYTES_PER_PART_MAX, STATE_ENTRIES_BEHIND_MAX, STATE_FINISH_TIMEOUT, STATE_REBUILD_INTERVAL,
@@ -33,12 +27,12 @@ use crate::limits::{
     STATE_WRITE_INTERVAL, STATE_WRITE_STAGGER,
 };
 use crate::shared::Shared;
-use crate::storage::machine::{decode_meta, digest_of, encode_meta};
+use crate::storage::machine::encode_meta;
 use crate::storage::raft::Raft;
-use crate::types::{LogId, SnapshotMeta, raft_id, stored_id};
+use crate::types::{LogId, SnapshotMeta, stored_id};
 
 /// Tree and key under which the store keeps the log position of its state, encoded as in a snapshot.
-const POSITION_TREE: &str = "place";
+pub(super) const POSITION_TREE: &str = "place";
 const POSITION_KEY: &[u8] = b"meta";
 
 /// The state from a store, and its log position.
@@ -53,106 +47,6 @@ pub(crate) struct MachineChanges {
     pub(crate) changes: TakenChanges,
     pub(crate) digest: Digest,
     pub(crate) meta: SnapshotMeta,
-}
-
-/// Reads the state that this node stored before its restart, and discards it if it cannot be used. Returns no
-/// store if even that fails: the node works without one.
-pub(crate) async fn open(
-    shared: &Shared,
-    wal: &Wal,
-    mut store: Box<dyn StateStore>,
-) -> Option<(Box<dyn StateStore>, Option<Restored>)> {
-    let wal = wal.clone();
-    let metrics = shared.metrics.clone();
-    let open = move || {
-        let restored = match read(&mut *store, &wal) {
-            Ok(restored) => restored,
-            Err(error) => {
-                tracing::warn!(%error, "the state store cannot be used; rebuilding the state from snapshot and log");
-                metrics.state_discarded.add(1);
-                store.rebuild()?;
-                None
-            }
-        };
-
-        // Its content is verified or empty now. The next start would discard a store that was not confirmed.
-        store.confirm()?;
-        Ok::<_, store::Error>((store, restored))
-    };
-
-    match shared.environment.blocking("read state store", open).await? {
-        Ok((store, restored)) => {
-            if let Some(restored) = &restored {
-                let index = restored.meta.last_log_id.map(|id| id.index);
-                tracing::info!(
-                    index,
-                    keys = restored.state.key_count(),
-                    "restored the state from the state store"
-                );
-            }
-            Some((store, restored))
-        }
-        Err(error) => {
-            tracing::error!(%error, "the state store failed; continuing without it");
-            None
-        }
-    }
-}
-
-/// Reads and verifies the stored state. Returns `None` if the store is empty, or was emptied because the log
-/// no longer reaches back to it.
-fn read(store: &mut dyn StateStore, wal: &Wal) -> io::Result<Option<Restored>> {
-    let Some(StoredVersion { last_applied, digest }) = store.load().map_err(io::Error::other)? else {
-        return Ok(None);
-    };
-
-    // The entry is missing if the store is ahead of the log, behind what was purged, or from another log.
-    if wal.id_at(last_applied.index) != Some(last_applied) && !planted::is_active(Bug::StateStoreTrusted) {
-        if wal.log_state().purged.is_some_and(|purged| last_applied.index < purged.index) {
-            // This is no damage: the store has lagged under load.
-            tracing::info!("the state store is older than the log; using the snapshot");
-            return store.rebuild().map(|()| None).map_err(io::Error::other);
-        }
-
-        let first = wal.first().unwrap_or_default();
-        let last = wal.log_state().last.unwrap_or_default();
-        return Err(io::Error::other(format!(
-            "it ends at entry {last_applied}, which is not in the log (entries {first} to {last})"
-        )));
-    }
-
-    let mut decoder = StateDecoder::new();
-    for table in wire::TABLES {
-        scan(store, table, |value| decoder.push(value).map_err(io::Error::other))?;
-    }
-
-    // The row with the log position is written last. If it names another entry, a write was interrupted.
-    let mut meta = None;
-    scan(store, POSITION_TREE, |value| {
-        meta = Some(decode_meta(value)?);
-        Ok(())
-    })?;
-    let meta = meta.filter(|meta| meta.last_log_id == Some(raft_id(last_applied)));
-    let meta = meta.ok_or_else(|| io::Error::other("its log position contradicts its metadata"))?;
-
-    // The rows are verified against the digest in the store's version, so the decoder's is not needed.
-    let (image, _) = decoder.finish().map_err(io::Error::other)?;
-    let digest = if planted::is_active(Bug::StateStoreTrusted) { digest_of(&image) } else { Digest(digest) };
-    let state = State::from_image(image, digest).map_err(io::Error::other)?;
-    Ok(Some(Restored { state, meta }))
-}
-
-/// Passes every value of a tree to `each`, in the order of keys, until `each` fails.
-fn scan(store: &dyn StateStore, tree: &str, mut each: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
-    // The store's scan cannot be stopped, so the values after an error are skipped.
-    let mut result = Ok(());
-    let mut visit = |_: &[u8], value: &[u8]| {
-        if result.is_ok() {
-            result = each(value);
-        }
-    };
-    store.scan(tree, &mut visit).map_err(io::Error::other)?;
-    result
 }
 
 /// Writes the changes of the state to a state store.
