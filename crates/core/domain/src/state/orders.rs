@@ -267,10 +267,12 @@ impl State {
 
         // Replace the order's part in the sums of the open orders.
         match &before {
-            Some(before) => self.exposures.remove_order(before),
-            None => self.take_from_reserves(&after),
+            Some(before) => self.exposures.replace_order(before, &after),
+            None => {
+                self.take_from_reserves(&after);
+                self.exposures.add_order(&after);
+            }
         }
-        self.exposures.add_order(&after);
 
         // Book the new fills. The mass cancels come before the table, because they compare the order with its
         // stored version.

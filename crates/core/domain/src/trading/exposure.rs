@@ -11,6 +11,7 @@
 //! A *restored* order is one that the log has lost in a restore, and that was found at the venue. An
 //! *external* order was not submitted here.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::orders::id::OrderId;
@@ -122,6 +123,18 @@ impl Exposures {
         self.count_order(order, Change::Remove);
         if let (Some(authorization), Some(intent)) = (&order.authorization, order.intent()) {
             self.forget(intent.terms(), authorization.at, order.id);
+        }
+    }
+
+    /// Replaces an order, given as it was when it was added, by its next version.
+    pub(crate) fn replace_order(&mut self, before: &Order, after: &Order) {
+        // Most changes are reports, which leave the entry in the duplicate check as it is.
+        if before.authorization == after.authorization && before.origin == after.origin {
+            self.count_order(before, Change::Remove);
+            self.count_order(after, Change::Add);
+        } else {
+            self.remove_order(before);
+            self.add_order(after);
         }
     }
 
@@ -382,16 +395,26 @@ pub(crate) fn symbol_side_of(order: &Order) -> Option<SymbolSide> {
 }
 
 /// Changes a row of a map. Removes the row if its value becomes the default.
-pub(crate) fn update_or_remove<K: Ord + Clone, V: Copy + Default + PartialEq>(
+pub(crate) fn update_or_remove<K: Ord, V: Copy + Default + PartialEq>(
     rows: &mut BTreeMap<K, V>,
     key: K,
     change: impl FnOnce(V) -> V,
 ) {
-    let value = change(rows.get(&key).copied().unwrap_or_default());
-    if value == V::default() {
-        rows.remove(&key);
-    } else {
-        rows.insert(key, value);
+    match rows.entry(key) {
+        Entry::Occupied(mut row) => {
+            let value = change(*row.get());
+            if value == V::default() {
+                row.remove();
+            } else {
+                row.insert(value);
+            }
+        }
+        Entry::Vacant(row) => {
+            let value = change(V::default());
+            if value != V::default() {
+                row.insert(value);
+            }
+        }
     }
 }
 
