@@ -4,6 +4,7 @@
 //! nodes unnoticed.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use domain::limits::INCOME_KEPT;
 use domain::orders::amendment::{AmendOutcome, Amendment, Size};
@@ -46,7 +47,7 @@ fn assert_each_counts<T, D: Ord>(mut value: T, digest: fn(&T) -> D, changes: &[f
 fn each_order_field_counts() {
     fn intent_of(order: &mut Order) -> &mut Intent {
         let Origin::Intent(intent) = &mut order.origin else { panic!("the order is external") };
-        intent
+        Arc::make_mut(intent)
     }
     fn amendment(order: &mut Order) -> &mut Amendment {
         let authorization = Authorization {

@@ -13,6 +13,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use planted::Bug;
 
@@ -94,7 +95,8 @@ pub struct Order {
 /// Origin of an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
-    Intent(Box<Intent>),
+    /// The intent, which all versions of the order share.
+    Intent(Arc<Intent>),
     /// An external order: the venue showed it, and it was not submitted here.
     External(External),
 }
@@ -129,7 +131,7 @@ pub struct TermAndTime {
 impl Order {
     /// Creates an order that is not authorised yet. Its id is the serial under which it is recorded.
     pub fn recorded(id: OrderId, intent: Intent, at: LogTime) -> Self {
-        Self::new(id, Origin::Intent(Box::new(intent)), at)
+        Self::new(id, Origin::Intent(Arc::new(intent)), at)
     }
 
     /// Creates an external order from a venue's report. Returns `None` unless the report shows that the order
@@ -313,7 +315,7 @@ impl Order {
 
     /// Replaces the intent by that of a repeated submission: the same key, perhaps another lease.
     pub fn renew(&mut self, intent: Intent) {
-        self.origin = Origin::Intent(Box::new(intent));
+        self.origin = Origin::Intent(Arc::new(intent));
     }
 
     /// Records that the order has changed under `serial`, and whether it is settled now.

@@ -9,6 +9,8 @@
 //! An *external* order is one that the venue showed, and that was not submitted here. `chain` is the place of
 //! an order among conditional replacements, and `oco` names its OCO list by the id of the stop leg.
 
+use std::sync::Arc;
+
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
 use domain::orders::external::External;
 use domain::orders::fills::JoinedFills;
@@ -138,7 +140,7 @@ impl TryFrom<log::OrderRow> for Order {
             updated_ms,
         } = row;
         let origin = match required_field("OrderRow.origin", origin)? {
-            Kind::Intent(intent) => Origin::Intent(Box::new(intent.try_into()?)),
+            Kind::Intent(intent) => Origin::Intent(Arc::new(intent.try_into()?)),
             Kind::External(external) => Origin::External(external.try_into()?),
         };
         let market = match enum_of("OrderRow.market", market)? {

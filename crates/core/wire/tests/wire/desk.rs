@@ -4,6 +4,7 @@
 //! not make sense together.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use domain::Audit;
 use domain::image::{Configured, TradingRecords};
@@ -144,7 +145,7 @@ pub(crate) fn evidence() -> Evidence {
 pub(crate) fn order() -> Order {
     Order {
         id: OrderId(Serial(3)),
-        origin: Origin::Intent(Box::new(intent())),
+        origin: Origin::Intent(Arc::new(intent())),
         oco: None,
         authorization: Some(Authorization {
             serial: Serial(4),

@@ -98,7 +98,7 @@ fn large_order(id: u64) -> Order {
     let evidence = || Evidence { fills: many_fills(), ..Evidence::default() };
     let intent = Intent { key: desk::name("large"), ..desk::intent() };
     let (venue, hints) = (evidence(), evidence());
-    Order { id: OrderId(Serial(id)), origin: Origin::Intent(Box::new(intent)), venue, hints, ..desk::order() }
+    Order { id: OrderId(Serial(id)), origin: Origin::Intent(Arc::new(intent)), venue, hints, ..desk::order() }
 }
 
 #[test]

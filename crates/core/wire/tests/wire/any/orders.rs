@@ -3,6 +3,7 @@
 //! The values must only be encodable: the fields of an order need not agree with each other.
 
 use std::str::FromStr;
+use std::sync::Arc;
 
 use domain::orders::Contradiction;
 use domain::orders::command::{
@@ -420,7 +421,7 @@ pub(super) fn authorization() -> impl Strategy<Value = Authorization> {
 
 pub(crate) fn order() -> BoxedStrategy<Order> {
     let origin = prop_oneof![
-        3 => intent().prop_map(|intent| Origin::Intent(Box::new(intent))),
+        3 => intent().prop_map(|intent| Origin::Intent(Arc::new(intent))),
         1 => external().prop_map(Origin::External),
     ];
     let denial = prop_oneof![
