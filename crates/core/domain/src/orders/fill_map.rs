@@ -55,6 +55,11 @@ impl FillMap {
         self.rows.iter()
     }
 
+    /// Returns the fill if there is exactly one.
+    pub(super) fn single(&self) -> Option<(&FillKey, &KeptFill)> {
+        self.rows.first().filter(|_| self.len() == 1)
+    }
+
     /// Inserts or replaces a fill.
     pub(super) fn insert(&mut self, key: FillKey, kept: KeptFill) {
         // A replaced fill must leave the sums first.

@@ -192,6 +192,15 @@ impl Fills {
         // `either` sets the flag if its second argument is true, and returns whether that has changed it.
         let mut changed = either(&mut self.conflict, other.conflict);
 
+        // Most reports have one fill. It needs no sorting, and the first of an order is shared, not copied.
+        if let Some((key, kept)) = other.kept.single() {
+            if self.is_empty() {
+                self.kept = other.kept.clone();
+                return true;
+            }
+            return self.add_row(key, kept) || changed;
+        }
+
         // Beyond the limit a fill counts only if its trade id is above the last one, so they are added in
         // ascending order.
         let mut rows: Vec<_> = other.rows().collect();
@@ -380,6 +389,24 @@ mod tests {
         // The order cannot have been both maker and taker.
         assert!(fills.add(&key(1), &Fill { maker: Some(false), ..detailed }));
         assert!(fills.conflict);
+    }
+
+    /// The first fill is shared, the second repeats it, the third contradicts it, and the fourth is another.
+    #[test]
+    fn single_fills_join_like_added_ones() {
+        for layout in [Layout::Listed, Layout::Summed] {
+            let mut joined = Fills::default();
+            let mut added = Fills { layout, ..Fills::default() };
+
+            for (number, quantity) in [(1, "2.0"), (1, "2"), (1, "1"), (2, "3.50")] {
+                let mut reported = Fills { layout, ..Fills::default() };
+                reported.add(&key(number), &fill(quantity, "100"));
+
+                assert_eq!(joined.join(&reported), added.add(&key(number), &fill(quantity, "100")));
+                assert_eq!((&joined, joined.digest()), (&added, added.digest()));
+                assert_eq!(joined.traded().to_string(), added.traded().to_string());
+            }
+        }
     }
 
     #[test]
