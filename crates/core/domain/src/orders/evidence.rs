@@ -12,6 +12,7 @@
 //! Ids and cancels beyond their limits are dropped, and too many fills quarantine the order.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
 use crate::digest::Hasher;
 use crate::limits::{CANCELS_PER_ORDER_MAX, VENUE_ORDER_IDS_MAX};
@@ -232,6 +233,12 @@ impl Evidence {
             }
         }
         changed
+    }
+
+    /// Returns whether nothing was reported.
+    pub fn is_empty(&self) -> bool {
+        static EMPTY: LazyLock<Evidence> = LazyLock::new(Evidence::default);
+        *self == *EMPTY
     }
 
     /// Returns whether the venue had the order: it accepted it, traded it, or closed it other than by a

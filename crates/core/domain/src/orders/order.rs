@@ -337,7 +337,7 @@ impl Order {
     /// Returns the joined evidence of the venue and of bots, which clients are shown.
     pub fn evidence(&self) -> Cow<'_, Evidence> {
         // Without hints there is nothing to join, and nothing is copied.
-        if self.hints == Evidence::default() {
+        if self.hints.is_empty() {
             return Cow::Borrowed(&self.venue);
         }
 

@@ -7,7 +7,6 @@
 use super::State;
 use crate::Serial;
 use crate::level;
-use crate::orders::evidence::Evidence;
 use crate::orders::id::OrderId;
 use crate::orders::order::{Order, Sender};
 
@@ -15,7 +14,7 @@ impl State {
     /// Returns whether a bot has reported about an order that no bot has sent, on an account where the
     /// cluster sends the orders.
     pub fn has_stray_reports(&self, order: &Order) -> bool {
-        order.hints != Evidence::default() && !order.is_sent_by(Sender::Bot) && self.is_gateway_order(order)
+        !order.hints.is_empty() && !order.is_sent_by(Sender::Bot) && self.is_gateway_order(order)
     }
 
     /// Returns the unsettled orders that have stray reports, the newest first.

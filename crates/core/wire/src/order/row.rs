@@ -77,7 +77,7 @@ impl From<&Order> for log::OrderRow {
         };
 
         // Empty evidence is left out.
-        let evidence_row = |evidence: &Evidence| (*evidence != Evidence::default()).then(|| evidence.into());
+        let evidence_row = |evidence: &Evidence| (!evidence.is_empty()).then(|| evidence.into());
         Self {
             id: id.0.0,
             origin: Some(origin),
