@@ -11,6 +11,8 @@
 
 use std::collections::BTreeSet;
 
+use lean_string::{LeanString, ToLeanString};
+
 use crate::Audit;
 use crate::digest::Hasher;
 use crate::limits::{NAME_BYTES_MAX, ORDER_ANSWER_BYTES_MAX, REASON_BYTES, REPORT_ANSWER_BYTES_MAX};
@@ -396,7 +398,7 @@ impl Signing {
     /// Adds every field to a digest. A missing client order id is hashed as the empty text.
     fn feed(&self, hasher: &mut Hasher) {
         let Self { client_order_id, wall_ms, window_ms } = self;
-        let client_order_id = client_order_id.map_or_else(String::new, |id| id.to_string());
+        let client_order_id = client_order_id.map_or_else(LeanString::new, |id| id.to_lean_string());
         hasher.bytes(client_order_id.as_bytes()).i64(*wall_ms).u64(*window_ms);
     }
 }

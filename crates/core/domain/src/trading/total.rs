@@ -111,8 +111,13 @@ impl fmt::Display for Total {
             return Ok(());
         }
 
-        let digits = format!("{:0width$}", size.fraction, width = DECIMAL_SCALE_MAX);
-        write!(f, ".{}", digits.trim_end_matches('0'))
+        let mut digits = size.fraction;
+        let mut places = DECIMAL_SCALE_MAX;
+        while digits.is_multiple_of(10) {
+            digits /= 10;
+            places -= 1;
+        }
+        write!(f, ".{digits:0places$}")
     }
 }
 
