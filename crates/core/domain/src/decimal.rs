@@ -156,6 +156,20 @@ impl Decimal {
     /// Splits the number into the next lower integer and the rest in units of 10^-18 ([`DECIMAL_SCALE_MAX`]),
     /// rounded up. Example: -1.5 gives -2 and 5 × 10^17.
     pub(crate) fn split(self) -> (i128, u64) {
+        let scale = self.0.scale();
+        let missing_places = (DECIMAL_SCALE_MAX as u32).checked_sub(scale);
+
+        // Nearly all quantities and prices fit into 64 bits, whose division is much cheaper.
+        let (Ok(mantissa), Some(missing_places)) = (i64::try_from(self.0.mantissa()), missing_places) else {
+            return self.split_wide();
+        };
+        let one = 10_i64.pow(scale);
+        let rest = mantissa.rem_euclid(one).cast_unsigned();
+        (mantissa.div_euclid(one).into(), rest * 10_u64.pow(missing_places))
+    }
+
+    /// Does the work of [`Decimal::split`] for a number of any size.
+    fn split_wide(self) -> (i128, u64) {
         // The number is `mantissa / 10^scale`. Euclidean division keeps the rest positive.
         let mantissa = self.0.mantissa();
         let scale = self.0.scale();
@@ -345,6 +359,18 @@ mod tests {
 
         assert!(Decimal::join(i128::MAX, 0) > decimal("99999999999999999999"));
         assert!(Decimal::join(i128::MIN, 0) < decimal("-99999999999999999999"));
+    }
+
+    #[test]
+    fn small_numbers_split_like_wide_ones() {
+        let greatest = i128::from(i64::MAX);
+        for mantissa in [0, 1, 15, 1_000_000, 123_456_789_012_345_678, greatest, greatest + 1] {
+            for scale in 0..=28 {
+                let number = Decimal(rust_decimal::Decimal::from_i128_with_scale(mantissa, scale));
+                assert_eq!(number.split(), number.split_wide(), "{number}");
+                assert_eq!(number.negated().split(), number.negated().split_wide(), "-{number}");
+            }
+        }
     }
 
     #[test]
