@@ -13,8 +13,6 @@
 //! nor the quote asset of a symbol. *Old fees* are fees in the base asset that earlier sales have taken from
 //! the holdings.
 
-use std::collections::BTreeSet;
-
 use crate::limits::FEE_ASSETS_MAX;
 use crate::orders::fill::{Fill, FillKey};
 use crate::orders::intent::PositionSide;
@@ -174,11 +172,15 @@ impl Trading {
 
     /// Returns the positions in a symbol of an account. A closed one has only sums, and one without a price
     /// only a quantity.
-    fn position_keys_in(&self, account: &AccountId, symbol: &Symbol) -> BTreeSet<PositionKey> {
+    fn position_keys_in(&self, account: &AccountId, symbol: &Symbol) -> Vec<PositionKey> {
         let with_quantity =
             PositionKey::rows_in(&self.counters.positions, account, symbol).map(|(key, _)| key);
         let with_sums = PositionKey::rows_in(&self.profits.sums, account, symbol).map(|(key, _)| key);
-        with_quantity.chain(with_sums).cloned().collect()
+
+        let mut keys: Vec<_> = with_quantity.chain(with_sums).cloned().collect();
+        keys.sort();
+        keys.dedup();
+        keys
     }
 
     /// Values a position at a price, and returns the change of its profit.

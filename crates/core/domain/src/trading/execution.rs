@@ -8,8 +8,6 @@
 //! The code under `planted::is_active` is a deliberate bug that the checkers must find. It is absent from the
 //! product.
 
-use std::collections::BTreeSet;
-
 use planted::Bug;
 
 use crate::limits::BALANCE_UNIT;
@@ -189,8 +187,8 @@ impl<'a> Executions<'a> {
         Some(order.as_counted(key, self.fills.get(key)?, self.level))
     }
 
-    /// Returns the keys of the fills that may count differently after `trades` were added.
-    fn changed_keys<'b>(&'b self, after: &'b Self, trades: &'b [(FillKey, Fill)]) -> BTreeSet<&'b FillKey> {
+    /// Returns the keys of the fills that may count differently after `trades` were added, each once.
+    fn changed_keys<'b>(&'b self, after: &'b Self, trades: &'b [(FillKey, Fill)]) -> Vec<&'b FillKey> {
         // The listed layout keeps a fixed number of the least keys, so a new fill can displace any other.
         let are_others_kept = trades.is_empty() || self.fills.layout == Layout::Summed;
 
@@ -199,15 +197,18 @@ impl<'a> Executions<'a> {
         let are_hints_kept = after.has_hinted_fills() || !self.has_hinted_fills();
 
         // An order can have thousands of fills, so only the reported ones are compared where that is enough.
-        if are_others_kept && are_hints_kept && self.side() == after.side() {
+        let mut keys: Vec<_> = if are_others_kept && are_hints_kept && self.side() == after.side() {
             trades.iter().map(|(key, _)| key).collect()
         } else {
             self.fills.iter().chain(after.fills.iter()).map(|(key, _)| key).collect()
-        }
+        };
+        keys.sort();
+        keys.dedup();
+        keys
     }
 
     /// Returns the booking and the fills among `keys` that `other` does not have with the same values.
-    fn missing_from(&self, other: &Self, keys: &BTreeSet<&FillKey>) -> Vec<ExecutionChange> {
+    fn missing_from(&self, other: &Self, keys: &[&FillKey]) -> Vec<ExecutionChange> {
         let Some((order, side)) = self.order else { return Vec::new() };
 
         // On another side, even a fill with equal values is another execution.
