@@ -292,7 +292,7 @@ fn fact_lines(evidence: &Evidence) -> Vec<String> {
     lines.extend(evidence.refused.as_ref().map(|why| format!("refused {}", why.code)));
     lines.extend(evidence.unknown.iter().map(|cause| format!("unknown, {cause}")));
     if !evidence.venue_order_ids.is_empty() {
-        lines.push(format!("venue order id {}", list(&evidence.venue_order_ids)));
+        lines.push(format!("venue order id {}", list(evidence.venue_order_ids.iter())));
     }
     lines.extend(evidence.cumulative.map(|quantity| format!("{quantity} filled")));
     lines.extend(evidence.final_quantity.map(|quantity| format!("{quantity} filled at the close")));

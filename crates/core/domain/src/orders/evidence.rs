@@ -15,22 +15,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use crate::digest::Hasher;
-use crate::limits::{CANCELS_PER_ORDER_MAX, VENUE_ORDER_IDS_MAX};
+use crate::limits::CANCELS_PER_ORDER_MAX;
 use crate::orders::fills::{Fills, Layout};
 use crate::orders::join::{either, greatest, least, union};
 use crate::orders::report::{
     CancelOutcome, Conditions, Fact, OrderName, Rejection, Report, Terms, Text, UnknownCause, VenueStatus,
 };
-use crate::{Decimal, Digest, FeatureLevel, Serial, VenueOrderId};
+use crate::orders::venue_ids::VenueIds;
+use crate::{Decimal, Digest, FeatureLevel, Serial};
 
 /// Evidence of one side about an order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Evidence {
     /// The venue accepted the order, or showed it alive.
     pub acknowledged: bool,
-    /// Ids of the order at the venue, the [`VENUE_ORDER_IDS_MAX`] least. There should be one, and for a stop
-    /// on futures one more in the series of stops.
-    pub venue_order_ids: BTreeSet<VenueOrderId>,
+    /// Ids of the order at the venue. There should be one, and for a stop on futures one more in the series
+    /// of stops.
+    pub venue_order_ids: VenueIds,
     /// The venue refused the submission. The least of its reasons.
     pub refused: Option<Rejection>,
     /// Reasons why the outcome of the submission is unknown.
@@ -83,12 +84,14 @@ impl Evidence {
         let Report { order, venue_ms, venue_order_id, terms, fact, .. } = report;
 
         let mut evidence = Self {
-            venue_order_ids: venue_order_id.iter().cloned().collect(),
             terms: terms.clone().map(|terms| (*venue_ms, terms)),
             venue_ms: *venue_ms,
             ..Self::default()
         };
 
+        if let Some(id) = venue_order_id {
+            evidence.venue_order_ids.insert(id.clone());
+        }
         // A report that names the order by the venue's id shows that id, too.
         if let OrderName::Venue(id) = order {
             evidence.venue_order_ids.insert(id.clone());
@@ -113,8 +116,7 @@ impl Evidence {
                 self.fills.layout = Layout::at(level);
                 for (key, fill) in trades {
                     self.fills.add(key, fill);
-                    let ids = BTreeSet::from([key.venue_order_id.clone()]);
-                    union(&mut self.venue_order_ids, &ids, VENUE_ORDER_IDS_MAX);
+                    self.venue_order_ids.insert(key.venue_order_id.clone());
                 }
             }
             Fact::Refused(rejection) => self.refused = Some(rejection.clone()),
@@ -198,7 +200,7 @@ impl Evidence {
         // its second argument into the first, and returns whether that has changed.
         [
             either(&mut self.acknowledged, other.acknowledged),
-            union(&mut self.venue_order_ids, &other.venue_order_ids, VENUE_ORDER_IDS_MAX),
+            self.venue_order_ids.join(&other.venue_order_ids),
             least(&mut self.refused, &other.refused),
             union(&mut self.unknown, &other.unknown, UnknownCause::ALL.len()),
             either(&mut self.absent, other.absent),
@@ -285,7 +287,7 @@ impl Evidence {
         }
 
         hasher.u64(self.venue_order_ids.len() as u64);
-        for id in &self.venue_order_ids {
+        for id in self.venue_order_ids.iter() {
             hasher.bytes(id.as_str().as_bytes());
         }
 
@@ -334,7 +336,7 @@ impl Evidence {
         for cancel in self.cancels.values() {
             bytes += cancel.refused.as_ref().map_or(0, Rejection::text_bytes);
         }
-        for id in &self.venue_order_ids {
+        for id in self.venue_order_ids.iter() {
             bytes += id.as_str().len();
         }
         for reason in self.ends.expired.iter().chain(&self.withheld) {

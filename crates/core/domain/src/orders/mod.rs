@@ -50,6 +50,7 @@ mod terms;
 mod text;
 pub mod tombstone;
 pub mod transition;
+pub mod venue_ids;
 
 pub use contradiction::Contradiction;
 pub use evidence::Evidence;

@@ -305,8 +305,8 @@ impl Orders {
     }
 }
 
-/// Returns every name that the venue or a bot has reported for the order.
+/// Returns every name that the venue or a bot has reported for the order; twice if both have.
 fn venue_names(order: &Order) -> impl Iterator<Item = VenueName> {
-    let ids = order.venue.venue_order_ids.union(&order.hints.venue_order_ids);
+    let ids = order.venue.venue_order_ids.iter().chain(order.hints.venue_order_ids.iter());
     ids.map(|id| (order.account().clone(), order.symbol().clone(), id.clone()))
 }

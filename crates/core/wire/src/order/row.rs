@@ -350,7 +350,7 @@ impl TryFrom<log::Evidence> for Evidence {
 
         Ok(Self {
             acknowledged: row.acknowledged,
-            venue_order_ids: ascending_set("Evidence.venue_order_ids", ids)?,
+            venue_order_ids: ascending_set("Evidence.venue_order_ids", ids)?.into(),
             refused: row.refused.map(Into::into),
             unknown: ascending_set("Evidence.unknown", unknown)?,
             absent: row.absent,

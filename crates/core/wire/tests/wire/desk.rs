@@ -3,7 +3,7 @@
 //! The golden files contain their encodings, so the values here must not change. They are arbitrary, and need
 //! not make sense together.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use domain::Audit;
@@ -120,7 +120,7 @@ pub(crate) fn evidence() -> Evidence {
     fills.conflict = true;
     Evidence {
         acknowledged: true,
-        venue_order_ids: [name("v1"), name("v2")].into(),
+        venue_order_ids: BTreeSet::from([name("v1"), name("v2")]).into(),
         refused: Some(rejection()),
         unknown: [UnknownCause::Timeout, UnknownCause::SenderLost].into(),
         absent: true,

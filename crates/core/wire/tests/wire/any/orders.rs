@@ -364,7 +364,7 @@ pub(crate) fn evidence() -> BoxedStrategy<Evidence> {
             let (venue_order_ids, fills, cancels) = rows;
             Evidence {
                 acknowledged,
-                venue_order_ids,
+                venue_order_ids: venue_order_ids.into(),
                 refused,
                 unknown,
                 absent,
