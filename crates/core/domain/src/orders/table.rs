@@ -229,21 +229,23 @@ impl Orders {
 
     /// Inserts a new order, or replaces one that has changed.
     pub(crate) fn put(&mut self, row: Row) {
-        if let Some(before) = self.rows.remove(&row.id) {
-            self.unlink(&before);
+        let before = self.rows.insert(row.id, row.clone());
+        if let Some(before) = &before {
+            self.unlink(before);
         }
         self.link(&row);
-        self.rows.insert(row.id, row);
+        self.update_names(row.id, before.as_deref(), Some(&*row));
     }
 
     /// Removes an order from the table and its indexes. It leaves no tombstone: the caller adds that.
     pub(crate) fn remove(&mut self, id: OrderId) -> Option<Row> {
         let row = self.rows.remove(&id)?;
         self.unlink(&row);
+        self.update_names(id, Some(&*row), None);
         Some(row)
     }
 
-    /// Adds an order to the digest and to every index.
+    /// Adds an order to the digest, and to every index but those of its names.
     fn link(&mut self, order: &Row) {
         self.touched.note(&order.id);
         self.sum.add(order.digest().0);
@@ -256,14 +258,6 @@ impl Orders {
         self.by_account.entry(order.account().clone()).or_default().add(order);
         if let Some(held_until) = order.held_until {
             self.by_hold.insert((held_until, order.id));
-        }
-
-        if let Some(key) = order.strategy_key() {
-            let before = self.by_key.insert(key, order.id);
-            assert!(before.is_none(), "a key belongs to one order");
-        }
-        for name in venue_names(order) {
-            self.by_venue_order_id.insert((name, order.id));
         }
     }
 
@@ -284,12 +278,31 @@ impl Orders {
         if let Some(held_until) = order.held_until {
             self.by_hold.remove(&(held_until, order.id));
         }
+    }
 
-        if let Some(key) = order.strategy_key() {
-            self.by_key.remove(&key);
+    /// Updates the indexes of an order's key and of its names at the venue. They are the most costly to search,
+    /// and few changes of an order affect them. A version is `None` if it is not in the table.
+    fn update_names<'a>(&mut self, id: OrderId, before: Option<&'a Order>, after: Option<&'a Order>) {
+        let old_key = before.and_then(Order::strategy_key);
+        let new_key = after.and_then(Order::strategy_key);
+        if old_key != new_key {
+            if let Some(key) = old_key {
+                self.by_key.remove(&key);
+            }
+            if let Some(key) = new_key {
+                let owner = self.by_key.insert(key, id);
+                assert!(owner.is_none(), "a key belongs to one order");
+            }
         }
-        for name in venue_names(order) {
-            self.by_venue_order_id.remove(&(name, order.id));
+
+        let names = |order: Option<&'a Order>| order.into_iter().flat_map(venue_names);
+        if names(before).ne(names(after)) {
+            for name in names(before) {
+                self.by_venue_order_id.remove(&(name, id));
+            }
+            for name in names(after) {
+                self.by_venue_order_id.insert((name, id));
+            }
         }
     }
 
