@@ -20,6 +20,9 @@ STATE_LEVEL = 7
 # Feature level from which a futures order can have `price_protect` and an expiry.
 FUTURES_ORDERS_LEVEL = 7
 
+# The fields of an order that `Session.require_fields` checks.
+NEWER_FIELDS = frozenset(field.name for field in order_pb2.NewOrder.DESCRIPTOR.fields if field.number > order_pb2.NewOrder.HOLD_MS_FIELD_NUMBER)
+
 # A response whose `order` has every change up to the sequence number in its `header`.
 OrderResponse: TypeAlias = order_pb2.GetOrderResponse | order_pb2.SubmitResponse | order_pb2.ReplaceResponse | order_pb2.CancelResponse
 

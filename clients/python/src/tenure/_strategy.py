@@ -12,7 +12,7 @@ from tenure._lease import BaseLease
 from tenure._limits import FAILOVER_HOLD, HOLD_PAUSE_MAX, HOLD_PAUSE_MIN
 from tenure._order import TYPE_TERMS, OrderT, Terms, list_orders, new_order
 from tenure._plan import Plan, Wait
-from tenure._session import Session
+from tenure._session import NEWER_FIELDS, Session
 from tenure._values import (
     CANCEL_OUTCOMES,
     POSITION_SIDES,
@@ -114,7 +114,7 @@ class BaseStrategy(Generic[OrderT]):
             if field.name in request.target.DESCRIPTOR.fields_by_name:
                 setattr(request.target, field.name, value)
 
-        response: order_pb2.OcoResponse = yield from self._place("OrderService.SubmitOco", request, request.stop, hold)
+        response: order_pb2.OcoResponse = yield from self._place("OrderService.SubmitOco", request, request.stop, stop, hold)
         return self._order(response.stop, response.existing), self._order(response.target, response.existing)
 
     def _replace(self, order: OrderValue | int, quantity: Amount | None = None, **terms: "Unpack[Terms]") -> Plan[OrderT]:
@@ -136,7 +136,7 @@ class BaseStrategy(Generic[OrderT]):
 
         request = order_pb2.ReplaceRequest(order_id=order.order_id, order=new_order(order.side, order.symbol, quantity, terms))
         try:
-            response: order_pb2.ReplaceResponse = yield from self._place("OrderService.Replace", request, request.order, 0)
+            response: order_pb2.ReplaceResponse = yield from self._place("OrderService.Replace", request, request.order, terms, 0)
         except Refused as error:
             if error.reason != "ORDER_STATE":
                 raise
@@ -144,7 +144,7 @@ class BaseStrategy(Generic[OrderT]):
             # The cluster replaces no order that is still on its way to the exchange, as it is right after `buy`.
             yield from self._order(order.message)._wait_until(lambda old: old.status != "SUBMITTING", self._session.timeout)
             request.request_id = b""
-            response = yield from self._place("OrderService.Replace", request, request.order, 0)
+            response = yield from self._place("OrderService.Replace", request, request.order, terms, 0)
 
         self._session.note_response(response)
         return self._order(response.order, response.existing)
@@ -200,7 +200,7 @@ class BaseStrategy(Generic[OrderT]):
         not send it if `existing` is set: the earlier caller may have sent it.
         """
         request = order_pb2.AuthorizeRequest(order=new_order(side, symbol, quantity, terms))
-        response: order_pb2.AuthorizeResponse = yield from self._place("OrderService.Authorize", request, request.order, hold)
+        response: order_pb2.AuthorizeResponse = yield from self._place("OrderService.Authorize", request, request.order, terms, hold)
         return self._order(response.order, response.existing)
 
     def _report(
@@ -322,11 +322,11 @@ class BaseStrategy(Generic[OrderT]):
 
     def _submit(self, side: Side, symbol: str, quantity: Amount | None, hold: float, terms: Terms) -> Plan[OrderT]:
         request = order_pb2.SubmitRequest(order=new_order(side, symbol, quantity, terms))
-        response: order_pb2.SubmitResponse = yield from self._place("OrderService.Submit", request, request.order, hold)
+        response: order_pb2.SubmitResponse = yield from self._place("OrderService.Submit", request, request.order, terms, hold)
         self._session.note_response(response)
         return self._order(response.order, response.existing)
 
-    def _place(self, method: str, request: Any, order: order_pb2.NewOrder, hold: float) -> Plan[Any]:
+    def _place(self, method: str, request: Any, order: order_pb2.NewOrder, terms: Terms, hold: float) -> Plan[Any]:
         """Completes the `order` inside a request, and returns the response that authorises it. Every error gets its key."""
         order.MergeFrom(self._origin)
         order.hold_ms = round(hold * 1000)
@@ -334,7 +334,9 @@ class BaseStrategy(Generic[OrderT]):
         try:
             if method == "OrderService.SubmitOco":
                 yield from self._session.require_order_options(["OCO list"])
-            yield from self._session.require_fields(order)
+            # A term has the name of its field, and listing the fields of a message is slow.
+            if not NEWER_FIELDS.isdisjoint(terms):
+                yield from self._session.require_fields(order)
             return (yield from self._repeat_while_held(method, request, order))
         except Error as error:
             error.key = order.key
