@@ -25,6 +25,8 @@ OpenStatus: TypeAlias = Literal["SUBMITTING", "SUBMIT_UNKNOWN", "OPEN", "PARTIAL
 ClosedStatus: TypeAlias = Literal["DENIED", "FILLED", "CANCELED", "EXPIRED", "REJECTED", "NEVER_PLACED"]
 OrderStatus: TypeAlias = Literal["INTENT", OpenStatus, ClosedStatus]
 
+_CLOSED_STATUSES = frozenset(get_args(ClosedStatus))
+
 # `Decimal` accepts more: it reads "0_001" as 1.
 _PLAIN_DECIMAL = re.compile(r"-?([0-9]+(\.[0-9]*)?|\.[0-9]+)")
 
@@ -69,7 +71,7 @@ def amount_text(field: str, amount: Amount | None) -> str | None:
     """Returns an amount as the API takes it. Refuses a float: 0.1 + 0.2 is not the quantity that its author meant."""
     if amount is None:
         return None
-    if isinstance(amount, bool) or not isinstance(amount, Decimal | str | int):
+    if isinstance(amount, bool) or not isinstance(amount, Amount):
         raise TypeError(f"{field} must be a Decimal, a str or an int, not the {type(amount).__name__} {amount!r}")
 
     if isinstance(amount, str) and not _PLAIN_DECIMAL.fullmatch(amount):
@@ -429,7 +431,7 @@ class OrderValue:
     @property
     def is_closed(self) -> bool:
         """Whether the status is final: FILLED, CANCELED, EXPIRED, REJECTED, NEVER_PLACED or DENIED."""
-        return self.status in get_args(ClosedStatus)
+        return self.status in _CLOSED_STATUSES
 
     @property
     def flags(self) -> frozenset[str]:
