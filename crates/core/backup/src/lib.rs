@@ -15,6 +15,7 @@
 //! <cluster id>/history-<number>.hist       closed orders and audit records, as the node wrote them (store/src/history.rs)
 //! <cluster id>/latest.json                 the name of the last restore point, so that a missing one is noticed
 //! disk/free.json                           samples of the disk's free space; no restore needs them
+//! disk/earlier-backup.json                 the mark that the directory was empty although the cluster had a backup
 //! ```
 //!
 //! Every file has checksums over all of its bytes, and every JSON file a `format`. Later builds read format 1
@@ -22,13 +23,14 @@
 //!
 //! In reading order: `repository` (directory, clusters), `point` (restore points), `log_file`, `archive`
 //! (adds a restore point), `target` and `replay` (the state at any position), `beginning` (tokens and order
-//! ids after a restore), `logins` (revocations), `history`, `damage`, `verify`, `prune`, `space`;
+//! ids after a restore), `logins` (revocations), `history`, `damage`, `verify`, `prune`, `space`, `earlier`;
 //! `document` (JSON with a checksum), `error`, [`limits`].
 
 mod archive;
 mod beginning;
 mod damage;
 mod document;
+mod earlier;
 mod error;
 mod history;
 pub mod limits;

@@ -13,7 +13,8 @@ use crate::point::{Point, time_in_name};
 use crate::repository::Repository;
 use crate::{Error, document};
 
-const DIRECTORY: &str = "disk";
+/// Has the files about the disk, which belong to no cluster.
+pub(crate) const DIRECTORY: &str = "disk";
 const FILE: &str = "free.json";
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);

@@ -37,6 +37,30 @@ fn runs_copy_only_what_is_new() {
 }
 
 #[test]
+fn mark_of_empty_directory_outlasts_runs() {
+    let mut node = Node::default();
+    let mounted = FaultyDisk::new(1);
+    let mount_point = FaultyDisk::new(2);
+    node.count(1);
+    let first = node.back_up(&mounted).unwrap();
+
+    // The second run finds the cluster's record of the first, which this directory has.
+    let mut recorded = first.time;
+    for _ in 0..2 {
+        node.count(1);
+        node.repository(&mount_point).mark_if_empty(recorded).unwrap();
+        recorded = node.back_up(&mount_point).unwrap().time;
+
+        let warning = node.repository(&mount_point).earlier_backup_warning().unwrap();
+        assert!(warning.contains(&first.time.to_string()) && warning.ends_with(".json"), "{warning}");
+    }
+    assert_eq!(node.repository(&mount_point).verify().unwrap().unused_files, 0);
+
+    node.repository(&mounted).mark_if_empty(recorded).unwrap();
+    assert_eq!(node.repository(&mounted).earlier_backup_warning(), None);
+}
+
+#[test]
 fn history_files_are_archived() {
     let (disk, mut node) = (FaultyDisk::new(1), Node::default());
     node.seal_history();

@@ -61,9 +61,7 @@ pub async fn run(
     }
 
     let started = Instant::now();
-    let last_point = repository.last_readable_point();
-    let was_empty = matches!(last_point, Err(backup::Error::Empty { .. }));
-    let next_index = last_point.map_or(0, |point| point.index + 1);
+    let next_index = repository.last_readable_point().map_or(0, |point| point.index + 1);
     let sources = sources(client, next_index).await?;
     let mut copied = copy(client, &repository, &sources).await;
 
@@ -94,13 +92,7 @@ pub async fn run(
         }
     };
 
-    if was_empty && let Some(passed_ms) = sources.last_run.passed_unix_ms {
-        warnings.push(format!(
-            "{} held no backup, although one was made at {}: unless it is a new directory, mount its disk",
-            repository.directory(),
-            Timestamp(passed_ms)
-        ));
-    }
+    warnings.extend(repository.earlier_backup_warning());
     space::sample(&repository);
     warnings.extend(space::warning(&repository, repository.bytes_needed(&point)));
     warnings.iter().for_each(warn);
@@ -125,6 +117,11 @@ fn recent_backup(repository: &Repository, limit: Duration) -> Option<Point> {
 
 /// Copies from the first node that can give a backup.
 async fn copy(client: &Client, repository: &Repository, sources: &Sources) -> Result<Copied, Fault> {
+    // The mark comes first, so that a killed run cannot leave a restore point without it.
+    if let Some(passed_ms) = sources.last_run.passed_unix_ms {
+        repository.mark_if_empty(Timestamp(passed_ms))?;
+    }
+
     let mut last_fault = Status::unavailable("no node can give a backup");
     for (address, node) in &sources.nodes {
         match copy_from(client, repository, node.clone(), sources).await {

@@ -458,14 +458,13 @@ fn wrong_backup_is_refused() {
         nodes.back_up(&dir).await?;
         let last = nodes.back_up(&dir).await?;
         ensure!(cli.run_json(&["check", "backup", &dir]).await?.code == 0, "a backup was just made");
-        ensure!(
-            cli.run_json(&["check", "backup", &dir, "--max-age", "0s"]).await?.code == 2,
-            "it is too old"
-        );
+        ensure!(cli.run_json(&["check", "backup", &dir, "--max-age", "0s"]).await?.code == 2, "too old");
 
         // An unmounted disk looks like an empty directory. A directory belongs to one cluster.
-        let unmounted = cli.run_json(&["backup", "run", &empty]).await?.expect(0, "")?;
-        ensure!(unmounted.stderr.contains("held no backup, although"), "{unmounted:?}");
+        for (noun, verb, code) in [("backup", "run", 0), ("backup", "run", 0), ("check", "backup", 1)] {
+            let ran = cli.run(&[noun, verb, &empty]).await?;
+            ensure!(ran.code == code && format!("{ran:?}").contains("held no backup, although"), "{ran:?}");
+        }
         let mut other = Nodes::initialised(&directory.path().join("others")).await?;
         other.cli.run_json(&["backup", "run", &dir]).await?.expect(6, "OTHER_CLUSTER")?;
         other.lose().await?;
