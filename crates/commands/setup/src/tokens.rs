@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use cli_common::audit::audit_reason;
 use cli_common::failure::Failure;
 use tenure_client::{Client, request_id};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use wire::reason::Reason;
 use wire::v1;
 
@@ -41,14 +41,9 @@ pub(crate) trait Cluster {
 
     async fn revoke(&self, id: u64) -> Result<()>;
 
-    /// Returns the holder and the standbys of a lease.
-    async fn processes(&self, lease: &str) -> Result<Vec<String>>;
-
-    /// Returns the uses of tokens at each node that answers. A node before 0.5.0 reports none.
-    async fn token_uses(&self) -> Vec<v1::TokenUse>;
-
-    /// Lets the cluster's clients run for a time.
-    async fn wait(&self, time: Duration);
+    /// Returns the records with the uses of tokens, of each node that answers. Returns `None` if no node
+    /// does, or if one runs a version before 0.5.0, which has no such records.
+    async fn token_uses(&self) -> Option<Vec<v1::SafeguardRecords>>;
 }
 
 /// The running cluster of a folder, with the login of its admin.
@@ -185,20 +180,14 @@ impl Cluster for Running<'_> {
         Ok(revoked.await.map(drop).map_err(repeatable)?)
     }
 
-    async fn processes(&self, lease: &str) -> Result<Vec<String>> {
-        let lease = self.client.get_lease(lease).await.map_err(repeatable)?;
-        let standbys = lease.standbys.into_iter().map(|standby| standby.holder);
-        Ok(lease.holder.into_iter().chain(standbys).collect())
-    }
-
-    async fn token_uses(&self) -> Vec<v1::TokenUse> {
-        let answers = self.client.statuses(Duration::ZERO).await;
-        let records = answers.into_iter().filter_map(|(_, answer)| answer.ok()?.safeguards);
-        records.flat_map(|of_node| of_node.tokens).collect()
-    }
-
-    async fn wait(&self, time: Duration) {
-        sleep(time).await;
+    async fn token_uses(&self) -> Option<Vec<v1::SafeguardRecords>> {
+        let mut nodes = Vec::new();
+        for (_, answer) in self.client.statuses(Duration::ZERO).await {
+            // The clients of a node that is down have turned to the others.
+            let Ok(status) = answer else { continue };
+            nodes.push(status.safeguards?);
+        }
+        (!nodes.is_empty()).then_some(nodes)
     }
 }
 

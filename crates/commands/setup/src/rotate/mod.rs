@@ -5,12 +5,13 @@
 //! a repetition issues no further token. [`state`] is the file between them, [`life`] decides when a new
 //! token expires, and [`in_use`] whether an old one can go.
 
-pub(crate) mod in_use;
+mod in_use;
 mod life;
 pub(crate) mod state;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Result;
 use cli_common::confirmation;
@@ -18,6 +19,7 @@ use node::host::wall_ms;
 use text::rfc3339_clamped;
 use wire::v1;
 
+use self::in_use::IDLE_DEFAULT;
 use self::life::{Life, Lives};
 use self::state::{Replaced, State};
 use crate::folder::{ADMIN_TOKEN, BACKUP_TOKEN, BOTS, Folder};
@@ -40,9 +42,11 @@ pub struct Rotate {
     /// Also revoke the tokens of these users that the folder never had, such as those of a lost folder.
     #[arg(long, requires = "finish")]
     others: bool,
-    /// Finish although an old token seems to be in use, as by a bot with a fixed holder name.
-    #[arg(long, requires = "finish")]
-    force: bool,
+    /// Time for which no client may have used an old token. The default outlasts the hour between two
+    /// backups; 0s revokes without a check.
+    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+    #[arg(default_value = IDLE_DEFAULT, requires = "finish")]
+    idle: Duration,
     /// Reason for the change, kept in the audit history.
     #[arg(long, default_value = "setup rotate")]
     reason: String,
@@ -118,7 +122,9 @@ impl Rotate {
                 "the user {PULLER} is an admin, and needs less: docs/access.md#the-role-backup"
             ));
         }
-        notes.push("the old tokens stay valid until the last command below".into());
+        notes.push(format!(
+            "the old tokens stay valid until the last command below, which needs them unused for {IDLE_DEFAULT}"
+        ));
 
         // The admin's token of a lost folder is valid too, and the rebuilt folder never had it.
         let flags = if state.has_new_authority { "--finish --others" } else { "--finish" };
@@ -143,23 +149,17 @@ impl Rotate {
         let is_due = |token: &v1::AccessToken| {
             self.others || is_expired(token) || state.replaced.contains(&Replaced::of(token))
         };
-        if !self.force {
-            in_use::refuse_old_puller(folder, cluster, is_due).await?;
-            in_use::refuse_old_processes(folder, cluster, &state).await?;
-        }
 
         let current = current_ids(folder, cluster, &state).await?;
         let mut listed = cluster.tokens().await?;
         listed.retain(|token| current.get(&token.user).is_some_and(|id| *id != token.id));
         let (due, others): (Vec<_>, Vec<_>) = listed.into_iter().partition(is_due);
+        in_use::refuse(cluster, &due, self.idle).await?;
 
         if !due.is_empty() && !self.yes {
             let question =
                 "Revoke the old tokens? A machine that has not installed its folder again loses its login.";
             confirmation::ask(&folder.description()?, question)?;
-        }
-        if !self.force {
-            in_use::refuse_running_clients(folder, cluster, &due).await?;
         }
 
         let mut notes = Vec::new();
@@ -230,9 +230,6 @@ async fn issue(
 ) -> Result<u64> {
     let token = tokens::new_token();
     state.new.insert(login.user.clone(), token.clone());
-    if login.is_bot {
-        state.old_processes.insert(login.user.clone(), cluster.processes(&login.user).await?);
-    }
     state.write(folder)?;
 
     cluster.issue(&login.user, &token, expires_ms).await

@@ -20,8 +20,6 @@ pub(crate) struct State {
     pub has_new_authority: bool,
     /// The new token of each user. It is empty between rotations.
     pub new: BTreeMap<String, String>,
-    /// The holder and the standbys of each bot's lease, from before its new token existed.
-    pub old_processes: BTreeMap<String, Vec<String>>,
     /// It is never emptied: the restore of an older backup makes these tokens valid again.
     pub replaced: BTreeSet<Replaced>,
 }

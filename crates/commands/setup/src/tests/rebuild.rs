@@ -62,7 +62,7 @@ fn new_authority_comes_in_stages() {
     cluster.add("admin", "tenure_from_socket", None);
     assert_has(&cluster.rotate(&desk, "").unwrap().next.join("\n"), "--finish --others");
     install(&desk, &hosts);
-    let finished = cluster.rotate(&desk, "--finish --others --yes").unwrap();
+    let finished = cluster.finish(&desk, "--others").unwrap();
     cluster.assert_has_only_tokens_of(&desk);
     assert_has(&finished.next[0], "--new-keys");
 

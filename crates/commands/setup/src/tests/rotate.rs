@@ -3,7 +3,6 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fs;
-use std::time::Duration;
 
 use access::token::hex_hash_of;
 use anyhow::Result;
@@ -15,7 +14,6 @@ use super::{Desk, assert_has, parse, refused};
 use crate::disk::{STEPS_LEFT, step};
 use crate::folder::Folder;
 use crate::report::Report;
-use crate::rotate::in_use::OVERLAP_MS;
 use crate::tokens::Cluster;
 use crate::{SetupCommand, block_on};
 
@@ -23,6 +21,7 @@ use crate::{SetupCommand, block_on};
 const LOGINS: [(&str, &str); 3] =
     [("admin", "operator/admin.token"), ("backup", "backup/backup.token"), ("grid", "bots/grid/token")];
 
+const MINUTE_MS: i64 = 60_000;
 const DAY_MS: i64 = 86_400_000;
 
 #[derive(Default)]
@@ -31,12 +30,12 @@ pub(super) struct Model {
     /// Each token by its text.
     tokens: RefCell<BTreeMap<String, v1::AccessToken>>,
     last_id: Cell<u64>,
-    processes: RefCell<Vec<String>>,
-    uses: RefCell<BTreeMap<u64, v1::TokenUse>>,
-    /// The tokens of the clients that run.
-    running: RefCell<Vec<String>>,
-    /// Time that has passed only for the cluster.
-    waited_ms: Cell<i64>,
+    /// The time of each token's last use, by its id.
+    uses: RefCell<BTreeMap<u64, i64>>,
+    /// The clock of these uses. Only the test moves it.
+    clock_ms: Cell<i64>,
+    /// A node runs 0.4.0.
+    has_older_node: Cell<bool>,
 }
 
 impl Model {
@@ -53,13 +52,8 @@ impl Model {
     pub(super) fn add(&self, user: &str, token: &str, expires_ms: Option<i64>) -> u64 {
         self.last_id.set(self.last_id.get() + 1);
         let id = self.last_id.get();
-        let issued = v1::AccessToken {
-            id,
-            user: user.into(),
-            issued_ms: self.now_ms(),
-            expires_ms,
-            ..Default::default()
-        };
+        let issued =
+            v1::AccessToken { id, user: user.into(), issued_ms: wall_ms(), expires_ms, ..Default::default() };
         self.tokens.borrow_mut().insert(token.trim().to_owned(), issued);
         id
     }
@@ -69,6 +63,12 @@ impl Model {
             unreachable!("the line begins with rotate")
         };
         block_on(rotate.on(&Folder::open(&desk.path(""))?, self))
+    }
+
+    /// Finishes a rotation after a day in which no client has used a token.
+    pub(super) fn finish(&self, desk: &Desk, flags: &str) -> Result<Report> {
+        self.pass(DAY_MS);
+        self.rotate(desk, &format!("--finish --yes {flags}"))
     }
 
     /// Fails unless the cluster has the folder's tokens, and no other.
@@ -87,18 +87,14 @@ impl Model {
         })
     }
 
-    fn now_ms(&self) -> i64 {
-        wall_ms() + self.waited_ms.get()
+    fn pass(&self, ms: i64) {
+        self.clock_ms.set(self.clock_ms.get() + ms);
     }
 
-    /// Notes a use of a token after this time.
-    fn present(&self, token: &str, after_ms: i64) {
-        self.waited_ms.set(self.waited_ms.get() + after_ms);
+    /// Notes a use of a token.
+    fn present(&self, token: &str) {
         if let Some(token) = self.tokens.borrow().get(token.trim()) {
-            let last_unix_ms = self.now_ms();
-            let used =
-                v1::TokenUse { id: token.id, user: token.user.clone(), last_unix_ms, ..Default::default() };
-            self.uses.borrow_mut().insert(token.id, used);
+            self.uses.borrow_mut().insert(token.id, self.clock_ms.get());
         }
     }
 
@@ -118,7 +114,7 @@ impl Cluster for Model {
     }
 
     async fn id_of(&self, user: &str, token: &str) -> Result<Option<u64>> {
-        self.present(token, 1);
+        self.present(token);
         let is_valid = |token: &&v1::AccessToken| {
             token.user == user && token.expires_ms.is_none_or(|end| end > wall_ms())
         };
@@ -138,18 +134,18 @@ impl Cluster for Model {
         Ok(step()?)
     }
 
-    async fn processes(&self, _: &str) -> Result<Vec<String>> {
-        Ok(self.processes.borrow().clone())
-    }
-
-    async fn token_uses(&self) -> Vec<v1::TokenUse> {
-        self.uses.borrow().values().cloned().collect()
-    }
-
-    async fn wait(&self, _: Duration) {
-        for token in self.running.borrow().iter() {
-            self.present(token, 1);
-        }
+    /// The clock of the second node is a week ahead, and it has seen each token a day earlier.
+    async fn token_uses(&self) -> Option<Vec<v1::SafeguardRecords>> {
+        let node = |ahead_ms: i64, earlier_ms: i64| {
+            let used = |(id, at_ms): (&u64, &i64)| v1::TokenUse {
+                id: *id,
+                last_unix_ms: at_ms + ahead_ms - earlier_ms,
+                ..Default::default()
+            };
+            let tokens = self.uses.borrow().iter().map(used).collect();
+            v1::SafeguardRecords { at_unix_ms: self.clock_ms.get() + ahead_ms, tokens, ..Default::default() }
+        };
+        (!self.has_older_node.get()).then(|| vec![node(0, 0), node(7 * DAY_MS, DAY_MS)])
     }
 }
 
@@ -169,7 +165,7 @@ fn desk_with_bot() -> (Desk, Model) {
 fn killed_rotation_locks_nobody_out() {
     let (desk, cluster) = desk_with_bot();
     let old = tokens_of(&desk);
-    for flags in ["", "--finish --yes"] {
+    for flags in ["", "--finish --idle 0s --yes"] {
         for steps in 0.. {
             STEPS_LEFT.set(steps);
             let result = cluster.rotate(&desk, flags);
@@ -215,47 +211,53 @@ fn machines_take_rotated_tokens() {
     }
 }
 
+/// One puller has its new folder. The other one ran before it, and is due again within an hour.
 #[test]
-fn finish_waits_for_restart_of_bot() {
+fn finish_spares_token_of_second_puller() {
     let (desk, cluster) = desk_with_bot();
-    cluster.processes.replace(vec!["one:1".into(), "two:1".into()]);
+    let old = desk.read("backup/backup.token");
     cluster.rotate(&desk, "").unwrap();
 
-    cluster.processes.replace(vec!["one:2".into(), "two:1".into()]);
-    assert_has(&refused(cluster.rotate(&desk, "--finish --yes")), "its old token, as two:1");
-    cluster.processes.replace(vec!["one:2".into(), "two:2".into()]);
+    cluster.pass(DAY_MS);
+    cluster.present(&old);
+    cluster.pass(70 * MINUTE_MS - 1);
+    cluster.present(&desk.read("backup/backup.token"));
+    let refusal = refused(cluster.rotate(&desk, "--finish --yes"));
+    assert_has(&refusal, "unused for 1h 10m, but token 2 of backup was used 1h 9m 59s ago; nothing");
+    assert_has(&refusal, "repeat this command in 1s");
+
+    cluster.pass(1);
     cluster.rotate(&desk, "--finish --yes").unwrap();
     cluster.assert_has_only_tokens_of(&desk);
 }
 
 /// The standby was restarted without its new folder.
 #[test]
-fn finish_spares_token_of_running_bot() {
+fn short_idle_time_spares_running_bot() {
     let (desk, cluster) = desk_with_bot();
     let [old_admin, _, old_bot] = tokens_of(&desk);
     cluster.rotate(&desk, "").unwrap();
+    let finish = || cluster.rotate(&desk, "--finish --idle 10s --yes");
 
-    cluster.running.replace(vec![old_bot, desk.read("bots/grid/token")]);
-    assert_has(&refused(cluster.rotate(&desk, "--finish --yes")), "its old token, as token 3");
-    cluster.running.replace(vec![old_admin, desk.read("bots/grid/token")]);
-    cluster.rotate(&desk, "--finish --yes").unwrap();
+    cluster.pass(MINUTE_MS);
+    cluster.present(&old_bot);
+    cluster.pass(5_000);
+    assert_has(&refused(finish()), "but token 3 of grid was used 5s ago; nothing");
+
+    cluster.pass(5_000);
+    cluster.present(&old_admin);
+    finish().unwrap();
     cluster.assert_has_only_tokens_of(&desk);
 }
 
 #[test]
-fn finish_spares_token_of_puller() {
+fn unknown_uses_stop_finish() {
     let (desk, cluster) = desk_with_bot();
-    let old = desk.read("backup/backup.token");
+    cluster.has_older_node.set(true);
     cluster.rotate(&desk, "").unwrap();
 
-    // The logins of the first attempt must not let the second one pass.
-    cluster.present(&old, OVERLAP_MS + 1);
-    for _ in 0..2 {
-        assert_has(&refused(cluster.rotate(&desk, "--finish --yes")), "its old token, as token 2");
-    }
-
-    cluster.present(&desk.read("backup/backup.token"), 1);
-    cluster.rotate(&desk, "--finish --yes").unwrap();
+    assert_has(&refused(cluster.finish(&desk, "")), "a version before 0.5.0");
+    cluster.finish(&desk, "--idle 0s").unwrap();
     cluster.assert_has_only_tokens_of(&desk);
 }
 
@@ -266,12 +268,9 @@ fn foreign_token_stays_valid() {
     cluster.add("admin", "expired", Some(1));
     cluster.rotate(&desk, "").unwrap();
 
-    assert_has(
-        &cluster.rotate(&desk, "--finish --yes").unwrap().notes.join("\n"),
-        "token 4 of admin stays valid",
-    );
+    assert_has(&cluster.finish(&desk, "").unwrap().notes.join("\n"), "token 4 of admin stays valid");
     assert!(cluster.accepts(&["of the console".into()]) && !cluster.accepts(&["expired".into()]));
-    cluster.rotate(&desk, "--finish --others --yes").unwrap();
+    cluster.finish(&desk, "--others").unwrap();
     cluster.assert_has_only_tokens_of(&desk);
 }
 
@@ -282,7 +281,7 @@ fn pasted_token_is_revoked() {
     fs::write(desk.path("operator/admin.token"), "\u{200b}tenure_pasted\u{a0}\r").unwrap();
 
     cluster.rotate(&desk, "").unwrap();
-    cluster.rotate(&desk, "--finish --yes").unwrap();
+    cluster.finish(&desk, "").unwrap();
     cluster.assert_has_only_tokens_of(&desk);
 }
 
@@ -305,7 +304,7 @@ fn new_token_lives_like_its_predecessor() {
     let (desk, cluster) = desk_with_bot();
     let rotate = |flags: &str| {
         cluster.rotate(&desk, flags).unwrap();
-        cluster.rotate(&desk, "--finish --others --yes").unwrap();
+        cluster.finish(&desk, "--others").unwrap();
         cluster.days_of_life(&desk)
     };
 
@@ -337,16 +336,16 @@ fn restored_tokens_are_revoked_again() {
     let (desk, cluster) = desk_with_bot();
     let backup = cluster.tokens.borrow().clone();
     cluster.rotate(&desk, "").unwrap();
-    cluster.rotate(&desk, "--finish --yes").unwrap();
+    cluster.finish(&desk, "").unwrap();
 
     // A restore adds the tokens of the first users, but not those of bots.
     cluster.tokens.replace(backup);
     for (user, file) in &LOGINS[..2] {
         cluster.add(user, &desk.read(file), None);
     }
-    assert_has(&refused(cluster.rotate(&desk, "--finish --yes")), "no new, valid token of grid");
+    assert_has(&refused(cluster.finish(&desk, "")), "no new, valid token of grid");
     cluster.rotate(&desk, "").unwrap();
-    cluster.rotate(&desk, "--finish --yes").unwrap();
+    cluster.finish(&desk, "").unwrap();
     cluster.assert_has_only_tokens_of(&desk);
 }
 

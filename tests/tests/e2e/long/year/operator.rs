@@ -76,12 +76,18 @@ async fn run_one(machines: &mut Machines, command: &str) -> Result<Vec<String>> 
 }
 
 /// Repeats a command until it succeeds, or finds the folder lost. Some ask for that, such as the end of a
-/// rotation while a stopped standby is still listed.
+/// rotation right after the restart of a bot.
 async fn repeat(cli: &Cli, arguments: &[&str]) -> Result<CommandResult> {
     wait::until(TIMEOUT, "its success", || async {
-        let mut result = cli.run_json(arguments).await?;
-        if advises(&result, "--yes") {
-            result = cli.run_json(&[arguments, &["--yes"]].concat()).await?;
+        let mut arguments = arguments.to_vec();
+        let mut result = cli.run_json(&arguments).await?;
+
+        // The only machine that pulls backups has its new folder.
+        for flag in ["--idle 10s", "--yes"] {
+            if advises(&result, flag) {
+                arguments.extend(flag.split(' '));
+                result = cli.run_json(&arguments).await?;
+            }
         }
         ensure!(result.code == 0 || advises(&result, REBUILD), "{result:?}");
         Ok(Some(result))

@@ -76,8 +76,8 @@ async fn check_folder(mut folder: SetupFolder) -> Result<()> {
     folder.setup("rotate HOME/desk").await?;
     install(&folder).await?;
 
-    // The holders of this test have a fixed name.
-    folder.setup("rotate HOME/desk --finish --force --yes").await?;
+    // No timer and no bot runs here.
+    folder.setup("rotate HOME/desk --finish --idle 0s --yes").await?;
     folder.run(&folder.login("bots/grid/token")?, "lease get grid").await.map(drop)
 }
 

@@ -144,17 +144,8 @@ fn lost_folder_is_rebuilt() {
         let lease = succeeds(&grid, &["lease", "get", "grid"]).await?;
         folder.run(&grid, &format!("lease release grid --holder old --token {}", lease["token"])).await?;
 
-        // Now it runs without its lease, so only the uses of its token show it.
-        let finish = ["setup", "rotate", desk.as_str(), "--finish", "--yes"];
-        let old_bot = wait::until(WITHIN, "the refusal", || async {
-            succeeds(&grid, &["lease", "get", "grid"]).await?;
-            Ok(None::<()>)
-        });
-        tokio::select! {
-            refused = refuses(&plain, &finish, 6, "OLD_TOKEN_IN_USE") => { refused?; }
-            late = old_bot => { late?; }
-        }
-        folder.setup("rotate HOME/desk --finish --others --yes").await?;
+        // The command is repeated until the old tokens have been idle for so long.
+        folder.setup("rotate HOME/desk --finish --others --idle 1s --yes").await?;
         for revoked in [&grid, &admin] {
             refuses(revoked, &["lease", "list"], 4, "LOGIN_REQUIRED").await?;
         }
