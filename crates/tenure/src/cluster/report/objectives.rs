@@ -242,8 +242,14 @@ fn restore_time(records: &Records) -> Verdict {
 fn data_loss(records: &Records) -> Verdict {
     let is_backup =
         |last: &&v1::LastJob| last.job.as_ref().is_some_and(|job| job.kind() == v1::JobKind::Backup);
-    let passed_ms = records.leases.jobs.iter().find(is_backup).and_then(|last| last.passed_unix_ms);
-    let Some(passed_ms) = passed_ms else { return (None, "no backup is recorded".into()) };
+    let recorded_ms = records.leases.jobs.iter().find(is_backup).and_then(|last| last.passed_unix_ms);
+
+    // No backup has its own record. The unknown time before a restore begins with its backup, unless the
+    // period cuts it.
+    let restores = records.leases.unknown.iter().filter(|gap| gap.cause == "restore");
+    let restored_ms =
+        restores.map(|gap| gap.at_unix_ms).filter(|at_ms| *at_ms > records.leases.from_unix_ms).max();
+    let Some(passed_ms) = recorded_ms.max(restored_ms) else { return (None, "no backup is recorded".into()) };
 
     let Ok(age_ms) = u64::try_from(records.leases.to_unix_ms.saturating_sub(passed_ms)) else {
         return (None, "only the last backup is recorded, and it is later than the period".into());

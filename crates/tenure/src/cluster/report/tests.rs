@@ -429,6 +429,23 @@ fn long_restore_proves_neither_time_nor_loss() {
     }
 }
 
+/// The restored state has the record of the backup before its own, or none.
+#[test]
+fn restored_backup_counts_as_last() {
+    for earlier_ms in [None, Some(0)] {
+        let mut records = with_unknown("restore", DAY_MS - 60_000, 35_000);
+        records.leases.jobs[0].passed_unix_ms = earlier_ms;
+
+        let data_loss = &report(&records)["objectives"][5];
+        assert_eq!(data_loss["measured"], "the last backup is 1 min old");
+        assert_eq!(data_loss["met"], true);
+    }
+
+    let mut cut = with_unknown("restore", 0, 35_000);
+    cut.leases.jobs.clear();
+    assert_eq!(met(&cut, "data_loss"), None);
+}
+
 #[test]
 fn dropped_failures_are_judged() {
     for (late_failures, cut, expected) in
