@@ -22,7 +22,7 @@ use wire::v1;
 use self::plan::Plan;
 use super::status::diagnose;
 use crate::args::Why;
-use crate::command::{confirmed, require_reason};
+use crate::command::confirmed;
 
 #[derive(Subcommand, Debug)]
 pub enum UpgradeCommand {
@@ -97,8 +97,6 @@ fn from_versions(cluster: &Diagnosis) -> Upgrade {
 }
 
 async fn finish(client: &Client, why: Why, format: Format) -> Result<()> {
-    require_reason(&why)?;
-
     let question = "Raise the feature level? Older versions cannot open the data of any node after that.";
     let reason = confirmed(client, why, question).await?;
     let request = v1::FinishUpgradeRequest { reason: Some(reason) };

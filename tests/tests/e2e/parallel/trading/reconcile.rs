@@ -39,6 +39,9 @@ fn early_resolution_is_refused() {
             trader.attempt(command).await?.expect(2, "INVALID")?;
         }
 
+        // The parser of this one requires the flag, and the cluster refuses a blank value.
+        trader.cli.run_json(&["upgrade", "finish", "--reason", " ", "--yes"]).await?.expect(2, "INVALID")?;
+
         let order = order.to_string();
         let resolve = ["reconcile", "resolve", &order, "--yes"];
         trader.cli.run_json(&resolve).await?.expect(2, "INVALID")?;
