@@ -5,6 +5,15 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use tokio::time::sleep;
+
+/// Processes are idle if together they use less than this share of a core for [`IDLE_TIME`]. The nodes of a
+/// desk at rest use a few percent.
+const IDLE_SHARE: f64 = 0.25;
+const IDLE_TIME: Duration = Duration::from_millis(500);
+
+/// Number of such periods after which a measurement goes on beside busy processes.
+const IDLE_CHECKS_MAX: usize = 20;
 
 /// The CPU time of each thread of some processes, as the scheduler counts it. Unlike [`micros`] it is exact
 /// enough for a tenth of a second, but lacks the threads that have ended.
@@ -32,6 +41,20 @@ impl Threads {
         };
         self.0.iter().map(since).sum::<Duration>().as_secs_f64() * 1e6
     }
+}
+
+/// Waits until processes have finished their work in the background, such as a snapshot.
+pub(crate) async fn wait_idle(pids: &[u32]) -> Result<()> {
+    for _ in 0..IDLE_CHECKS_MAX {
+        let before = Threads::read(pids)?;
+        sleep(IDLE_TIME).await;
+        if Threads::read(pids)?.micros_since(&before) < IDLE_SHARE * IDLE_TIME.as_secs_f64() * 1e6 {
+            return Ok(());
+        }
+    }
+
+    eprintln!("WARNING: the nodes are still busy, which can slow the next measurement");
+    Ok(())
 }
 
 /// Returns the CPU time of a process's main thread.

@@ -8,7 +8,7 @@
 //! | [`take_over`] | failovers of a trading desk of real size |
 //! | [`order`] | the time that an order and its fill lose, beside a bot without Tenure |
 //! | [`cost`] | the CPU time and the system calls of an order in two builds |
-//! | [`volume`] | memory, disk and cost after two million orders |
+//! | [`volume`] | memory, disk and cost after two million orders; memory and restart in two builds |
 //! | [`year`] | a backup and a yearly report after 400 days, beside those after 40 |
 //! | [`port`] | the exchange port beside gRPC |
 //! | [`clients`] | the Python client beside bare stubs, and all clients with a frozen node |

@@ -15,7 +15,7 @@ const ROUNDS: usize = 3;
 
 /// Time until the outcomes of the last requests have expired. Their number follows the speed of the load, not
 /// the history.
-const OUTCOMES_EXPIRE: Duration = Duration::from_secs(45);
+pub(super) const OUTCOMES_EXPIRE: Duration = Duration::from_secs(45);
 
 const TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -48,13 +48,20 @@ pub(super) async fn measure(node: Node) -> Result<(Node, Costs)> {
     for _ in 0..ROUNDS {
         peak_bytes = peak_bytes.max(process::peak_bytes(node.pid()?)?);
         node.stop().await?;
-        let began = Instant::now();
-        node = start(file.clone()).await?;
-        restart_s = restart_s.min(began.elapsed().as_secs_f64());
+        let (restarted, seconds) = timed_start(file.clone()).await?;
+        node = restarted;
+        restart_s = restart_s.min(seconds);
     }
 
     let snapshot_bytes = newest_snapshot_bytes(&file)?;
     Ok((node, Costs { snapshot_s, snapshot_bytes, restart_s, peak_bytes }))
+}
+
+/// Starts a node, and returns it with the seconds until its first answer from the history.
+pub(super) async fn timed_start(file: NodeFile) -> Result<(Node, f64)> {
+    let began = Instant::now();
+    let node = start(file).await?;
+    Ok((node, began.elapsed().as_secs_f64()))
 }
 
 fn newest_snapshot_bytes(file: &NodeFile) -> Result<u64> {

@@ -1,5 +1,5 @@
 //! The load of a market maker: each bot submits a batch, cancels its orders once they rest, and waits until
-//! they are closed.
+//! they are closed. With [`Fate::Filled`] the orders trade at once instead.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -31,8 +31,16 @@ const REPEATED_FOR: Duration = Duration::from_secs(25);
 
 type Client = OrderServiceClient<Channel>;
 
-pub(super) struct Load {
+/// The way in which the orders of a load are closed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fate {
+    Canceled,
+    Filled,
+}
+
+pub(crate) struct Load {
     orders: Orders,
+    fate: Fate,
     began: Instant,
     authorised: Cell<u64>,
     canceled: Cell<u64>,
@@ -43,17 +51,14 @@ pub(super) struct Load {
 }
 
 impl Load {
-    pub(super) fn new(desk: &Desk) -> Self {
+    pub(crate) fn new(desk: &Desk, fate: Fate) -> Self {
         let (authorised, canceled, first, refusals) = Default::default();
-        Self { orders: desk.orders().clone(), began: Instant::now(), authorised, canceled, first, refusals }
+        let orders = desk.orders().clone();
+        Self { orders, fate, began: Instant::now(), authorised, canceled, first, refusals }
     }
 
     pub(super) fn authorised(&self) -> u64 {
         self.authorised.get()
-    }
-
-    pub(super) fn canceled(&self) -> u64 {
-        self.canceled.get()
     }
 
     pub(super) fn refused_as_full(&self) -> u64 {
@@ -65,7 +70,7 @@ impl Load {
     }
 
     /// Sends orders until at least `total` are authorised, and all are closed.
-    pub(super) async fn send_until(&self, desk: &Desk, total: u64) -> Result<()> {
+    pub(crate) async fn send_until(&self, desk: &Desk, total: u64) -> Result<()> {
         while self.authorised() < total {
             let port = desk.nodes[desk.leader().await?].file.first_port;
             let renewal = grpc::renew("bench", "bench", self.orders.token);
@@ -77,6 +82,18 @@ impl Load {
                 eprintln!("{progress} orders after {} s", self.began.elapsed().as_secs());
             }
         }
+        Ok(())
+    }
+
+    /// Checks that nearly all of `total` orders have arrived and were canceled. Any other order costs less,
+    /// and would flatter the figures.
+    pub(super) async fn check_complete(&self, desk: &Desk, total: u64) -> Result<()> {
+        let arrived = desk.orders_arrived().await? as u64;
+        ensure!(
+            arrived * 100 >= total * 99,
+            "over 1 % of the orders never arrived: the machine was overloaded"
+        );
+        ensure!(self.canceled.get() * 100 >= total * 99, "over 1 % of the orders ended without their cancel");
         Ok(())
     }
 
@@ -100,7 +117,7 @@ impl Load {
         Ok(())
     }
 
-    /// Submits and cancels batches until all bots together have `total` authorised orders.
+    /// Submits and closes batches until all bots together have `total` authorised orders.
     async fn bot(&self, port: u16, total: u64) -> Result<()> {
         let client = grpc::orders(port)?;
         let mut progressed = Instant::now();
@@ -114,8 +131,10 @@ impl Load {
 
             // Only the last order is polled; it stands in for the whole batch.
             wait_while(&client, *last, OrderStatus::Submitting).await?;
-            try_join_all(ids.iter().map(|id| self.cancel(&client, *id))).await?;
-            wait_while(&client, *last, OrderStatus::PendingCancel).await?;
+            if self.fate == Fate::Canceled {
+                try_join_all(ids.iter().map(|id| self.cancel(&client, *id))).await?;
+                wait_while(&client, *last, OrderStatus::PendingCancel).await?;
+            }
             progressed = Instant::now();
         }
         Ok(())
@@ -123,11 +142,7 @@ impl Load {
 
     /// Submits one batch, and returns the ids of its authorised orders.
     async fn submit(&self, client: &Client) -> Result<Vec<u64>> {
-        let time_in_force = v1::TimeInForce::Gtc.into();
-        // A purchase below the market, which is at 100, rests until it is canceled.
-        let resting =
-            |_| v1::NewOrder { time_in_force, price: Some("95".into()), ..self.orders.next_filled(true) };
-        let orders = (0..BATCH_ORDERS).map(resting).collect();
+        let orders = (0..BATCH_ORDERS).map(|_| self.next_order()).collect();
         let request = v1::SubmitBatchRequest { orders, request_id: grpc::request_id() };
         let Some(reply) =
             self.call_with_retries(async || client.clone().submit_batch(request.clone()).await).await?
@@ -147,6 +162,22 @@ impl Load {
         }
         self.authorised.update(|count| count + ids.len() as u64);
         Ok(ids)
+    }
+
+    fn next_order(&self) -> v1::NewOrder {
+        match self.fate {
+            // A purchase below the market, which is at 100, rests until it is canceled.
+            Fate::Canceled => v1::NewOrder {
+                time_in_force: v1::TimeInForce::Gtc.into(),
+                price: Some("95".into()),
+                ..self.orders.next_filled(true)
+            },
+            // Batches buy and sell in turn, so that no balance runs out.
+            Fate::Filled => {
+                let batches = self.authorised() / BATCH_ORDERS as u64;
+                self.orders.next_filled(batches.is_multiple_of(2))
+            }
+        }
     }
 
     async fn cancel(&self, client: &Client, id: u64) -> Result<()> {

@@ -4,9 +4,12 @@
 //! `load` sends batches to three nodes and a simulated exchange, and cancels every order. Two stages are
 //! measured: one that begins when the key store is full, and one at the end. Before the first and after the
 //! last, `follower` measures a snapshot and a restart. `report` compares them.
+//!
+//! With `--other`, `builds` compares two builds under that load instead.
 
+mod builds;
 mod follower;
-mod load;
+pub(crate) mod load;
 mod report;
 
 use std::path::{Path, PathBuf};
@@ -17,14 +20,14 @@ use clap::{Parser, value_parser};
 use domain::limits::{SETTLED_ORDERS_MAX, TOMBSTONES_MAX};
 use serde_json::json;
 use tests::node::Node;
-use tests::{grpc, process};
+use tests::{grpc, process, suite};
 use wire::v1::{self, access_service_client::AccessServiceClient};
 
 use crate::cpu;
 use crate::machine::Machine;
-use crate::scratch;
+use crate::{program, scratch};
 use follower::Costs;
-use load::Load;
+use load::{Fate, Load};
 use report::{Disk, Stage};
 use tests::desk::{Desk, Setup, Size};
 
@@ -45,6 +48,9 @@ pub(crate) struct Settings {
     /// Number of orders. Below 1,500,000 the first stage is in the middle, and no ratio is judged.
     #[arg(long, default_value_t = 2_000_000, value_parser = value_parser!(u64).range(4_000..=1_000_000_000))]
     orders: u64,
+    /// Another build of Tenure. Compares only the memory and the restart time of both after these orders.
+    #[arg(long, value_name = "PROGRAM")]
+    other: Option<PathBuf>,
     /// Directory for the data and the logs of the nodes. Those of a failed run are kept.
     #[arg(long, env = "TENURE_BENCH_DATA")]
     data: PathBuf,
@@ -52,16 +58,19 @@ pub(crate) struct Settings {
 
 /// Runs the benchmark and prints its figures. Fails if a figure misses its goal.
 #[tokio::main(flavor = "current_thread")]
-pub(crate) async fn run(settings: Settings) -> Result<()> {
-    tests::suite::unless_stopped(measure(settings)).await
-}
-
-async fn measure(Settings { orders, data }: Settings) -> Result<()> {
+pub(crate) async fn run(Settings { orders, other, data }: Settings) -> Result<()> {
     scratch::prepare(&data)?;
     let Machine { processor, cores, file_system, .. } = Machine::describe(&data)?;
     println!("{processor}, {cores} cores, {file_system}\n");
-    let mut desk = start(&data).await?;
-    let load = Load::new(&desk);
+
+    let Some(other) = other else { return suite::unless_stopped(measure(orders, &data)).await };
+    program::version(&other, "Tenure", "--other")?;
+    suite::unless_stopped(builds::compare(other, orders, &data)).await
+}
+
+async fn measure(orders: u64, data: &Path) -> Result<()> {
+    let mut desk = start(suite::binary(), data).await?;
+    let load = Load::new(&desk, Fate::Canceled);
 
     // Only this node is restarted for measurements, so the memory of the others shows the whole run.
     let follower = (desk.leader().await? + 1) % desk.nodes.len();
@@ -91,17 +100,15 @@ async fn measure(Settings { orders, data }: Settings) -> Result<()> {
     let is_met = report::print(&first, &last, &disk, load.refused_as_full(), is_full);
     ensure!(is_met, "a figure missed its goal; see the logs in {}", data.display());
 
-    // An order that was not sent or not canceled costs less, and would flatter the figures.
-    ensure!(arrived * 100 >= orders * 99, "over 1 % of the orders never arrived: the machine was overloaded");
-    ensure!(load.canceled() * 100 >= orders * 99, "over 1 % of the orders ended without their cancel");
+    load.check_complete(&desk, orders).await?;
     desk.discard().await
 }
 
 /// Starts a desk whose exchange has no rate limits, and no market maker: in an hour its price would reach the
 /// orders.
-async fn start(data: &Path) -> Result<Desk> {
+async fn start(program: PathBuf, data: &Path) -> Result<Desk> {
     let size = Size { accounts: 2, symbols: 4, pairs: 4, round_trip_ms: 0 };
-    let mut desk = Desk::start(Setup { data: Some(data.into()), ..Setup::generated(size) }).await?;
+    let mut desk = Desk::start(Setup { program, data: Some(data.into()), ..Setup::generated(size) }).await?;
 
     for limit in ["weight_per_minute", "requests_per_5_minutes", "orders_per_10_seconds", "orders_per_day"] {
         desk.control("/settings", json!({limit: 1_000_000_000})).await?;

@@ -7,7 +7,7 @@ const PEAK_MIB_MAX: f64 = 2048.0;
 const GROWTH_MAX: f64 = 1.2;
 
 const ORDERS_PER_DAY: f64 = 10e6;
-const MIB: f64 = 1024.0 * 1024.0;
+pub(super) const MIB: f64 = 1024.0 * 1024.0;
 
 pub(super) struct Stage {
     /// Orders up to its end.
