@@ -55,7 +55,8 @@ mod tests {
 
     #[test]
     fn pages_have_every_section() {
-        for (page, section) in [(MAIN, "summary"), (MAIN, "order"), (MAIN, "take-over"), (LOADS, "loads")] {
+        let main = ["summary", "order", "steady", "take-over"].map(|section| (MAIN, section));
+        for (page, section) in main.into_iter().chain([(LOADS, "loads")]) {
             let text = std::fs::read_to_string(path(page)).unwrap();
             replace(&text, section, "").unwrap();
         }

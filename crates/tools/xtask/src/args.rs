@@ -329,7 +329,7 @@ pub(crate) enum Bench {
     /// Time orders from the bot to the exchange, and fills back, beside a bot that sends directly or uses
     /// etcd (9 minutes)
     Order {
-        /// `--seconds N`, `--routes`, `--other` and `--page`
+        /// `--steady`, `--seconds N`, `--routes`, `--other` and `--page`
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
@@ -341,7 +341,7 @@ pub(crate) enum Bench {
     },
     /// Send two million orders with their cancels, and measure whether memory and costs grow with the history
     Volume {
-        /// `--orders N`
+        /// `--orders N` and `--other PROGRAM`
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },

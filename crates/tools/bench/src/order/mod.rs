@@ -1,40 +1,33 @@
 //! `cargo xtask bench order`: how much later an order reaches the exchange, and its fill the bot, than
 //! without Tenure.
 //!
-//! The [`bots`] of each [`route`] to a simulated exchange take turns with timed orders, one at a time. The
-//! [`tap`] before the exchange has their times there, by the same clock as the bots. The [`report`] divides
-//! them.
+//! The [`bots`] of each [`route`] to a simulated exchange follow a [`schedule`] of orders: one at a time
+//! ([`alone`]), or at a fixed rate ([`steady`]). The [`tap`] before the exchange has their times there, by
+//! the same clock as the bots. The [`report`] divides them.
 
+mod alone;
 mod bots;
 mod report;
 mod route;
+mod schedule;
 mod stage;
+mod steady;
 mod tap;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
+use ::tests::suite;
 use anyhow::{Result, ensure};
 use clap::{Parser, ValueEnum, value_parser};
-use tests::suite;
 
-use self::bots::{Bots, LOAD_PER_SECOND, SLICE_ORDERS};
-use self::report::{Build, Lane, Times, Turns};
+use self::report::{Build, Lane};
 use self::route::Route;
 use self::stage::Stage;
 use crate::compare::etcd::Etcd;
 use crate::machine::Machine;
-use crate::ratio::shuffle;
 use crate::{page, program, scratch};
-
-/// Timed orders of each route in a turn: enough for a 99th percentile. Their slices are mixed with those of
-/// the other routes, because the speed of a shared machine changes within a turn.
-const TURN_ORDERS: usize = 200;
-
-/// Number of turns before the intervals are first judged.
-const TURNS_MIN: usize = 12;
 
 /// Time orders from the bot to the exchange, and fills back, through Tenure and without it.
 #[derive(Debug, Parser)]
@@ -43,6 +36,21 @@ pub(crate) struct Settings {
     /// Seconds after which no turn begins. The run ends earlier if the ratios of the medians are narrow.
     #[arg(long, default_value_t = 480, value_parser = value_parser!(u64).range(1..=3600))]
     seconds: u64,
+    /// Send orders on a schedule: 200 a second on each route, and then at rising rates.
+    #[arg(long, conflicts_with = "seconds")]
+    steady: bool,
+    /// Filled orders that each desk gets before the first turn.
+    #[arg(long, requires = "steady", default_value_t = 100_000, value_name = "COUNT")]
+    earlier_orders: u64,
+    /// Seconds of each load in a turn.
+    #[arg(long, requires = "steady", default_value_t = 20, value_parser = value_parser!(u32).range(1..=600))]
+    turn_seconds: u32,
+    /// Number of turns. An interval needs six.
+    #[arg(long, requires = "steady", default_value_t = 6, value_parser = value_parser!(u32).range(1..=100))]
+    turns: u32,
+    /// Routes whose highest rate is searched, if they are measured.
+    #[arg(long, requires = "steady", default_value = "grpc", value_delimiter = ',', value_name = "ROUTES")]
+    highest: Vec<Route>,
     /// Routes to measure. Default: all.
     #[arg(long, value_delimiter = ',')]
     routes: Vec<Route>,
@@ -50,7 +58,7 @@ pub(crate) struct Settings {
     #[arg(long, value_name = "PROGRAM")]
     other: Option<PathBuf>,
     /// Write the figures into docs/benchmarks.md.
-    #[arg(long, conflicts_with_all = ["routes", "other"])]
+    #[arg(long, conflicts_with = "routes")]
     page: bool,
     /// The program of etcd.
     #[arg(long, env = "TENURE_ETCD")]
@@ -72,62 +80,15 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
     suite::unless_stopped(measure(&settings)).await
 }
 
-/// Runs turns until the medians on the way to the exchange are narrow, or until the time is over.
 async fn measure(settings: &Settings) -> Result<()> {
-    let deadline = Instant::now() + Duration::from_secs(settings.seconds);
-    let mut alone = Turns::default();
-    let mut loaded = Turns::default();
-    for count in 1.. {
-        scratch::within(&settings.data, async |data| turn(settings, data, &mut alone, &mut loaded).await)
-            .await?;
+    let (section, tables) = if settings.steady {
+        ("steady", scratch::within(&settings.data, async |data| steady::measure(settings, data).await).await?)
+    } else {
+        ("order", alone::measure(settings).await?)
+    };
 
-        let is_precise = count >= TURNS_MIN && alone.are_narrow() && loaded.are_narrow();
-        if is_precise || Instant::now() >= deadline {
-            break;
-        }
-    }
-
-    let tables = alone.tables("alone") + &loaded.tables(&format!("beside {LOAD_PER_SECOND} orders a second"));
     println!("{tables}");
-    if settings.page { page::write(page::MAIN, "order", &tables) } else { Ok(()) }
-}
-
-/// Adds one turn alone and one beside the load. It has new servers, because two desks of one build can differ
-/// by 5 % for as long as they run.
-async fn turn(settings: &Settings, data: &Path, alone: &mut Turns, loaded: &mut Turns) -> Result<()> {
-    let mut stages = BTreeMap::new();
-    let etcd = Etcd::start(&settings.etcd, data, 0).await?;
-    stages.insert(Build::This, Stage::start(suite::binary(), Some(etcd), &settings.python, data).await?);
-    if let Some(other) = settings.other.clone() {
-        stages.insert(Build::Other, Stage::start(other, None, &settings.python, data).await?);
-    }
-
-    let mut lanes = Vec::new();
-    for (build, route) in settings.lanes() {
-        lanes.push(((build, route), Bots::connect(&stages[&build], route).await?));
-    }
-    time_lanes(&mut lanes, alone).await?;
-
-    for (_, bots) in &mut lanes {
-        bots.add_load().await?;
-    }
-    time_lanes(&mut lanes, loaded).await
-}
-
-/// Adds one turn of every lane to `turns`. The lanes send their slices in a new random order each time.
-async fn time_lanes(lanes: &mut [(Lane, Bots<'_>)], turns: &mut Turns) -> Result<()> {
-    let mut times = BTreeMap::<Lane, Times>::new();
-    for _ in 0..TURN_ORDERS / SLICE_ORDERS {
-        shuffle(lanes);
-        for (lane, bots) in &mut *lanes {
-            bots.slice(times.entry(*lane).or_default()).await?;
-        }
-    }
-
-    for (lane, lane_times) in times {
-        turns.add(lane, lane_times.figures());
-    }
-    Ok(())
+    if settings.page { page::write(page::MAIN, section, &tables) } else { Ok(()) }
 }
 
 impl Settings {
@@ -143,13 +104,56 @@ impl Settings {
         Ok(())
     }
 
+    /// Starts the servers of each build in `data`.
+    async fn start_stages(&self, earlier_orders: u64, data: &Path) -> Result<BTreeMap<Build, Stage>> {
+        let etcd = Etcd::start(&self.etcd, data, 0).await?;
+        let own = Stage::start(suite::binary(), Some(etcd), &self.python, earlier_orders, data).await?;
+
+        let mut stages = BTreeMap::from([(Build::This, own)]);
+        if let Some(other) = self.other.clone() {
+            stages.insert(Build::Other, Stage::start(other, None, &self.python, earlier_orders, data).await?);
+        }
+        Ok(stages)
+    }
+
     /// Returns the routes of each build. The baselines are the same for both.
     fn lanes(&self) -> Vec<Lane> {
+        let is_named = |route: Route| self.routes.is_empty() || self.routes.contains(&route);
+
+        // `--routes etcd,python` asks for their ratio, which needs the Python bot with etcd.
+        let has_python_ratio = is_named(Route::Etcd) && is_named(Route::Python);
         let mut routes = Route::value_variants().to_vec();
-        routes.retain(|route| self.routes.is_empty() || self.routes.contains(route));
+        routes.retain(|route| is_named(*route) || (*route == Route::PythonEtcd && has_python_ratio));
 
         let own = routes.iter().map(|route| (Build::This, *route));
-        let compared = routes.iter().filter(|route| self.other.is_some() && !route.is_baseline());
+        let compared = routes.iter().filter(|route| self.other.is_some() && route.baseline().is_some());
         own.chain(compared.map(|route| (Build::Other, *route))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(flags: &str) -> Result<Settings, clap::Error> {
+        Settings::try_parse_from(format!("order --etcd e --python p --data d {flags}").split_whitespace())
+    }
+
+    #[test]
+    fn flags_belong_to_one_method() {
+        for flags in
+            ["", "--seconds 5", "--steady", "--steady --turns 1 --highest grpc,port --page --other o"]
+        {
+            assert!(parse(flags).is_ok(), "{flags}");
+        }
+        for flags in ["--turns 1", "--steady --seconds 5", "--steady --turn-seconds 0"] {
+            assert!(parse(flags).is_err(), "{flags}");
+        }
+    }
+
+    #[test]
+    fn python_gets_its_own_baseline() {
+        let lanes = parse("--routes etcd,python").unwrap().lanes();
+        assert_eq!(lanes, [Route::Etcd, Route::PythonEtcd, Route::Python].map(|route| (Build::This, route)));
     }
 }

@@ -2,7 +2,11 @@
 //! build.
 
 use std::collections::BTreeMap;
+use std::time::SystemTime;
 
+use anyhow::Result;
+
+use super::bots::Journey;
 use super::route::Route;
 use crate::latency::Latencies;
 use crate::ratio::{NARROW, Ratio, median};
@@ -14,9 +18,8 @@ type Figures = [f64; FIGURES.len()];
 
 /// The baseline with etcd adds nothing to the way back, so only these figures are divided by it.
 const TO_EXCHANGE: [(usize, &str); 2] = [(0, "median ÷ etcd"), (1, "p99 ÷ etcd")];
-const WITH_ETCD: Lane = (Build::This, Route::Etcd);
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Build {
     This,
     /// The build of `--other`.
@@ -37,7 +40,31 @@ pub(super) struct Times {
 #[derive(Default)]
 pub(super) struct Turns(BTreeMap<Lane, Vec<Figures>>);
 
+/// The highest rate that a lane has carried in each turn.
+#[derive(Default)]
+pub(super) struct HighestRates(BTreeMap<Lane, Vec<u32>>);
+
+impl Build {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::This => "this build",
+            Self::Other => "other build",
+        }
+    }
+}
+
 impl Times {
+    /// Adds an order, whose time to the exchange counts from `start`.
+    pub(super) fn record(
+        &mut self,
+        start: SystemTime,
+        Journey { call, passage, .. }: &Journey,
+    ) -> Result<()> {
+        self.to_exchange.record(passage.arrived.duration_since(start)?);
+        self.to_bot.record(call.learnt_fill.duration_since(passage.filled)?);
+        Ok(())
+    }
+
     pub(super) fn figures(&self) -> Figures {
         let Self { to_exchange, to_bot } = self;
         [
@@ -57,7 +84,7 @@ impl Turns {
     /// Returns whether all ratios of the median on the way to the exchange are narrow.
     pub(super) fn are_narrow(&self) -> bool {
         // Figure 0 is that median.
-        let ratios = |route| [WITH_ETCD, (Build::Other, route)].map(|to| self.ratio(route, to, 0));
+        let ratios = |route: Route| [self.to_etcd(route, 0), self.to_other(route, 0)];
         self.routes(Build::This).flat_map(ratios).flatten().all(|ratio| ratio.is_within(NARROW))
     }
 
@@ -74,7 +101,7 @@ impl Turns {
             let time = |figure: usize| median(&Vec::from_iter(turns.iter().map(|turn| turn[figure])));
 
             let times = (0..FIGURES.len()).map(|figure| format!("{:.0}", time(figure)));
-            let ratios = TO_EXCHANGE.map(|(figure, _)| self.cell(route, WITH_ETCD, figure));
+            let ratios = TO_EXCHANGE.map(|(figure, _)| cell(self.to_etcd(route, figure)));
             (route, times.chain(ratios).collect())
         };
 
@@ -83,11 +110,8 @@ impl Turns {
     }
 
     fn beside_other(&self, title: &str) -> String {
-        let row = |route| {
-            (
-                route,
-                (0..FIGURES.len()).map(|figure| self.cell(route, (Build::Other, route), figure)).collect(),
-            )
+        let row = |route: Route| {
+            (route, (0..FIGURES.len()).map(|figure| cell(self.to_other(route, figure))).collect())
         };
         table(title, &FIGURES, self.routes(Build::Other).map(row).collect())
     }
@@ -96,16 +120,51 @@ impl Turns {
         self.0.keys().filter(move |(lane_build, _)| *lane_build == build).map(|(_, route)| *route)
     }
 
-    fn cell(&self, route: Route, to: Lane, figure: usize) -> String {
-        self.ratio(route, to, figure).map(|ratio| ratio.to_string()).unwrap_or_default()
+    fn to_etcd(&self, route: Route, figure: usize) -> Option<Ratio> {
+        self.ratio(route, (Build::This, route.baseline()?), figure)
     }
 
-    /// Divides a figure of this build's route through Tenure. `None` for a baseline, or if `to` was not
-    /// measured.
+    fn to_other(&self, route: Route, figure: usize) -> Option<Ratio> {
+        self.ratio(route, (Build::Other, route), figure)
+    }
+
+    /// Divides a figure of this build's route. `None` if `to` was not measured.
     fn ratio(&self, route: Route, to: Lane, figure: usize) -> Option<Ratio> {
-        let own = self.0.get(&(Build::This, route)).filter(|_| !route.is_baseline())?;
+        let own = self.0.get(&(Build::This, route))?;
         Ratio::of_turns(own.iter().zip(self.0.get(&to)?).map(|(own, other)| (own[figure], other[figure])))
     }
+}
+
+impl HighestRates {
+    pub(super) fn add(&mut self, lane: Lane, rate: u32) {
+        self.0.entry(lane).or_default().push(rate);
+    }
+
+    pub(super) fn last(&self, lane: Lane) -> Option<u32> {
+        self.0.get(&lane)?.last().copied()
+    }
+
+    /// Returns the table of each route's rates in both builds.
+    pub(super) fn table(&self, title: &str) -> String {
+        let mut rows = Vec::new();
+        for (&(_, route), own) in self.0.iter().filter(|((build, _), _)| *build == Build::This) {
+            let other = self.0.get(&(Build::Other, route)).map(Vec::as_slice).unwrap_or_default();
+            let turns = own.iter().zip(other).map(|(own, other)| (f64::from(*own), f64::from(*other)));
+            rows.push((route, vec![rate_cell(own), rate_cell(other), cell(Ratio::of_turns(turns))]));
+        }
+        table(title, &[Build::This.name(), Build::Other.name(), "÷ other build"], rows)
+    }
+}
+
+fn cell(ratio: Option<Ratio>) -> String {
+    ratio.map(|ratio| ratio.to_string()).unwrap_or_default()
+}
+
+/// Returns the median of the turns, with the lowest and the highest.
+fn rate_cell(rates: &[u32]) -> String {
+    let Some((lowest, highest)) = rates.iter().min().zip(rates.iter().max()) else { return String::new() };
+    let middle = median(&Vec::from_iter(rates.iter().copied().map(f64::from)));
+    format!("{middle:.0} ({lowest} to {highest})")
 }
 
 /// Returns nothing if there is no row.
@@ -129,7 +188,7 @@ mod tests {
     fn route_has_both_ratios() {
         let mut turns = Turns::default();
         for _ in 0..6 {
-            turns.add(WITH_ETCD, [200.0, 400.0, 1.0, 1.0]);
+            turns.add((Build::This, Route::Etcd), [200.0, 400.0, 1.0, 1.0]);
             turns.add((Build::This, Route::Port), [100.0, 300.0, 10.0, 20.0]);
         }
 
@@ -145,5 +204,31 @@ mod tests {
         let compared = turns.tables("alone");
         assert!(compared.contains("| exchange port | 2.00 (too few turns) | 1.00 "), "{compared}");
         assert!(!turns.are_narrow());
+    }
+
+    #[test]
+    fn python_is_divided_by_python() {
+        let mut turns = Turns::default();
+        for (route, time) in [(Route::Etcd, 100.0), (Route::PythonEtcd, 400.0), (Route::Python, 200.0)] {
+            turns.add((Build::This, route), [time; 4]);
+        }
+
+        let text = turns.tables("alone");
+        assert!(text.contains("| Python client | 200 | 200 | 200 | 200 | 0.50 (too few turns) |"), "{text}");
+    }
+
+    #[test]
+    fn rates_have_range_and_ratio() {
+        let mut highest = HighestRates::default();
+        for rate in [400, 320, 400, 500, 400, 400] {
+            highest.add((Build::This, Route::Grpc), rate);
+        }
+        assert!(highest.table("rate").ends_with("| gRPC | 400 (320 to 500) |  |  |\n"));
+
+        for _ in 0..6 {
+            highest.add((Build::Other, Route::Grpc), 200);
+        }
+        let text = highest.table("rate");
+        assert!(text.ends_with("| 200 (200 to 200) | **2.00** (1.60 to 2.50, wide) |\n"), "{text}");
     }
 }

@@ -1,4 +1,4 @@
-//! The servers of all routes for one build, and their bots. They stay up for one turn.
+//! The servers of all routes for one build, and the clients of its bots.
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
@@ -7,19 +7,18 @@ use anyhow::{Context, Result};
 use serde_json::{Value, json};
 use tests::desk::orders::{Orders, asset};
 use tests::desk::{Desk, Setup, Size};
-use tests::grpc;
-use wire::v1;
+use tests::node::Node;
+use tests::{drivers, grpc};
 
-use super::route::{GRPC, GrpcBot, PYTHON, PythonBot, Route, Sender};
+use super::route::{Clients, GRPC, GrpcBot, PYTHON, PythonBots, Route, Sender};
+use super::schedule::SYMBOLS;
 use super::tap::Tap;
 use crate::bot::Bot;
 use crate::compare::etcd::{Etcd, EtcdClient};
 use crate::rest::Login;
+use crate::volume::load::{Fate, Load};
 
-/// One symbol for the timed orders, and one for the load.
-const SIZE: Size = Size { accounts: 1, symbols: 2, pairs: 2, round_trip_ms: 0 };
-pub(super) const TIMED_SYMBOL: &str = "A0003USDT";
-pub(super) const LOAD_SYMBOL: &str = "A0004USDT";
+const SIZE: Size = Size { accounts: 1, symbols: SYMBOLS.len(), pairs: SYMBOLS.len(), round_trip_ms: 0 };
 
 /// The exchange has one more account than the desk, for the bots that send by themselves.
 const WITH_DIRECT_ACCOUNT: Size = Size { accounts: SIZE.accounts + 1, ..SIZE };
@@ -33,8 +32,6 @@ const RATE_LIMITS: [&str; 4] =
 pub(super) struct Stage {
     pub(super) tap: Tap,
     desk: Desk,
-    /// Index of Tenure's leader.
-    leader: usize,
     python: OsString,
     /// Token of the gRPC bots.
     token: u64,
@@ -45,19 +42,21 @@ pub(super) struct Stage {
 }
 
 impl Stage {
-    /// Starts all servers in `data`.
+    /// Starts all servers in `data`, and gives the desk its earlier orders.
     pub(super) async fn start(
         program: PathBuf,
         etcd: Option<Etcd>,
         python: &OsStr,
+        earlier_orders: u64,
         data: &Path,
     ) -> Result<Self> {
-        let tap = Tap::start(TIMED_SYMBOL)?;
+        let tap = Tap::start()?;
         let desk = start_desk(program, &tap, data).await?;
-        let leader = desk.leader().await?;
+
+        // These orders need the desk's own lease, which the exchange port takes over below.
+        Load::new(&desk, Fate::Filled).send_until(&desk, earlier_orders).await?;
 
         Ok(Self {
-            leader,
             python: python.into(),
             token: desk.acquire(GRPC).await?,
             port: Bot::start(&desk, desk.exchange.address().parse()?).await?,
@@ -68,40 +67,68 @@ impl Stage {
         })
     }
 
-    /// Connects a new bot to the leader of a route. Only a timed one waits for its fills. The load of the
-    /// Python route is sent by gRPC.
-    pub(super) async fn sender(&self, route: Route, is_timed: bool) -> Result<Sender> {
-        Ok(match route {
-            Route::Direct => Sender::Rest(self.direct.connect().await?),
-            Route::Port => Sender::Rest(self.port.login.connect().await?),
+    /// Connects `count` new bots to the leader of a route.
+    pub(super) async fn clients(&self, route: Route, count: usize) -> Result<Clients> {
+        match route {
+            Route::Direct => rest_clients(&self.direct, count).await,
+            Route::Port => rest_clients(&self.port.login, count).await,
             Route::Etcd => {
-                let etcd = self.etcd.as_ref().context("etcd was not started")?;
-                let channel = grpc::channel(etcd.client_port(etcd.leader().await?.0))?;
-                Sender::Etcd(Box::new(EtcdClient::new(channel, 0)), self.direct.connect().await?)
+                let channel = grpc::channel(self.etcd_port().await?)?;
+                let mut senders = Vec::new();
+                for bot in 0..count {
+                    let etcd = Box::new(EtcdClient::new(channel.clone(), bot));
+                    senders.push(Sender::Etcd(etcd, self.direct.connect().await?));
+                }
+                Ok(Clients::Rust(senders))
             }
-            Route::Python if is_timed => {
-                let mut endpoints = self.desk.endpoints();
+            Route::PythonEtcd => {
+                let etcd = format!("127.0.0.1:{}", self.etcd_port().await?);
+                let Login { address, api_key, secret } = &self.direct;
+                let python = drivers::python_command(&self.python, &[]);
+                PythonBots::start(python, count, &["etcd", &etcd, address, api_key, secret]).await
+            }
+            Route::Grpc => {
+                let port = self.desk.nodes[self.desk.leader().await?].file.first_port;
+                GrpcBot::connect(port, self.desk.orders(), self.token, count).await.map(Clients::Rust)
+            }
+            Route::Python => {
                 // The client begins at its first endpoint.
-                endpoints.swap(0, self.leader);
-                Sender::Python(Box::new(PythonBot::start(
-                    &self.python,
-                    &endpoints,
-                    &Orders::accounts(SIZE)[0],
-                )?))
+                let mut endpoints = self.desk.endpoints();
+                endpoints.swap(0, self.desk.leader().await?);
+
+                let python = drivers::python_command(&self.python, &endpoints);
+                PythonBots::start(python, count, &["tenure", PYTHON, &Orders::accounts(SIZE)[0]]).await
             }
-            Route::Grpc | Route::Python => {
-                let mut client = grpc::orders(self.desk.nodes[self.leader].file.first_port)?;
-                let own = v1::WatchOrdersRequest { strategy: GRPC.into(), ..Default::default() };
-                let changes = if is_timed { Some(client.watch(own).await?.into_inner()) } else { None };
-                Sender::Grpc(Box::new(GrpcBot {
-                    client,
-                    orders: self.desk.orders().clone(),
-                    token: self.token,
-                    changes,
-                }))
-            }
-        })
+        }
     }
+
+    /// Moves the market back to 100, and waits until the desk takes orders. In a long run the market would
+    /// drift beyond the limit prices.
+    pub(super) async fn reset(&self) -> Result<()> {
+        for symbol in SYMBOLS {
+            self.desk.control("/price", json!({"symbol": symbol, "price": "100"})).await?;
+        }
+        self.desk.wait_open().await
+    }
+
+    /// Returns the process ids of Tenure's nodes.
+    pub(super) fn pids(&self) -> Result<Vec<u32>> {
+        self.desk.nodes.iter().map(Node::pid).collect()
+    }
+
+    /// Returns the client port of etcd's leader.
+    async fn etcd_port(&self) -> Result<u16> {
+        let etcd = self.etcd.as_ref().context("etcd was not started")?;
+        Ok(etcd.client_port(etcd.leader().await?.0))
+    }
+}
+
+async fn rest_clients(login: &Login, count: usize) -> Result<Clients> {
+    let mut senders = Vec::new();
+    for _ in 0..count {
+        senders.push(Sender::Rest(login.connect().await?));
+    }
+    Ok(Clients::Rust(senders))
 }
 
 /// Starts a desk whose nodes reach the exchange through the tap, with a strategy for each of its routes.

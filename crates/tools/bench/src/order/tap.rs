@@ -1,17 +1,18 @@
-//! A relay before the simulated exchange that notes when an order of one symbol arrives there, and when its
-//! fill leaves.
+//! A relay before the simulated exchange that notes when an order arrives there, and when its fill leaves. It
+//! tells orders apart by their limit prices.
 //!
 //! Every route passes it, so each pays the same for it. It has threads of its own, which never wait for the
 //! benchmark's other work.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::thread::spawn;
 use std::time::SystemTime;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 /// Size of one read. A request or an event of one order fits many times.
 const CHUNK_BYTES: usize = 16 << 10;
@@ -21,12 +22,19 @@ pub(super) struct Tap {
     shared: Arc<Shared>,
 }
 
+#[derive(Default)]
 struct Shared {
-    symbol: String,
     exchange: OnceLock<String>,
     is_closed: AtomicBool,
-    arrived: Mutex<Option<SystemTime>>,
-    filled: Mutex<Option<SystemTime>>,
+    orders: Mutex<Orders>,
+}
+
+/// The orders of each price in cents, the oldest first.
+type Orders = BTreeMap<usize, VecDeque<Order>>;
+
+struct Order {
+    arrived: SystemTime,
+    filled: Option<SystemTime>,
 }
 
 /// The times of one order at the exchange.
@@ -38,15 +46,9 @@ pub(super) struct Passage {
 
 impl Tap {
     /// Starts a relay. It closes each connection until it knows the exchange.
-    pub(super) fn start(symbol: &str) -> Result<Self> {
+    pub(super) fn start() -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
-        let shared = Arc::new(Shared {
-            symbol: symbol.into(),
-            exchange: OnceLock::new(),
-            is_closed: AtomicBool::new(false),
-            arrived: Mutex::default(),
-            filled: Mutex::default(),
-        });
+        let shared = Arc::new(Shared::default());
         let tap = Self { address: listener.local_addr()?, shared: shared.clone() };
 
         spawn(move || {
@@ -64,12 +66,23 @@ impl Tap {
         self.shared.exchange.get_or_init(|| exchange);
     }
 
-    /// Returns the times of the symbol's order since the last call.
-    pub(super) fn passage(&self) -> Result<Passage> {
-        let take = |time: &Mutex<Option<SystemTime>>| time.lock().expect("no thread panics").take();
-        let arrived = take(&self.shared.arrived).context("no order has arrived at the exchange")?;
-        let filled = take(&self.shared.filled).context("the exchange has not filled the order")?;
-        Ok(Passage { arrived, filled })
+    /// Forgets all orders.
+    pub(super) fn clear(&self) {
+        self.shared.orders().clear();
+    }
+
+    /// Removes the oldest order of a price, and returns its times.
+    pub(super) fn take(&self, cents: usize) -> Result<Passage> {
+        let order = self.shared.orders().get_mut(&cents).and_then(VecDeque::pop_front);
+        let Order { arrived, filled } = order.context("an order has not arrived at the exchange")?;
+        Ok(Passage { arrived, filled: filled.context("the exchange has not filled an order")? })
+    }
+
+    /// Fails if an order is left. Its times could have been taken for those of another.
+    pub(super) fn check_empty(&self) -> Result<()> {
+        let left: usize = self.shared.orders().values().map(VecDeque::len).sum();
+        ensure!(left == 0, "{left} more orders have arrived at the exchange than the bots have sent");
+        Ok(())
     }
 }
 
@@ -84,19 +97,38 @@ impl Drop for Tap {
 impl Shared {
     fn note_request(&self, text: &str, at: SystemTime) {
         // The parameters can come after the head, in a read of their own.
-        if text.contains("timeInForce=") && text.contains(&self.symbol) {
-            *self.arrived.lock().expect("no thread panics") = Some(at);
-
-            // The event of the last order can come after its answer.
-            *self.filled.lock().expect("no thread panics") = None;
+        let price = text.split(['?', '&', ' ', '\n']).find_map(|parameter| parameter.strip_prefix("price="));
+        if let Some(price) = price.and_then(cents) {
+            self.orders().entry(price).or_default().push_back(Order { arrived: at, filled: None });
         }
     }
 
     fn note_answer(&self, text: &str, at: SystemTime) {
-        if text.contains("\"FILLED\"") && text.contains(&self.symbol) {
-            self.filled.lock().expect("no thread panics").get_or_insert(at);
+        // A read can have several events. In an answer, braces also part the order's price from those of its
+        // fills.
+        for fields in text.split(['{', '}']).filter(|fields| fields.contains("\"FILLED\"")) {
+            let Some(price) = limit_price(fields) else { continue };
+
+            // A bot sends no order before the last one is filled, so the fill is that of the newest.
+            if let Some(order) = self.orders().get_mut(&price).and_then(VecDeque::back_mut) {
+                order.filled.get_or_insert(at);
+            }
         }
     }
+
+    fn orders(&self) -> MutexGuard<'_, Orders> {
+        self.orders.lock().expect("no thread panics")
+    }
+}
+
+/// Returns the price in the JSON fields of an answer or an event, in cents.
+fn limit_price(fields: &str) -> Option<usize> {
+    let (_, rest) = fields.split_once(r#""price":""#).or_else(|| fields.split_once(r#""p":""#))?;
+    cents(rest.split_once('"')?.0)
+}
+
+fn cents(price: &str) -> Option<usize> {
+    Some((price.parse::<f64>().ok()? * 100.0).round() as usize)
 }
 
 /// Connects a client to the exchange, with a thread for each direction that notes each read before it passes
@@ -125,4 +157,31 @@ fn relay(client: TcpStream, shared: &Arc<Shared>) -> io::Result<()> {
         });
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Duration, UNIX_EPOCH};
+
+    use super::*;
+
+    #[test]
+    fn overlapping_orders_keep_their_times() {
+        let at = |ms| UNIX_EPOCH + Duration::from_millis(ms);
+        let tap = Tap::start().unwrap();
+
+        tap.shared.note_request("POST /api/v3/order?side=BUY&price=105.07&timestamp=1 HTTP/1.1", at(1));
+        tap.shared.note_request("price=95.1&side=SELL", at(2));
+        tap.shared.note_request("GET /api/v3/ticker/price?symbol=A HTTP/1.1", at(2));
+        tap.shared.note_answer(r#"{"X":"NEW","p":"105.07000000"}{"X":"FILLED","p":"95.10000000"}"#, at(3));
+        tap.shared.note_answer(r#"{"fills":[{"price":"100.01"}],"price":"105.07","status":"FILLED"}"#, at(4));
+        tap.shared.note_answer(r#"{"X":"FILLED","p":"105.07000000"}"#, at(5));
+        assert!(tap.check_empty().is_err());
+
+        let times = |cents| tap.take(cents).map(|passage| [passage.arrived, passage.filled]);
+        assert_eq!(times(10_507).unwrap(), [at(1), at(4)]);
+        assert_eq!(times(9_510).unwrap(), [at(2), at(3)]);
+        assert!(times(9_510).is_err());
+        tap.check_empty().unwrap();
+    }
 }
