@@ -280,8 +280,8 @@ impl Orders {
         }
     }
 
-    /// Updates the indexes of an order's key and of its names at the venue. They are the most costly to search,
-    /// and few changes of an order affect them. A version is `None` if it is not in the table.
+    /// Updates the indexes of an order's key and of its names at the venue. They are the most costly to
+    /// search, and few changes of an order affect them. A version is `None` if it is not in the table.
     fn update_names<'a>(&mut self, id: OrderId, before: Option<&'a Order>, after: Option<&'a Order>) {
         let old_key = before.and_then(Order::strategy_key);
         let new_key = after.and_then(Order::strategy_key);
