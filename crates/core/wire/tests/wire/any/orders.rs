@@ -27,6 +27,7 @@ use domain::orders::report::{
 };
 use domain::orders::resolution::{Presence, Resolution};
 use domain::orders::tombstone::{StrategyKey, Tombstone};
+use domain::orders::venue_ids::VenueIds;
 use domain::trading::Market;
 use domain::trading::venue::Valuation;
 use domain::{Decimal, Digest, Epoch, LeaseName, Serial};
@@ -364,7 +365,7 @@ pub(crate) fn evidence() -> BoxedStrategy<Evidence> {
             let (venue_order_ids, fills, cancels) = rows;
             Evidence {
                 acknowledged,
-                venue_order_ids: venue_order_ids.into(),
+                venue_order_ids: VenueIds::from(venue_order_ids),
                 refused,
                 unknown,
                 absent,
