@@ -91,6 +91,9 @@ class Sent:
     def cancel(self):
         self.is_canceled = True
 
+    def join(self, timeout):
+        assert self.is_canceled
+
 
 class Cluster:
     """Stands in for `Nodes`, for the clock, and for `run`. `nodes` has a function for each node."""

@@ -1,6 +1,7 @@
 """The calls that `Order.wait` saves, and the cases in which it must make them."""
 
 import math
+import os
 import queue
 import random
 
@@ -131,6 +132,16 @@ def test_broken_watch_resumes_after_response(desk):
     order = desk.buy()
     desk.streams()[0].deliver(BROKEN)
     assert desk.wait(order).status == "FILLED" and desk.streams()[1].request.after_serial == order.serial
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_fork_ends_parked_watch(desk):
+    desk.wait(desk.buy())
+    if (child := os.fork()) == 0:
+        os._exit(0)
+
+    os.waitpid(child, 0)
+    assert desk.streams()[0].is_canceled
 
 
 def test_refused_watch_falls_back(desk, cluster):

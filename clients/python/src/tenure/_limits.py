@@ -82,6 +82,9 @@ WATCH_BUFFER = 64
 # A node reports progress every 5 s, so an idle watch ends after 40 s.
 PARKED_MESSAGES_MAX = 8
 
+# Longest delay of a fork by the end of a parked watch. It needs no answer from a node.
+PARKED_END_TIMEOUT = 1.0
+
 # Largest page of a list of orders.
 PAGE_SIZE_MAX = 1000
 

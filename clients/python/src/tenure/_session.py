@@ -1,5 +1,8 @@
 """The state that a client shares with its leases, strategies and orders: connections, timeout and the cluster's feature level."""
 
+import os
+import sys
+import weakref
 from collections.abc import Sequence
 from typing import Any, TypeAlias
 
@@ -29,6 +32,9 @@ OrderResponse: TypeAlias = order_pb2.GetOrderResponse | order_pb2.SubmitResponse
 # The statuses in which an order awaits the exchange's answer.
 _IN_FLIGHT = (order_pb2.ORDER_STATUS_SUBMITTING, order_pb2.ORDER_STATUS_PENDING_CANCEL)
 
+# The sessions of all clients, for a fork. The key is `id`: unlike a `WeakSet`, this can be copied while it changes.
+_all_sessions: "weakref.WeakValueDictionary[int, Session]" = weakref.WeakValueDictionary()
+
 
 class Session:
     """Leases and watches have connections of their own, so that no other call delays a renewal, and no slow reader a call."""
@@ -44,6 +50,7 @@ class Session:
         self._last_response: tuple[OrderResponse, float] | None = None
         # At most one for each account and strategy. A wait removes it, so that no other thread or task reads it.
         self._parked_watches: dict[tuple[str, str], WaitWatch] = {}
+        _all_sessions[id(self)] = self
 
     def call(self, name: str, request: Any, timeout: float | None = None) -> Plan[Any]:
         self._last_response = None
@@ -127,6 +134,19 @@ class Session:
             status: cluster_pb2.StatusResponse = yield from self.call("ClusterService.Status", request)
             self._seen_level = max(self._seen_level, status.node.level)
         return self._seen_level >= level
+
+
+def _end_parked_watches() -> None:
+    """Runs before a fork. gRPC does not prepare for one while a stream is open, and is then unusable in the child."""
+    for reference in _all_sessions.valuerefs():
+        if session := reference():
+            for key in list(session._parked_watches):
+                if watch := session._parked_watches.pop(key, None):
+                    watch.close_and_join()
+
+
+if sys.platform != "win32":
+    os.register_at_fork(before=_end_parked_watches)
 
 
 def _set_after(order: order_pb2.NewOrder, number: int) -> list[str]:

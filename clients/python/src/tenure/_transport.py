@@ -1,4 +1,4 @@
-"""The connections to the nodes. This is the only module with network I/O, and nothing in it blocks its caller or retries.
+"""The connections to the nodes. This is the only module with network I/O, and nothing in it waits for a node or retries.
 
 Other threads do the work, and a `Signal` reports the result. So one transport serves threads and event loops.
 """
@@ -146,6 +146,12 @@ class Stream:
         self._has_ended = True
         self._call.cancel()
         self._credits.put(None)
+
+    def join(self, timeout: float) -> None:
+        """Waits until gRPC has finished a canceled call."""
+        finished = threading.Event()
+        if self._call.add_callback(finished.set):
+            finished.wait(timeout)
 
     def _end_if_abandoned(self) -> None:
         if self._is_parked and len(self._items) >= _limits.PARKED_MESSAGES_MAX:

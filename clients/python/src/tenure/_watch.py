@@ -10,7 +10,7 @@ from google.protobuf.message import Message
 
 from tenure import _clock
 from tenure._errors import Closed, Error, NotExecuted, is_final
-from tenure._limits import RETRY_PAUSE, WATCH_SILENCE_MAX
+from tenure._limits import PARKED_END_TIMEOUT, RETRY_PAUSE, WATCH_SILENCE_MAX
 from tenure._plan import Plan, Wait
 from tenure._transport import Nodes, Stream
 from tenure._values import LeaseState
@@ -211,3 +211,8 @@ class WaitWatch(BaseWatch[order_pb2.Order]):
         # If the stream breaks, the next node could refuse a position from long ago.
         self._cursor.resume_after = after
         return True
+
+    def close_and_join(self) -> None:
+        self.close()
+        if self._stream and not self._nodes.is_inherited:
+            self._stream.join(PARKED_END_TIMEOUT)
