@@ -262,7 +262,7 @@ impl Script {
         if !order.cancels.is_empty() {
             writeln!(text, "cancels {}", list(&order.cancels))?;
         }
-        for (who, evidence) in [("venue", &order.venue), ("bots", &order.hints)] {
+        for (who, evidence) in [("venue", &order.venue), ("bots", &*order.hints)] {
             for line in fact_lines(evidence) {
                 writeln!(text, "{who}: {line}")?;
             }

@@ -5,7 +5,7 @@
 //!   reasons for rejecting it, [`transition`] lists the requests that each status allows, [`amendment`]
 //!   changes the size of a resting order.
 //! * Reports: [`report`] is one fact from a venue or a bot, [`fill`] one trade, [`fills`] all trades of an
-//!   order, [`evidence`] the sum of all reports.
+//!   order, [`evidence`] the sum of all reports, [`hints`] that of untrusted bots.
 //! * Orders: [`order`] is the record, [`status`] derives its status from the evidence, [`explanation`] puts
 //!   that into words, [`contradiction`] finds reports that cannot all be true, [`resolution`] is an
 //!   operator's decision about the order, [`booking`] its share in limits, [`external`] the origin of one
@@ -30,6 +30,7 @@ mod fill_map;
 pub mod fills;
 pub mod filter;
 mod forced_cause;
+pub mod hints;
 pub mod id;
 pub mod intent;
 mod join;

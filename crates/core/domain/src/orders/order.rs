@@ -24,6 +24,7 @@ use crate::orders::contradiction::Contradiction;
 use crate::orders::evidence::{CancelEvidence, Evidence};
 use crate::orders::external::External;
 use crate::orders::fills::JoinedFills;
+use crate::orders::hints::Hints;
 use crate::orders::id::OrderId;
 use crate::orders::intent::{Intent, PositionSide, Side};
 use crate::orders::oco::Oco;
@@ -67,7 +68,7 @@ pub struct Order {
     /// Reports that count: those of the venue, and of bots that the account trusts.
     pub venue: Evidence,
     /// Reports of bots that the account does not trust.
-    pub hints: Evidence,
+    pub hints: Hints,
     pub joined_fills: JoinedFills,
     /// Whether the venue still finds the order, while it is open by its evidence.
     pub presence: Presence,
@@ -160,7 +161,7 @@ impl Order {
             chain: None,
             oco: None,
             venue: Evidence::default(),
-            hints: Evidence::default(),
+            hints: Hints::default(),
             joined_fills: JoinedFills::default(),
             presence: Presence::default(),
             resolution: None,
@@ -308,7 +309,7 @@ impl Order {
 
     /// Drops all reports of bots, and with them the fills that only they have shown.
     pub(crate) fn drop_hints(&mut self, serial: Serial, at: LogTime) {
-        self.hints = Evidence::default();
+        self.hints = Hints::default();
         self.joined_fills = JoinedFills::default();
         self.changed(serial, at);
     }

@@ -14,6 +14,7 @@ use std::sync::Arc;
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
 use domain::orders::external::External;
 use domain::orders::fills::JoinedFills;
+use domain::orders::hints::Hints;
 use domain::orders::oco::Oco;
 use domain::orders::order::{Authorization, Chain, Denial, Order, Origin};
 use domain::orders::report::{Terms, Text};
@@ -164,7 +165,7 @@ impl TryFrom<log::OrderRow> for Order {
             }),
             oco: oco.map(|stop| Oco { stop: order_of(stop) }),
             venue: evidence(venue)?.unwrap_or_default(),
-            hints: evidence(hints)?.unwrap_or_default(),
+            hints: evidence(hints)?.map(Hints::from).unwrap_or_default(),
             joined_fills: JoinedFills::default(),
             presence: enum_of::<log::Presence>("OrderRow.presence", presence)?.into(),
             resolution: resolution.map(TryInto::try_into).transpose()?.map(Box::new),

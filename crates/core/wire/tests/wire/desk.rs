@@ -158,7 +158,7 @@ pub(crate) fn order() -> Order {
         denial: None,
         cancels: [Serial(5), Serial(6)].into(),
         venue: evidence(),
-        hints: Evidence::default(),
+        hints: Evidence::default().into(),
         joined_fills: JoinedFills::default(),
         presence: Presence::AsReported,
         resolution: None,

@@ -235,7 +235,7 @@ fn denied_external_order(denial: Denial) -> Order {
         denial: Some(denial),
         cancels: [].into(),
         venue: Evidence::default(),
-        hints: desk::evidence(),
+        hints: desk::evidence().into(),
         settled_at: None,
         held_until: None,
         valuation: None,

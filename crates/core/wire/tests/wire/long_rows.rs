@@ -97,7 +97,7 @@ fn many_fills() -> Fills {
 fn large_order(id: u64) -> Order {
     let evidence = || Evidence { fills: many_fills(), ..Evidence::default() };
     let intent = Intent { key: desk::name("large"), ..desk::intent() };
-    let (venue, hints) = (evidence(), evidence());
+    let (venue, hints) = (evidence(), evidence().into());
     Order { id: OrderId(Serial(id)), origin: Origin::Intent(Arc::new(intent)), venue, hints, ..desk::order() }
 }
 

@@ -477,7 +477,7 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
                     chain,
                     oco: stop.map(|stop| Oco { stop }),
                     venue,
-                    hints,
+                    hints: hints.into(),
                     joined_fills: JoinedFills::default(),
                     presence,
                     resolution,
