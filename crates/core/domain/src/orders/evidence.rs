@@ -11,18 +11,18 @@
 //! Evidence must never refuse a report, or decide between contradictory facts: it keeps them side by side.
 //! Ids and cancels beyond their limits are dropped, and too many fills quarantine the order.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use crate::digest::Hasher;
-use crate::limits::CANCELS_PER_ORDER_MAX;
+use crate::orders::cancel_map::CancelMap;
 use crate::orders::fills::{Fills, Layout};
 use crate::orders::join::{either, greatest, least, union};
 use crate::orders::report::{
     CancelOutcome, Conditions, Fact, OrderName, Rejection, Report, Terms, Text, UnknownCause, VenueStatus,
 };
 use crate::orders::venue_ids::VenueIds;
-use crate::{Decimal, Digest, FeatureLevel, Serial};
+use crate::{Decimal, Digest, FeatureLevel};
 
 /// Evidence of one side about an order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -53,9 +53,8 @@ pub struct Evidence {
     /// Greatest venue time of a report, in milliseconds since 1970.
     pub venue_ms: Option<i64>,
     pub fills: Fills,
-    /// Evidence about each cancel, by the serial of its authorisation; the [`CANCELS_PER_ORDER_MAX`]
-    /// greatest.
-    pub cancels: BTreeMap<Serial, CancelEvidence>,
+    /// Evidence about each cancel, by the serial of its authorisation.
+    pub cancels: CancelMap,
 }
 
 /// Terminal statuses that were reported for the order. More than one may be a contradiction.
@@ -135,7 +134,7 @@ impl Evidence {
             Fact::Amend { .. } => {}
             Fact::Cancel { cancel, outcome } => {
                 self.ends.canceled = *outcome == CancelOutcome::Done;
-                self.cancels = BTreeMap::from([(*cancel, CancelEvidence::of(outcome))]);
+                *self.cancels.get_or_insert(*cancel) = CancelEvidence::of(outcome);
             }
         }
     }
@@ -211,30 +210,9 @@ impl Evidence {
             greatest(&mut self.final_quantity, &other.final_quantity),
             greatest(&mut self.terms, &other.terms),
             greatest(&mut self.venue_ms, &other.venue_ms),
-            self.join_cancels(&other.cancels),
+            self.cancels.join(&other.cancels),
         ]
         .contains(&true)
-    }
-
-    /// Joins the outcomes of cancels, and keeps the newest cancels up to the limit. Returns whether anything
-    /// was new.
-    fn join_cancels(&mut self, other: &BTreeMap<Serial, CancelEvidence>) -> bool {
-        let mut changed = false;
-        for (serial, outcome) in other {
-            // A cancel that would be dropped at once must not count as a change.
-            let is_full = self.cancels.len() == CANCELS_PER_ORDER_MAX;
-            if is_full && self.cancels.first_key_value().is_some_and(|(oldest, _)| oldest > serial) {
-                continue;
-            }
-
-            changed |= !self.cancels.contains_key(serial);
-            changed |= self.cancels.entry(*serial).or_default().join(outcome);
-
-            if self.cancels.len() > CANCELS_PER_ORDER_MAX {
-                self.cancels.pop_first();
-            }
-        }
-        changed
     }
 
     /// Returns whether nothing was reported.
@@ -315,7 +293,7 @@ impl Evidence {
         self.fills.feed(hasher);
 
         hasher.u64(self.cancels.len() as u64);
-        for (serial, CancelEvidence { unknown, refused, done }) in &self.cancels {
+        for (serial, CancelEvidence { unknown, refused, done }) in self.cancels.iter() {
             hasher.u64(serial.0).u64((*unknown).into()).u64((*done).into());
             feed_rejection(hasher, refused);
         }
@@ -333,7 +311,7 @@ impl Evidence {
         for rejection in self.refused.iter().chain(&self.ends.rejected) {
             bytes += rejection.text_bytes();
         }
-        for cancel in self.cancels.values() {
+        for (_, cancel) in self.cancels.iter() {
             bytes += cancel.refused.as_ref().map_or(0, Rejection::text_bytes);
         }
         for id in self.venue_order_ids.iter() {
@@ -376,7 +354,7 @@ impl CancelEvidence {
     }
 
     /// Adds the outcomes of `other`. Returns whether anything was new.
-    fn join(&mut self, other: &Self) -> bool {
+    pub(super) fn join(&mut self, other: &Self) -> bool {
         // `|` and not `||`: every field must be joined, also after the first change.
         either(&mut self.unknown, other.unknown)
             | least(&mut self.refused, &other.refused)
@@ -432,7 +410,11 @@ fn feed_rejection(hasher: &mut Hasher, rejection: &Option<Rejection>) {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
+    use crate::Serial;
+    use crate::limits::CANCELS_PER_ORDER_MAX;
 
     /// Returns the evidence after one report of a successful cancel for each serial, joined in this order.
     fn join_done_cancels(serials: impl Iterator<Item = u64>) -> Evidence {
@@ -440,7 +422,7 @@ mod tests {
         for serial in serials {
             let outcome = CancelEvidence::of(&CancelOutcome::Done);
             let reported = BTreeMap::from([(Serial(serial), outcome)]);
-            evidence.join(&Evidence { cancels: reported, ..Evidence::default() });
+            evidence.join(&Evidence { cancels: reported.into(), ..Evidence::default() });
         }
         evidence
     }
@@ -455,7 +437,7 @@ mod tests {
 
         // The three oldest are dropped, and to report them again changes nothing.
         assert!(!ascending.join(&join_done_cancels(0..3)));
-        assert_eq!(ascending.cancels.first_key_value().map(|(serial, _)| *serial), Some(Serial(3)));
+        assert_eq!(ascending.cancels.first().map(|(serial, _)| *serial), Some(Serial(3)));
         assert_eq!(ascending.cancels.len(), CANCELS_PER_ORDER_MAX);
     }
 }

@@ -20,6 +20,7 @@ pub mod amendment;
 mod authorization;
 pub mod booking;
 pub mod by_account;
+pub mod cancel_map;
 pub mod command;
 pub mod contradiction;
 pub mod evidence;

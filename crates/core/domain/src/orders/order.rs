@@ -12,7 +12,6 @@
 //! rejected with [`Reason::NotInState`]; a report never is.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use planted::Bug;
@@ -57,8 +56,8 @@ pub struct Order {
     pub is_activated: bool,
     pub authorization: Option<Authorization>,
     pub denial: Option<Denial>,
-    /// Serials under which its cancels were authorised, the [`CANCELS_PER_ORDER_MAX`] last.
-    pub cancels: BTreeSet<Serial>,
+    /// Serials under which its cancels were authorised, the [`CANCELS_PER_ORDER_MAX`] last, ascending.
+    pub cancels: Vec<Serial>,
     /// Last amendment, pending or not.
     pub amendment: Option<Box<Amendment>>,
     /// Place among conditional replacements, if it is one or was the object of one.
@@ -156,7 +155,7 @@ impl Order {
             is_activated: false,
             authorization: None,
             denial: None,
-            cancels: BTreeSet::new(),
+            cancels: Vec::new(),
             amendment: None,
             chain: None,
             oco: None,
@@ -211,9 +210,11 @@ impl Order {
         }
 
         // A further cancel is never refused, because it reduces risk. The oldest one makes room for it.
-        self.cancels.insert(serial);
+        if let Err(at) = self.cancels.binary_search(&serial) {
+            self.cancels.insert(at, serial);
+        }
         if self.cancels.len() > CANCELS_PER_ORDER_MAX {
-            self.cancels.pop_first();
+            self.cancels.remove(0);
         }
 
         self.changed(serial, present.now);
@@ -290,7 +291,7 @@ impl Order {
     /// here is left out, but a successful one still counts as the end of the order.
     fn evidence_in(&self, report: &Report, level: FeatureLevel) -> Evidence {
         let mut reported = Evidence::of(report, level);
-        reported.cancels.retain(|cancel, _| self.cancels.contains(cancel));
+        reported.cancels.keep_only(&self.cancels);
 
         if self.includes_triggered_order() {
             reported.keep_trigger(self.venue.terms.as_ref().filter(|_| report.has_order_id()));

@@ -214,7 +214,7 @@ mod tests {
 
     /// Gives the order empty evidence about one cancel, and returns it for a change.
     fn cancel(order: &mut Order) -> &mut CancelEvidence {
-        order.venue.cancels.entry(Serial(2)).or_default()
+        order.venue.cancels.get_or_insert(Serial(2))
     }
 
     fn authorization() -> Authorization {
@@ -240,7 +240,7 @@ mod tests {
             |order| order.denial = Some(Denial::Withdrawn),
             |order| order.denial = Some(Denial::Refused(vec![])),
             |order| order.denial = Some(Denial::Refused(vec![Reason::Full])),
-            |order| _ = order.cancels.insert(Serial(2)),
+            |order| order.cancels.push(Serial(2)),
             |order| order.chain = Some(Box::new(Chain { first: order.id, replaces: None })),
             |order| order.chain = Some(Box::new(Chain { first: order.id, replaces: Some(order.id) })),
             |order| order.chain = Some(Box::new(Chain { first: OrderId(Serial(0)), replaces: None })),
@@ -346,7 +346,7 @@ mod tests {
         set_fill(&mut order, Layout::Summed, |_| ());
         assert_eq!(order.bytes(), before + FILL_BYTES + "t".len() + "v".len());
 
-        order.cancels.insert(Serial(2));
+        order.cancels.push(Serial(2));
         assert_eq!(order.bytes(), before + FILL_BYTES + 2 + CANCEL_BYTES);
     }
 }

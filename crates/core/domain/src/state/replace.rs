@@ -171,7 +171,7 @@ impl State {
                 continue;
             };
 
-            leg.cancels.remove(&replacement.id.0);
+            leg.cancels.retain(|cancel| *cancel != replacement.id.0);
             leg.changed(self.serial, self.now);
             self.put_order(leg);
         }

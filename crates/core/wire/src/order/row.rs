@@ -148,6 +148,8 @@ impl TryFrom<log::OrderRow> for Order {
             log::Market::Unspecified => Market::Spot,
             log::Market::Linear => Market::Linear,
         };
+        let cancels =
+            ascending_set("OrderRow.cancels", cancels.into_iter().map(|cancel| Ok(Serial(cancel))))?;
         let evidence = |evidence: Option<log::Evidence>| evidence.map(TryInto::try_into).transpose();
         let time = |ns: Option<u64>| ns.map(LogTime::from_ns);
         Ok(Self {
@@ -159,7 +161,7 @@ impl TryFrom<log::OrderRow> for Order {
             amendment: amendment.map(TryInto::try_into).transpose()?.map(Box::new),
             authorization: authorization.map(TryInto::try_into).transpose()?,
             denial: denial.map(TryInto::try_into).transpose()?,
-            cancels: ascending_set("OrderRow.cancels", cancels.into_iter().map(|cancel| Ok(Serial(cancel))))?,
+            cancels: cancels.into_iter().collect(),
             chain: chain.map(|log::Chain { first, replaces }| {
                 Box::new(Chain { first: order_of(first), replaces: replaces.map(order_of) })
             }),
@@ -368,7 +370,7 @@ impl TryFrom<log::Evidence> for Evidence {
             terms: terms.map(|terms| (row.terms_venue_ms, terms)),
             venue_ms: row.venue_ms,
             fills: fills_of(row.fills, row.fills_conflict, row.summed_fills)?,
-            cancels: ascending_map("Evidence.cancels", row.cancels.into_iter().map(cancel_of))?,
+            cancels: ascending_map("Evidence.cancels", row.cancels.into_iter().map(cancel_of))?.into(),
         })
     }
 }

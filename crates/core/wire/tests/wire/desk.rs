@@ -137,7 +137,7 @@ pub(crate) fn evidence() -> Evidence {
         terms: Some((Some(6), terms())),
         venue_ms: Some(8),
         fills,
-        cancels: [(Serial(5), cancel)].into(),
+        cancels: BTreeMap::from([(Serial(5), cancel)]).into(),
     }
 }
 

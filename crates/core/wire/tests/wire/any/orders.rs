@@ -377,7 +377,7 @@ pub(crate) fn evidence() -> BoxedStrategy<Evidence> {
                 terms,
                 venue_ms,
                 fills,
-                cancels,
+                cancels: cancels.into(),
             }
         })
         .boxed()
@@ -473,7 +473,7 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
                     origin,
                     authorization,
                     denial,
-                    cancels,
+                    cancels: cancels.into_iter().collect(),
                     chain,
                     oco: stop.map(|stop| Oco { stop }),
                     venue,
