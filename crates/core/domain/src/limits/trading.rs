@@ -80,8 +80,8 @@ pub const DAY_OFFSET_MINUTES_MAX: i32 = 24 * 60 - 1;
 /// a wall clock. The key cannot be used again unless the wall clock is set back by more than a day.
 pub const TOMBSTONE_MS: u64 = 3 * 24 * 60 * 60 * 1000;
 
-/// Maximum number of tombstones, of some 400 bytes each. Beyond it the keys with the oldest timestamps are
-/// evicted; other keys are never removed. Below the feature level
+/// Maximum number of tombstones, each of which counts as 400 bytes. Beyond it the keys with the oldest
+/// timestamps are evicted; other keys are never removed. Below the feature level
 /// [`KEY_EVICTION`](crate::level::KEY_EVICTION) it limits orders and tombstones together.
 pub const TOMBSTONES_MAX: usize = 1 << 20;
 
