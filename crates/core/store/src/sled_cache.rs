@@ -22,7 +22,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-const CACHE_BYTES: u64 = 64 << 20;
+/// Limit of sled's cache, in encoded bytes; it takes two to three times as much memory. Only a start reads
+/// rows.
+const CACHE_BYTES: u64 = 16 << 20;
+
 /// Flush interval. The changes that a crash loses are rebuilt from the log.
 const FLUSH_EVERY_MS: u64 = 1000;
 
