@@ -23,8 +23,9 @@ pub const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 /// write has 56 bits.
 pub const LOG_NUMBER_MAX: u64 = 1 << 55;
 
-/// Recent entries kept in memory, so that replication and apply need not read the disk.
-pub const WINDOW_BYTES: usize = 64 << 20;
+/// Recent entries kept in memory, so that replication and apply need not read the disk. Entries that are not
+/// durable yet stay in memory beyond this limit.
+pub const WINDOW_BYTES: usize = 32 << 20;
 
 /// Largest queue of the writer in bytes. A longer one would only add latency: a disk writes this much in well
 /// under a second.
