@@ -11,7 +11,7 @@ use super::{repository, space};
 use crate::cluster::check::{Answer, Level};
 
 /// Checks the age and the files of the last restore point, whether log was lost before it, and whether the
-/// disk fills soon or may not be mounted.
+/// disk fills soon.
 pub(in crate::cluster) fn check(directory: &Path, max_age: Duration) -> Answer {
     let answer = |status, message| Answer { check: "backup", status, message };
     let repository = repository(directory);
@@ -24,10 +24,15 @@ pub(in crate::cluster) fn check(directory: &Path, max_age: Duration) -> Answer {
 
     let (mut level, mut message) = judge_age(last.time, Timestamp(node::host::wall_ms()), max_age);
     let filling_disk = space::warning(&repository, repository.bytes_needed(&last));
-    let warnings = [flaw(&last, history_files_missing), repository.earlier_backup_warning(), filling_disk];
+    let warnings = [flaw(&last, history_files_missing), filling_disk];
     for warning in warnings.into_iter().flatten() {
         level = level.max(Level::Warning);
         message += &format!("; {warning}");
+    }
+
+    // The directory can be new on purpose, and its backup is sound. So the exit code stays.
+    if let Some(doubt) = repository.earlier_backup_warning() {
+        message += &format!("; {doubt}");
     }
     answer(level, message)
 }

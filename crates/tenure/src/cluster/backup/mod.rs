@@ -45,6 +45,10 @@ pub enum BackupCommand {
         /// While the directory has no backup, wait until the cluster runs and is initialised.
         #[arg(long)]
         wait_for_init: bool,
+        /// Warn if the directory is empty although the cluster has a backup, because its disk may not be
+        /// mounted. Later runs warn too, until it is mounted or you remove the file that the warning names.
+        #[arg(long)]
+        warn_if_empty: bool,
         /// Also prune: keep the restore points of the last so many days that have a backup, and at least 10.
         /// Default: remove nothing.
         #[arg(long, value_name = "NUMBER", env = "TENURE_BACKUP_KEEP_DAYS", value_parser = days())]
@@ -98,11 +102,11 @@ fn days() -> RangedU64ValueParser<usize> {
 
 pub async fn run(client: &Client, command: BackupCommand, format: Format) -> Result<()> {
     match command {
-        BackupCommand::Run { directory, if_older_than, wait_for_init, keep_days } => {
+        BackupCommand::Run { directory, if_older_than, wait_for_init, warn_if_empty, keep_days } => {
             if wait_for_init {
                 sources::wait_for_init(client, &directory.dir).await?;
             }
-            run::run(client, &directory.dir, if_older_than, keep_days, format).await
+            run::run(client, &directory.dir, if_older_than, warn_if_empty, keep_days, format).await
         }
         BackupCommand::List { directory } => list(&directory.dir, format),
         BackupCommand::Verify { directory } => verify(&directory.dir, format),

@@ -51,6 +51,7 @@ pub async fn run(
     client: &Client,
     directory: &Path,
     if_older_than: Option<Duration>,
+    warn_if_empty: bool,
     keep_days: Option<usize>,
     format: Format,
 ) -> Result<()> {
@@ -63,7 +64,7 @@ pub async fn run(
     let started = Instant::now();
     let next_index = repository.last_readable_point().map_or(0, |point| point.index + 1);
     let sources = sources(client, next_index).await?;
-    let mut copied = copy(client, &repository, &sources).await;
+    let mut copied = copy(client, &repository, &sources, warn_if_empty).await;
 
     // A backup counts even if pruning fails.
     let mut warnings = Vec::new();
@@ -74,7 +75,7 @@ pub async fn run(
 
     // Only a full disk is pruned after a failure. There may be room now.
     if copied.is_err() && pruned.as_ref().is_some_and(|pruned| *pruned != Pruned::default()) {
-        copied = copy(client, &repository, &sources).await;
+        copied = copy(client, &repository, &sources, warn_if_empty).await;
     }
 
     let Copied { before, point } = match copied {
@@ -116,9 +117,14 @@ fn recent_backup(repository: &Repository, limit: Duration) -> Option<Point> {
 }
 
 /// Copies from the first node that can give a backup.
-async fn copy(client: &Client, repository: &Repository, sources: &Sources) -> Result<Copied, Fault> {
+async fn copy(
+    client: &Client,
+    repository: &Repository,
+    sources: &Sources,
+    warn_if_empty: bool,
+) -> Result<Copied, Fault> {
     // The mark comes first, so that a killed run cannot leave a restore point without it.
-    if let Some(passed_ms) = sources.last_run.passed_unix_ms {
+    if warn_if_empty && let Some(passed_ms) = sources.last_run.passed_unix_ms {
         repository.mark_if_empty(Timestamp(passed_ms))?;
     }
 

@@ -460,10 +460,12 @@ fn wrong_backup_is_refused() {
         ensure!(cli.run_json(&["check", "backup", &dir]).await?.code == 0, "a backup was just made");
         ensure!(cli.run_json(&["check", "backup", &dir, "--max-age", "0s"]).await?.code == 2, "too old");
 
-        // An unmounted disk looks like an empty directory. A directory belongs to one cluster.
-        for (noun, verb, code) in [("backup", "run", 0), ("backup", "run", 0), ("check", "backup", 1)] {
-            let ran = cli.run(&[noun, verb, &empty]).await?;
-            ensure!(ran.code == code && format!("{ran:?}").contains("held no backup, although"), "{ran:?}");
+        // Only with the flag can an empty directory be an unmounted disk. A directory has one cluster.
+        let fresh = cli.run(&["backup", "run", &format!("{empty}-fresh")]).await?;
+        ensure!(fresh.code == 0 && !fresh.stderr.contains("held no backup"), "{fresh:?}");
+        for command in ["backup run --warn-if-empty", "backup run", "check backup"] {
+            let ran = cli.run(&Vec::from_iter(command.split(' ').chain([empty.as_str()]))).await?;
+            ensure!(ran.code == 0 && format!("{ran:?}").contains("held no backup, although"), "{ran:?}");
         }
         let mut other = Nodes::initialised(&directory.path().join("others")).await?;
         other.cli.run_json(&["backup", "run", &dir]).await?.expect(6, "OTHER_CLUSTER")?;
