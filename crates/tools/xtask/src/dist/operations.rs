@@ -192,11 +192,14 @@ fn expect_working(site: &Site) -> Result<()> {
 }
 
 /// Runs the commands of a section about the set-up folder. Some are refused until a node has loaded its
-/// files, or a stopped standby is no longer listed.
+/// files, or the old tokens are idle.
 fn follow_with_retries(site: &Site, heading: &str) -> Result<()> {
-    manual::steps_for_all_nodes(SETUP_FOLDER, heading)?
-        .iter()
-        .try_for_each(|step| eventually(|| site.follow(step)))
+    for mut step in manual::steps_for_all_nodes(SETUP_FOLDER, heading)? {
+        // The default is over an hour. The only machine that pulls backups has its new folder.
+        step.command = step.command.replace(" --finish", " --finish --idle 10s");
+        eventually(|| site.follow(&step))?;
+    }
+    Ok(())
 }
 
 /// Runs the commands of a section of the install page, those of node 1 for every node.
