@@ -4,6 +4,7 @@
 //! this node is proposing appears to have all its facts. It is then *deferred* until that proposal has ended.
 //!
 //! A proposal can fail, so it must never be the reason to drop a report. Only the committed state is.
+//! Events never cover each other: a fill must not overtake the status that has raised its order's quantity.
 
 use std::sync::Arc;
 
@@ -15,7 +16,6 @@ use tokio::sync::Notify;
 /// The reports of answers and events that this node is proposing.
 #[derive(Default)]
 pub(crate) struct Proposals {
-    /// Lock it before the state, never while the state is locked.
     in_flight: Mutex<Vec<Arc<[Report]>>>,
     ended: Notify,
 }
@@ -27,28 +27,11 @@ pub(crate) struct Proposal<'a> {
 }
 
 impl Proposals {
-    /// Splits reports into those to propose now and those to defer, each in their order. A report is deferred
-    /// if `may_defer` allows it, and a proposal in flight or a later one of `reports` covers it.
-    pub(crate) fn begin(
-        &self,
-        reports: Vec<Report>,
-        may_defer: impl Fn(&Report) -> bool,
-    ) -> (Proposal<'_>, Vec<Report>) {
+    /// Splits reports, each part in its order: a new proposal, and the reports that those in flight cover.
+    pub(crate) fn begin(&self, reports: Vec<Report>) -> (Proposal<'_>, Vec<Report>) {
         let mut in_flight = self.in_flight.lock();
-
-        // The last report comes first, so that only one that is proposed can cover another.
-        let mut proposed: Vec<Report> = Vec::new();
-        let mut deferred = Vec::new();
-        for report in reports.into_iter().rev() {
-            let others = in_flight.iter().flat_map(|proposal| proposal.iter()).chain(&proposed);
-            if is_covered(&report, others) && may_defer(&report) {
-                deferred.push(report);
-            } else {
-                proposed.push(report);
-            }
-        }
-        proposed.reverse();
-        deferred.reverse();
+        let (deferred, proposed): (Vec<Report>, Vec<Report>) =
+            reports.into_iter().partition(|report| is_covered(report, &in_flight));
 
         let reports: Arc<[Report]> = proposed.into();
         in_flight.push(reports.clone());
@@ -69,14 +52,16 @@ impl Proposals {
 
     fn cover_any(&self, reports: &[Report]) -> bool {
         let in_flight = self.in_flight.lock();
-        reports.iter().any(|report| is_covered(report, in_flight.iter().flat_map(|proposal| proposal.iter())))
+        reports.iter().any(|report| is_covered(report, &in_flight))
     }
 }
 
 impl Drop for Proposal<'_> {
     fn drop(&mut self) {
         self.proposals.in_flight.lock().retain(|reports| !Arc::ptr_eq(reports, &self.reports));
-        self.proposals.ended.notify_waiters();
+        if !self.reports.is_empty() {
+            self.proposals.ended.notify_waiters();
+        }
     }
 }
 
@@ -95,10 +80,11 @@ pub(crate) fn is_outdated(report: &Report, known: &Evidence) -> bool {
         && report.venue_order_ids().all(|id| known.venue_order_ids.contains(id))
 }
 
-/// Returns whether `others` appear to have all facts of a report. A wrong answer costs only time.
-fn is_covered<'a>(report: &Report, others: impl Iterator<Item = &'a Report> + Clone) -> bool {
-    let mut of_order = others.filter(|other| {
+/// Returns whether the proposals appear to have all facts of a report. A wrong answer costs only time.
+fn is_covered(report: &Report, proposals: &[Arc<[Report]>]) -> bool {
+    let mut of_order = proposals.iter().flat_map(|proposal| proposal.iter()).filter(|other| {
         other.order == report.order
+            && other.account == report.account
             && other.venue_order_id == report.venue_order_id
             && other.venue_ms >= report.venue_ms
     });
@@ -237,7 +223,8 @@ mod tests {
     fn covered_report_needs_no_second_proposal() {
         for logged in variants() {
             let known = evidence(&logged);
-            for report in variants().iter().filter(|report| is_covered(report, std::iter::once(&logged))) {
+            let in_flight: [Arc<[Report]>; 1] = [vec![logged.clone()].into()];
+            for report in variants().iter().filter(|report| is_covered(report, &in_flight)) {
                 let is_news = known.clone().join(&evidence(report));
                 assert!(!is_news || is_outdated(report, &known), "{report:?} {logged:?}");
             }
@@ -247,11 +234,8 @@ mod tests {
     #[test]
     fn events_cover_the_whole_answer() {
         let proposals = Proposals::default();
-        let (of_events, deferred) = proposals.begin(events(), |_| true);
-        assert_eq!(of_events.reports.to_vec(), events().split_off(1));
-        assert_eq!(deferred, [status(VenueStatus::Open, 0)]);
-
-        let (of_answer, deferred) = proposals.begin(answer(), |_| true);
+        let _of_events = proposals.begin(events());
+        let (of_answer, deferred) = proposals.begin(answer());
         assert!(of_answer.reports.is_empty());
         assert_eq!(deferred, answer());
     }
@@ -259,23 +243,23 @@ mod tests {
     #[test]
     fn answer_never_defers_fill_of_event() {
         let proposals = Proposals::default();
-        let _of_answer = proposals.begin(answer(), |_| true);
-        let (of_events, _) = proposals.begin(events(), |_| true);
+        let _of_answer = proposals.begin(answer());
+        let (of_events, _) = proposals.begin(events());
         assert_eq!(of_events.reports.to_vec(), [trade("56", Some(7))]);
     }
 
     #[test]
-    fn caller_can_forbid_a_deferral() {
+    fn events_never_cover_each_other() {
         let proposals = Proposals::default();
-        let (proposal, _) = proposals.begin(events(), |_| false);
-        assert_eq!(proposal.reports.to_vec(), events());
+        let (of_events, _) = proposals.begin(events());
+        assert_eq!(of_events.reports.to_vec(), events());
     }
 
     /// A leader that is deposed drops the proposal of its events, whatever has become of it.
     #[test]
     fn dropped_proposal_ends_the_wait() {
         let proposals = Proposals::default();
-        let (of_events, _) = proposals.begin(events(), |_| true);
+        let (of_events, _) = proposals.begin(events());
         let deferred = answer();
         let mut wait = pin!(proposals.until_uncovered(&deferred));
         assert!(wait.as_mut().now_or_never().is_none());

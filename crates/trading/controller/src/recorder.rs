@@ -8,7 +8,6 @@ use consensus::ProposeError;
 use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::reason::Reason;
 use domain::orders::report::{Fact, Report, VenueStatus};
-use domain::orders::table::Row;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::{Action, Answer, Outcome, State, level};
 use tokio::time::{sleep, timeout};
@@ -29,10 +28,7 @@ impl Controller {
     /// report whose facts are being proposed waits for that, and is proposed only if the log then lacks them.
     pub(crate) async fn record_without_duplicates(&self, reports: Vec<Report>) {
         let reports = self.note_new_reports(reports);
-
-        // The first report of an external order creates it, so its reports keep their order.
-        let is_own = |report: &Report| own_order(&self.0.replica.local(), report).is_some();
-        let (proposal, deferred) = self.0.proposals.begin(reports, is_own);
+        let (proposal, deferred) = self.0.proposals.begin(reports);
         self.propose_reports(&proposal.reports).await;
         drop(proposal);
 
@@ -172,12 +168,9 @@ impl Controller {
 
 /// Returns whether a report has facts that the committed state lacks.
 fn adds_facts(state: &State, report: &Report) -> bool {
-    state.is_news(report) && !own_order(state, report).is_some_and(|order| is_outdated(report, &order.venue))
-}
-
-/// Returns the order of a report, unless it is external or not in memory.
-fn own_order<'a>(state: &'a State, report: &Report) -> Option<&'a Row> {
-    state.find_reported(report).filter(|order| !order.is_external())
+    // A status can have news for an external order besides its evidence, such as its client order id.
+    let own_order = state.find_reported(report).filter(|order| !order.is_external());
+    own_order.is_none_or(|order| !is_outdated(report, &order.venue)) && state.is_news(report)
 }
 
 fn report_action(report: &Report) -> Action {
