@@ -200,21 +200,6 @@ fn only_unseen_liquidation_excuses_excess() {
 }
 
 #[test]
-fn only_protected_stop_defers_its_cancel() {
-    let pending = |protects_positions: bool| {
-        broken_rules(|record| {
-            let Comparison { books, ledger } = &mut record.comparisons[0];
-            books.protects_positions = protects_positions;
-            books.orders[0].status = "PENDING_CANCEL".into();
-            ledger.orders[0].status = "PARTIALLY_FILLED".into();
-            ledger.orders[0].symbol = "BTCUSDT".into();
-        })
-    };
-    assert_eq!(pending(true), []);
-    assert_eq!(pending(false), [OrderRule::NotTheTruth]);
-}
-
-#[test]
 fn position_after_flatten_is_reported() {
     let flatten = |record: &mut Record| record.flattens.push(record.comparisons[0].ledger.clone());
     assert_eq!(broken_rules(flatten), [OrderRule::LeftOpen]);

@@ -92,7 +92,7 @@ pub struct VenueOrder {
     pub is_forced: bool,
     /// Whether the exchange enforces that it reduces its position.
     pub is_reducing: bool,
-    /// Position that a stop-loss is against, until it triggers.
+    /// Position that a stop-loss is against.
     pub protects: Option<PositionName>,
     /// As in [`LoggedOrder`].
     pub size: Option<(Decimal, Decimal)>,

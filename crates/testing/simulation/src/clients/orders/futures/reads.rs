@@ -152,7 +152,8 @@ fn venue_orders(futures: &Value, positions: &BTreeMap<PositionName, Decimal>) ->
 
     let order = |order: &Value| {
         let client_order_id = text(&order["clientOrderId"]);
-        let is_stop = stops.iter().any(|stop| has_triggered(stop, order));
+        let stop = stops.iter().find(|stop| has_triggered(stop, order));
+        let is_stop = stop.is_some();
         let closing_side = if order["side"] == "BUY" { "SHORT" } else { "LONG" };
         VenueOrder {
             symbol: text(&order["symbol"]),
@@ -161,7 +162,7 @@ fn venue_orders(futures: &Value, positions: &BTreeMap<PositionName, Decimal>) ->
             // The exchange marks the ids of its own liquidation and auto-deleveraging orders with this word.
             is_forced: client_order_id.contains("autoclose"),
             is_reducing: order["reduceOnly"] == true || order["positionSide"] == closing_side,
-            protects: None,
+            protects: stop.and_then(|stop| position_behind(stop, positions)),
             size: (order["type"] == "LIMIT" && !is_stop)
                 .then(|| (decimal(&order["origQty"]), decimal(&order["price"]))),
             status: text(&order["status"]),
