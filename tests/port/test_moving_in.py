@@ -135,8 +135,12 @@ class Spot(unittest.TestCase):
 
     def trail_stop(self, bot: trailing.TrailingBot) -> None:
         bot.finish_turn()
-        for _ in range(MOVES):
-            self.move_stop()
+        try:
+            for _ in range(MOVES):
+                self.move_stop()
+        except AssertionError as failure:
+            failure.add_note(bot.holder.log.read_text())
+            raise
 
         # The bot reads its last stop in the next turn, and then has that one's trigger in its database too.
         for _ in range(2):
