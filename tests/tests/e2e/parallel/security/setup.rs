@@ -144,6 +144,11 @@ fn lost_folder_is_rebuilt() {
         let lease = succeeds(&grid, &["lease", "get", "grid"]).await?;
         folder.run(&grid, &format!("lease release grid --holder old --token {}", lease["token"])).await?;
 
+        // Now it runs without its lease, so only the uses of its token show it.
+        succeeds(&grid, &["lease", "list"]).await?;
+        let finish = ["setup", "rotate", desk.as_str(), "--finish", "--yes"];
+        refuses(&plain, &finish, 6, "OLD_TOKEN_IN_USE").await?;
+
         // The command is repeated until the old tokens have been idle for so long.
         folder.setup("rotate HOME/desk --finish --others --idle 1s --yes").await?;
         for revoked in [&grid, &admin] {
