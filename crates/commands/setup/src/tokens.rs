@@ -3,6 +3,7 @@
 //! The cluster stores only hashes and lists none, so a token is identified by logging in with it.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -41,9 +42,8 @@ pub(crate) trait Cluster {
 
     async fn revoke(&self, id: u64) -> Result<()>;
 
-    /// Returns the records with the uses of tokens, of each node that answers. Returns `None` if no node
-    /// does, or if one runs a version before 0.5.0, which has no such records.
-    async fn token_uses(&self) -> Option<Vec<v1::SafeguardRecords>>;
+    /// Returns the status of each node that answers.
+    async fn statuses(&self) -> Result<Vec<v1::StatusResponse>>;
 }
 
 /// The running cluster of a folder, with the login of its admin.
@@ -180,15 +180,26 @@ impl Cluster for Running<'_> {
         Ok(revoked.await.map(drop).map_err(repeatable)?)
     }
 
-    async fn token_uses(&self) -> Option<Vec<v1::SafeguardRecords>> {
-        let mut nodes = Vec::new();
-        for (_, answer) in self.client.statuses(Duration::ZERO).await {
-            // The clients of a node that is down have turned to the others.
-            let Ok(status) = answer else { continue };
-            nodes.push(status.safeguards?);
+    async fn statuses(&self) -> Result<Vec<v1::StatusResponse>> {
+        let mut statuses = answered_statuses(self.client).await;
+
+        // The folder lacks the address of a member that was added by hand.
+        let members = statuses.iter().flat_map(|status| &status.members);
+        let mut unasked = BTreeSet::from_iter(members.map(|member| member.api.clone()));
+        for (address, _) in self.client.channels() {
+            unasked.remove(address);
         }
-        (!nodes.is_empty()).then_some(nodes)
+        if !unasked.is_empty() {
+            let others = self.client.at(Vec::from_iter(unasked))?;
+            statuses.extend(answered_statuses(&others).await);
+        }
+        Ok(statuses)
     }
+}
+
+async fn answered_statuses(client: &Client) -> Vec<v1::StatusResponse> {
+    let answers = client.statuses(Duration::ZERO).await;
+    answers.into_iter().filter_map(|(_, answer)| answer.ok()).collect()
 }
 
 /// Returns the users, and the address of the node that has made this linearizable read. A login is checked

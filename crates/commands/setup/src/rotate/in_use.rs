@@ -2,6 +2,9 @@
 //!
 //! A token is in use until no client has presented it for an *idle time*. The use of its successor proves
 //! nothing: the nodes cannot tell two pullers, or a bot and its standby, apart.
+//!
+//! A node knows only the uses at itself, so every member must answer. It knows all of them only since its
+//! start: it saves a last use up to an hour late, and may have run a version that records none.
 
 use std::time::Duration;
 
@@ -22,6 +25,14 @@ const IDLE_OF_BOTS: &str = "10s";
 
 const REASON: &str = "OLD_TOKEN_IN_USE";
 
+/// A member of the cluster, with its records of the uses.
+struct Node<'a> {
+    name: &'a str,
+    /// In whole seconds.
+    uptime: Duration,
+    records: &'a v1::SafeguardRecords,
+}
+
 /// Refuses unless each of the `due` tokens has been unused for `idle_min`.
 pub(super) async fn refuse(
     cluster: &impl Cluster,
@@ -34,44 +45,90 @@ pub(super) async fn refuse(
         return Ok(());
     }
 
-    let Some(nodes) = cluster.token_uses().await else {
-        let message = "the uses of the old tokens are unknown: a node runs a version before 0.5.0, or none \
-                       answers; nothing was changed";
-        let next = "tenure upgrade status; or, if every machine runs with its new folder, add --idle 0s";
-        return Err(refusal(REASON, message, next));
-    };
+    let statuses = cluster.statuses().await?;
+    let nodes = all_members(&statuses)?;
 
-    let mut uses = Vec::new();
+    let mut obstacles = Vec::new();
     let mut wait = Duration::ZERO;
     for v1::AccessToken { id, user, .. } in watched {
         if let Some(idle) = idle_time(&nodes, *id).filter(|idle| *idle < idle_min) {
-            uses.push(format!("token {id} of {user} was used {} ago", format_duration(idle)));
+            obstacles.push(format!("token {id} of {user} was used {} ago", format_duration(idle)));
             wait = wait.max(idle_min - idle);
         }
     }
-    if uses.is_empty() {
+    let rollout = if obstacles.is_empty() { "" } else { "install the new folders, restart the bots, and " };
+
+    for Node { name, uptime, .. } in nodes {
+        if uptime < idle_min {
+            let ago = format_duration(uptime);
+            obstacles.push(format!("earlier uses are unknown at node {name}, which started {ago} ago"));
+            wait = wait.max(idle_min - uptime);
+        }
+    }
+    if obstacles.is_empty() {
         return Ok(());
     }
 
     let message = format!(
         "an old token must be unused for {}, but {}; nothing was changed",
         format_duration(idle_min),
-        uses.join(", and ")
+        obstacles.join(", and ")
     );
     let next = format!(
-        "install the new folders, restart the bots, and repeat this command in {}; if every machine that \
-         pulls backups has its new folder, add --idle {IDLE_OF_BOTS}",
+        "{rollout}repeat this command in {}; if every machine that pulls backups has its new folder, add \
+         --idle {IDLE_OF_BOTS}",
         format_duration(wait)
     );
     Err(refusal(REASON, message, &next))
 }
 
+/// Returns every member of the cluster. Refuses if one is not among the `statuses`, or records no uses.
+fn all_members(statuses: &[v1::StatusResponse]) -> Result<Vec<Node<'_>>> {
+    // A node that lags can list a member that was removed, or lack a new one.
+    let newest = statuses.iter().max_by_key(|status| status.node.as_ref().map(|node| node.applied));
+    let Some(newest) = newest.filter(|status| !status.members.is_empty()) else {
+        return Err(unknown("no member answers", "tenure status"));
+    };
+
+    let mut nodes = Vec::new();
+    for v1::Member { id, name, api, .. } in &newest.members {
+        let Some((status, uptime)) = answer_of(statuses, *id) else {
+            let next = format!(
+                "start the node, and repeat this command; if it is lost, first run `tenure setup replace DIR \
+                 --node {name}=HOST` or `tenure member remove {id}`"
+            );
+            return Err(unknown(&format!("node {name} at {api} does not answer"), &next));
+        };
+        let Some(records) = &status.safeguards else {
+            let cause = format!("node {name} runs a version before 0.5.0");
+            return Err(unknown(&cause, "tenure upgrade status"));
+        };
+        nodes.push(Node { name, uptime, records });
+    }
+    Ok(nodes)
+}
+
+/// Returns the status of the member with this id, and its uptime in whole seconds.
+fn answer_of(statuses: &[v1::StatusResponse], id: u64) -> Option<(&v1::StatusResponse, Duration)> {
+    statuses.iter().find_map(|status| {
+        let node = status.node.as_ref()?;
+        let uptime = Duration::from_secs(node.uptime_ms / 1000);
+        (node.member.as_ref()?.id == id).then_some((status, uptime))
+    })
+}
+
+fn unknown(cause: &str, next: &str) -> anyhow::Error {
+    let message = format!("the uses of the old tokens are unknown: {cause}; nothing was changed");
+    let next = format!("{next}; or, if every machine runs with its new folder, add --idle 0s");
+    refusal(REASON, message, &next)
+}
+
 /// Returns the whole seconds since the last use of a token at any node. Each node measures them by its own
 /// clock.
-fn idle_time(nodes: &[v1::SafeguardRecords], id: u64) -> Option<Duration> {
-    let at_node = |node: &v1::SafeguardRecords| {
-        let used = node.tokens.iter().find(|used| used.id == id)?;
-        let idle_ms = node.at_unix_ms.saturating_sub(used.last_unix_ms).max(0);
+fn idle_time(nodes: &[Node<'_>], id: u64) -> Option<Duration> {
+    let at_node = |node: &Node<'_>| {
+        let used = node.records.tokens.iter().find(|used| used.id == id)?;
+        let idle_ms = node.records.at_unix_ms.saturating_sub(used.last_unix_ms).max(0);
         Some(Duration::from_secs(idle_ms.unsigned_abs() / 1000))
     };
     nodes.iter().filter_map(at_node).min()

@@ -34,8 +34,20 @@ pub(super) struct Model {
     uses: RefCell<BTreeMap<u64, i64>>,
     /// The clock of these uses. Only the test moves it.
     clock_ms: Cell<i64>,
-    /// A node runs 0.4.0.
-    has_older_node: Cell<bool>,
+    node_b: Cell<Condition>,
+}
+
+#[derive(Clone, Copy, Default)]
+enum Condition {
+    #[default]
+    Running,
+    /// It has started at this time of the model's clock.
+    Restarted(i64),
+    /// It runs 0.4.0.
+    Older,
+    Down,
+    /// It is down and no member any more, which only node c has yet to learn.
+    Removed,
 }
 
 impl Model {
@@ -98,6 +110,29 @@ impl Model {
         }
     }
 
+    /// Returns the status of a node that has run for ever.
+    fn status(&self, id: u64, ahead_ms: i64, earlier_ms: i64) -> v1::StatusResponse {
+        let member = |(id, name): (u64, &str)| v1::Member {
+            id,
+            name: name.into(),
+            api: format!("{name}:7101"),
+            ..Default::default()
+        };
+        let members = Vec::from([(1, "a"), (2, "b"), (3, "c")].map(member));
+        let member = members.iter().find(|member| member.id == id).cloned();
+        let node = v1::NodeStatus { member, applied: 100, uptime_ms: u64::MAX, ..Default::default() };
+
+        let used = |(id, at_ms): (&u64, &i64)| v1::TokenUse {
+            id: *id,
+            last_unix_ms: at_ms + ahead_ms - earlier_ms,
+            ..Default::default()
+        };
+        let tokens = self.uses.borrow().iter().map(used).collect();
+        let at_unix_ms = self.clock_ms.get() + ahead_ms;
+        let records = v1::SafeguardRecords { at_unix_ms, tokens, ..Default::default() };
+        v1::StatusResponse { node: Some(node), members, safeguards: Some(records), ..Default::default() }
+    }
+
     fn accepts(&self, tokens: &[String]) -> bool {
         tokens.iter().all(|token| self.tokens.borrow().contains_key(token.trim()))
     }
@@ -134,18 +169,26 @@ impl Cluster for Model {
         Ok(step()?)
     }
 
-    /// The clock of the second node is a week ahead, and it has seen each token a day earlier.
-    async fn token_uses(&self) -> Option<Vec<v1::SafeguardRecords>> {
-        let node = |ahead_ms: i64, earlier_ms: i64| {
-            let used = |(id, at_ms): (&u64, &i64)| v1::TokenUse {
-                id: *id,
-                last_unix_ms: at_ms + ahead_ms - earlier_ms,
-                ..Default::default()
-            };
-            let tokens = self.uses.borrow().iter().map(used).collect();
-            v1::SafeguardRecords { at_unix_ms: self.clock_ms.get() + ahead_ms, tokens, ..Default::default() }
-        };
-        (!self.has_older_node.get()).then(|| vec![node(0, 0), node(7 * DAY_MS, DAY_MS)])
+    /// Node c lags. Its clock is a week ahead, and it has seen each token a day earlier.
+    async fn statuses(&self) -> Result<Vec<v1::StatusResponse>> {
+        let mut a = self.status(1, 0, 0);
+        let mut b = self.status(2, 0, 0);
+        let mut c = self.status(3, 7 * DAY_MS, DAY_MS);
+        c.node.as_mut().unwrap().applied -= 1;
+
+        match self.node_b.get() {
+            Condition::Running => {}
+            Condition::Restarted(at_ms) => {
+                b.node.as_mut().unwrap().uptime_ms = self.clock_ms.get().abs_diff(at_ms);
+            }
+            Condition::Older => b.safeguards = None,
+            Condition::Down => return Ok(vec![a, c]),
+            Condition::Removed => {
+                a.members.remove(1);
+                return Ok(vec![a, c]);
+            }
+        }
+        Ok(vec![a, b, c])
     }
 }
 
@@ -252,12 +295,54 @@ fn short_idle_time_spares_running_bot() {
 
 #[test]
 fn unknown_uses_stop_finish() {
-    let (desk, cluster) = desk_with_bot();
-    cluster.has_older_node.set(true);
-    cluster.rotate(&desk, "").unwrap();
+    let causes = [
+        (Condition::Older, "unknown: node b runs a version before 0.5.0; nothing"),
+        (Condition::Down, "unknown: node b at b:7101 does not answer; nothing"),
+    ];
+    for (condition, cause) in causes {
+        let (desk, cluster) = desk_with_bot();
+        let old = tokens_of(&desk);
+        cluster.node_b.set(condition);
+        cluster.rotate(&desk, "").unwrap();
 
-    assert_has(&refused(cluster.finish(&desk, "")), "a version before 0.5.0");
-    cluster.finish(&desk, "--idle 0s").unwrap();
+        let refusal = refused(cluster.finish(&desk, ""));
+        assert_has(&refusal, cause);
+        assert_has(&refusal, "add --idle 0s");
+        assert!(cluster.accepts(&old));
+
+        cluster.finish(&desk, "--idle 0s").unwrap();
+        cluster.assert_has_only_tokens_of(&desk);
+    }
+}
+
+#[test]
+fn finish_needs_no_removed_node() {
+    let (desk, cluster) = desk_with_bot();
+    cluster.rotate(&desk, "").unwrap();
+    cluster.node_b.set(Condition::Down);
+    assert_has(&refused(cluster.finish(&desk, "")), "--node b=HOST` or `tenure member remove 2`");
+
+    cluster.node_b.set(Condition::Removed);
+    cluster.finish(&desk, "").unwrap();
+    cluster.assert_has_only_tokens_of(&desk);
+}
+
+/// No node remembers a use in the last day.
+#[test]
+fn idle_time_begins_again_at_restart() {
+    let (desk, cluster) = desk_with_bot();
+    cluster.rotate(&desk, "").unwrap();
+    cluster.pass(DAY_MS);
+    cluster.node_b.set(Condition::Restarted(cluster.clock_ms.get()));
+
+    cluster.pass(70 * MINUTE_MS - 1);
+    let refusal = refused(cluster.rotate(&desk, "--finish --yes"));
+    assert_has(&refusal, "but earlier uses are unknown at node b, which started 1h 9m 59s ago; nothing");
+    assert_has(&refusal, "next: repeat this command in 1s");
+    assert_has(&refusal, "add --idle 10s");
+
+    cluster.pass(1);
+    cluster.rotate(&desk, "--finish --yes").unwrap();
     cluster.assert_has_only_tokens_of(&desk);
 }
 
