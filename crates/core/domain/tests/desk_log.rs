@@ -184,8 +184,8 @@ scripts! { Script, "tests/desk_log",
     order_by_amount
     order_by_amount_without_price
     orphaned
-    oversized_stop_has_no_allowance
     oversized_stop_is_kept
+    oversized_successor_has_allowance
     passed_stop_stays_lost
     positions
     reference_price
@@ -230,6 +230,7 @@ scripts! { Script, "tests/desk_log",
     stop_passes_kill_switch
     stop_stays_under_obstacles
     stop_stays_when_kept
+    stop_stays_without_allowance
     stop_with_fills_is_not_moved
     stranded
     stray_reports

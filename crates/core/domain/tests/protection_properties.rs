@@ -1,9 +1,12 @@
 //! Properties of a protected position under any sequence of controls: whenever the cancel of its stop is
-//! sent, its bot may place the next one; a stop that is gone is a problem; and no entry passes a kill switch.
+//! sent, its bot may place the next one; a stop that is gone is a problem; no entry passes a kill switch; and
+//! no more orders pass than the message rate and the allowance for exits admit together.
 //!
 //! A position is *protected* if its strategy has `protect_positions`. *Controls* are kill switches, modes,
-//! circuit breakers and blocks. An *entry* is an order that enlarges the position.
+//! circuit breakers and blocks. An *entry* is an order that enlarges the position. The *neighbour* is another
+//! strategy on the account.
 
+use domain::limits::{EXIT_ALLOWANCE_ORDERS, EXIT_ALLOWANCE_WINDOW_MS};
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Submit};
 use domain::orders::id::Tag;
 use domain::orders::intent::{Intent, OrderType};
@@ -21,6 +24,13 @@ use proptest::sample::select;
 
 use crate::desk::{decimal, intent, lease_name, name};
 use crate::desk_properties::{Log, audit, draft, order, trading};
+
+/// Message rate of the account. No time passes, so a few steps use it up.
+const RATE: MessageRate = MessageRate { count: 4, per_ms: 60_000 };
+
+const ALLOWANCE: MessageRate = MessageRate { count: EXIT_ALLOWANCE_ORDERS, per_ms: EXIT_ALLOWANCE_WINDOW_MS };
+
+const NEIGHBOUR: &str = "mm2";
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -41,13 +51,14 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
     /// After each step, a lost stop is reported exactly if no stop rests at the exchange. The methods of
-    /// `Desk` assert the other two properties. Beside the smaller position each stop is judged as an entry.
+    /// `Desk` assert the other properties. Beside the smaller position each stop is judged as an entry.
     #[test]
     fn controls_never_take_a_stop(
         position in select(vec!["1", "0.8"]),
+        is_neighbour_busy in any::<bool>(),
         steps in prop::collection::vec(step(), 1..30),
     ) {
-        let mut desk = Desk::with_stop(decimal(position));
+        let mut desk = Desk::with_stop(decimal(position), is_neighbour_busy);
         for step in steps {
             desk.take(step);
             desk.log.rebuild();
@@ -120,15 +131,17 @@ struct Desk {
     log: Log,
     /// The stop that rests at the exchange.
     stop: Option<OrderId>,
+    /// Whether the neighbour uses up the message rate between each cancel and the next stop.
+    is_neighbour_busy: bool,
+    authorized_orders: u64,
 }
 
 impl Desk {
-    /// Returns a protected position with a confirmed stop at 90, under a message rate that a few steps use
-    /// up.
-    fn with_stop(position: Decimal) -> Self {
-        let message_rate = Some(MessageRate { count: 4, per_ms: 60_000 });
-        let mut draft = draft(Limits { message_rate, ..Limits::default() });
+    /// Returns a protected position with a confirmed stop at 90.
+    fn with_stop(position: Decimal, is_neighbour_busy: bool) -> Self {
+        let mut draft = draft(Limits { message_rate: Some(RATE), ..Limits::default() });
         draft.strategies[0].protect_positions = true;
+        draft.strategies[1].accounts.insert(name("main"));
 
         let Intent { account, strategy, symbol, .. } = intent();
         let price = MarketPrice { price: decimal("100"), venue_ms: 1 };
@@ -153,7 +166,7 @@ impl Desk {
         log.apply(trading(TradingAction::RecordPrice { venue: name("sim"), symbol, price }));
         log.apply(trading(TradingAction::AdjustPosition { adjustment, audit: audit() }));
 
-        let mut desk = Self { log, stop: None };
+        let mut desk = Self { log, stop: None, is_neighbour_busy, authorized_orders: 0 };
         desk.move_stop();
         desk
     }
@@ -177,7 +190,7 @@ impl Desk {
             Step::LoseCancel => _ = self.cancel(self.bot()),
             Step::RepeatCancel => self.repeat_cancel(),
             Step::Enter => {
-                let entry = self.submit_stop(Side::Buy, "110");
+                let entry = self.submit_stop("mm", Side::Buy, "110");
                 assert!(entry.is_none() || self.log.state.trading().switches.kills.is_empty());
             }
             Step::ExpireStop => {
@@ -229,17 +242,27 @@ impl Desk {
     fn place_next_stop(&mut self) {
         if let Some(stop) = self.stop {
             self.report(stop, VenueStatus::Canceled);
+            if self.is_neighbour_busy {
+                self.use_up_rate();
+            }
         }
 
-        let next = self.submit_stop(Side::Sell, "90");
+        let next = self.submit_stop("mm", Side::Sell, "90");
         assert!(next.is_some() || self.stop.is_none(), "the cancel has passed, and the next stop has not");
         self.stop = next;
     }
 
+    fn use_up_rate(&mut self) {
+        for _ in 0..RATE.burst() {
+            self.submit_stop(NEIGHBOUR, Side::Buy, "110");
+        }
+    }
+
     /// Returns the stop if it is authorised. The exchange then confirms it.
-    fn submit_stop(&mut self, side: Side, stop_price: &str) -> Option<OrderId> {
+    fn submit_stop(&mut self, strategy: &str, side: Side, stop_price: &str) -> Option<OrderId> {
         let intent = Intent {
             key: name(&format!("k{}", self.log.state.serial())),
+            strategy: name(strategy),
             side,
             order_type: OrderType::StopLoss,
             time_in_force: None,
@@ -254,6 +277,9 @@ impl Desk {
         let OrderAnswer::Authorized { order, .. } = self.request(OrderAction::Submit(submit)) else {
             return None;
         };
+
+        self.authorized_orders += 1;
+        assert!(self.authorized_orders <= RATE.burst() + ALLOWANCE.burst());
 
         self.report(order, VenueStatus::Open);
         Some(order)

@@ -1,12 +1,13 @@
 //! Keeps the way out of a position open: waives controls for the stops and exits that it needs.
 //! `docs/protection.md` has the rules.
 //!
-//! A waiver must never let an entry pass.
+//! A waiver must never let an entry pass, except that the successor of a stop can use the allowance.
 //!
 //! An *exit* makes its strategy's position smaller, and any other order is an *entry*. A *waiver* lets an
 //! exit pass one control: a kill switch, a circuit breaker, a message rate or the price collar. The
-//! *allowance* is a small rate of its own, for the exits of a strategy that exceed its message rates. *Old
-//! fees* are fees in the base asset that exits have taken from the account's other coins.
+//! *allowance* is a small rate of its own, for the exits of a strategy that exceed its message rates. The
+//! *successor* of a stop is the bot's next stop or sale. *Old fees* are fees in the base asset that exits
+//! have taken from the account's other coins.
 
 use super::State;
 use crate::limits::{ADMITTED_STOP_DISTANCE_BPS_MIN, EXIT_ALLOWANCE_ORDERS, EXIT_ALLOWANCE_WINDOW_MS};
@@ -18,8 +19,9 @@ use crate::trading::account::AccountMode;
 use crate::trading::check::Checked;
 use crate::trading::exit::{closed_by, excess_max};
 use crate::trading::limits::MessageRate;
+use crate::trading::protection::StopEnd;
 use crate::trading::strategy::Strategy;
-use crate::trading::{CheckContext, Market, Overlap, PositionKey, Total, Waivers};
+use crate::trading::{CheckContext, Holder, Market, Overlap, PositionKey, Total, Waivers};
 use crate::{AccountId, StrategyId, level};
 
 const EXIT_ALLOWANCE: MessageRate =
@@ -98,7 +100,20 @@ impl State {
             message_rate: self.allowance_wait_ms(&intent.strategy) == 0,
             // The check itself waives the collar only for a price that is better than the market's.
             better_price: true,
+            // After a restore the bot may have canceled a restored stop, whose position is not its own yet.
+            is_successor: self.lacks_successor(&key, intent.side)
+                || self.lacks_successor(&key.held_by(Holder::Restored), intent.side),
         }
+    }
+
+    /// Returns whether a position's stop on this side has ended or is being canceled, and other stops do not
+    /// cover the position, not even unconfirmed ones.
+    fn lacks_successor(&self, key: &PositionKey, side: Side) -> bool {
+        let watch = self.trading.protection.watches.get(key).filter(|watch| watch.side == side);
+        let ended = watch.and_then(|watch| watch.ended_stop);
+
+        ended.is_some_and(|stop| stop.end != StopEnd::Moved)
+            && !self.is_dust(key, self.cover_by(key, &|_| true).uncovered)
     }
 
     /// Returns whether an authorised order may be sent although failed requests have opened the venue's

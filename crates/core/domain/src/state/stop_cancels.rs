@@ -17,6 +17,7 @@ use crate::orders::intent::{Intent, Side};
 use crate::orders::order::{Order, Sender, TermAndTime};
 use crate::orders::reason::{Reason, Scope};
 use crate::orders::table::Row;
+use crate::trading::limits::MessageRate;
 use crate::trading::protection::StopEnd;
 use crate::trading::{CheckContext, Holder, Market, PositionKey, Total};
 
@@ -139,26 +140,19 @@ impl State {
         (sellable < stop.open_quantity().unwrap_or_default().into()).then_some(sellable)
     }
 
-    /// Returns the message rates that would refuse another stop like this open one.
+    /// Returns the message rates that could refuse the successor of a stop: all of them while the allowance
+    /// for exits has no room. Room in a rate promises nothing, because another strategy can use it up first.
     fn rates_against_successor(&self, stop: &Intent) -> Vec<Reason> {
-        // Two messages: the cancel, and the order after it.
-        let desk = self.desk();
-        let mut reasons = desk.check_message_rate(stop, 2, self.now);
-
-        // A stop that exceeds its position is an entry, and has no allowance.
-        if !desk.classify(stop, Total::ZERO).is_exit() {
-            return reasons;
-        }
-
-        // An exit passes at the latest when the allowance has room again.
-        let allowance_wait_ms = self.allowance_wait_ms(&stop.strategy);
-        if allowance_wait_ms == 0 {
+        let retry_ms = self.allowance_wait_ms(&stop.strategy);
+        if retry_ms == 0 {
             return Vec::new();
         }
-        for reason in &mut reasons {
-            if let Reason::MessageRate { retry_ms, .. } = reason {
-                *retry_ms = allowance_wait_ms.min(*retry_ms);
-            }
+
+        let desk = self.desk();
+        let mut reasons = Vec::new();
+        for (key, limits) in desk.limits(stop) {
+            let Some(MessageRate { count, per_ms }) = limits.message_rate else { continue };
+            reasons.push(Reason::MessageRate { scope: key.scope(), count, per_ms, retry_ms });
         }
         reasons
     }

@@ -12,15 +12,15 @@ use crate::trading::limits::Limits;
 /// Reasons against an order so far. Their order is a part of the replicated state, and must not change.
 pub(super) struct Objections {
     pub(super) class: Class,
-    /// Controls that this exit passes as an exception, as by `protect_positions`. An entry has none.
+    /// Controls that this order passes as an exception, as by `protect_positions`.
     pub(super) waivers: Waivers,
     pub(super) reasons: Vec<Reason>,
 }
 
 impl Objections {
-    /// Begins an empty list for an order of this class. The waivers are dropped unless the order is an exit.
+    /// Begins an empty list for an order of this class. It keeps only the waivers that hold for the class.
     pub(super) fn against(class: Class, waivers: Waivers) -> Self {
-        let waivers = if class.is_exit() { waivers } else { Waivers::default() };
+        let waivers = if class.is_exit() { waivers } else { waivers.for_entry() };
         Self { class, waivers, reasons: Vec::new() }
     }
 
