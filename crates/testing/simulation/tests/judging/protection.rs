@@ -253,6 +253,26 @@ fn limit_may_refuse_oversized_successor() {
 }
 
 #[test]
+fn message_rate_must_not_refuse_successor() {
+    let moved = |message: &str| {
+        let answer = Answer::Refused(vec!["LIMIT".into()], message.into());
+        protected().bot_cancels().stop_is_canceled().asks(Purpose::Stop, NOW + 500, answer)
+    };
+    let by_rate = || moved("rate limit: message_rate of account is 50 in 10000 ms");
+    let harm = [Harm::NextStopRefused(Obstacle::MessageRate)];
+
+    // A new desk file excuses any other limit.
+    moved("notional_max of account exceeded").command(Act::ChangeDesk, "all", NOW).has(&[]);
+    by_rate().command(Act::ChangeDesk, "all", NOW).has(&harm);
+
+    // So does the size of the order.
+    let oversize = |record: &mut Record| {
+        record.requests.last_mut().unwrap().places = Some((Purpose::Stop, Decimal::from(-12)));
+    };
+    by_rate().with(oversize).has(&harm);
+}
+
+#[test]
 fn unknown_sale_may_block_the_next() {
     let blocked = |code| {
         let answer = || Answer::Refused(vec!["LIMIT".into()], "order 7 counts against the position".into());

@@ -243,7 +243,8 @@ fn stop_gave_way(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(is_cancel(finding.harm) && record.is_of_cluster(stop) && has_successor)
 }
 
-/// Excuses a refused stop or exit if its obstacle may have begun after the cancel of the previous stop.
+/// Excuses a refused stop or exit if its obstacle may have begun after the cancel of the previous stop. A
+/// message rate is excused only by a restore, which may have lost that cancel.
 fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let Harm::NextStopRefused(obstacle) = finding.harm else { return None };
     let between = record.cancel_sent_ms(finding.order?)?..finding.request?.answered_ms;
@@ -252,6 +253,8 @@ fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_commanded = record.commands.iter().any(|command| {
         let restricts = match obstacle {
             Obstacle::Desk => command.act == Act::ChangeDesk,
+            // The allowance for exits holds whatever the rate is.
+            Obstacle::MessageRate => false,
             _ => command.act.control().is_some(),
         };
         let is_between = command.sent_ms < between.end && between.start <= command.confirmed_ms;
@@ -265,7 +268,7 @@ fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<bool> {
         }
         // The cancel has needed the lease too.
         Obstacle::Lease => true,
-        Obstacle::KillSwitch | Obstacle::Mode | Obstacle::Desk => false,
+        Obstacle::KillSwitch | Obstacle::Mode | Obstacle::MessageRate | Obstacle::Desk => false,
     };
     Some(is_commanded || is_restored || began_by_itself)
 }

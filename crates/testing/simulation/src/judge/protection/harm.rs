@@ -4,7 +4,7 @@
 //! A position is *bare* while its stops leave more than dust uncovered. *Dust* is a quantity too small for an
 //! order.
 
-use super::record::{Act, Order, Record, Request};
+use super::record::{Act, Answer, Order, Record, Request};
 use super::{Finding, Harm, Obstacle};
 
 /// Number of refusals in a row from which a limit traps a position.
@@ -64,7 +64,7 @@ fn canceled_stop<'a>(record: &'a Record, stop: &'a Order) -> Option<Finding<'a>>
     if is_by_bot {
         let next =
             record.stops_and_exits(&stop.strategy).find(|request| bare.contains(&request.answered_ms))?;
-        let harm = Harm::NextStopRefused(obstacle(next.reasons().first()?));
+        let harm = Harm::NextStopRefused(obstacle(next)?);
         return Some(Finding { request: Some(next), ..finding(harm) });
     }
 
@@ -77,16 +77,18 @@ fn canceled_stop<'a>(record: &'a Record, stop: &'a Order) -> Option<Finding<'a>>
     })
 }
 
-/// Returns the cause behind a reason code of a refusal.
-fn obstacle(reason: &str) -> Obstacle {
-    match reason {
+/// Returns the cause behind the first reason of a refusal; `None` if the request was not refused.
+fn obstacle(request: &Request) -> Option<Obstacle> {
+    let Answer::Refused(reasons, message) = &request.answer else { return None };
+    Some(match reasons.first()?.as_str() {
         "KILLED" => Obstacle::KillSwitch,
         "MODE" => Obstacle::Mode,
         "BREAKER_OPEN" => Obstacle::Breaker,
         "UNRECONCILED" => Obstacle::TradingBlock,
         "EXPIRED" | "FENCED" => Obstacle::Lease,
+        "LIMIT" if message.contains("message_rate") => Obstacle::MessageRate,
         _ => Obstacle::Desk,
-    }
+    })
 }
 
 /// Finds stops and exits within the position that nothing but limits have refused, again and again.

@@ -61,7 +61,8 @@ pub enum Obstacle {
     Breaker,
     TradingBlock,
     Lease,
-    /// A limit, or anything else in the desk file.
+    MessageRate,
+    /// Any other limit, or anything else in the desk file.
     Desk,
 }
 
