@@ -4,10 +4,10 @@
 //! `State::apply` calls this for each command on keys or leases, and for each key that expires. A command
 //! beyond a limit, or on a value of another type, is refused and changes nothing.
 //!
-//! Modules, in reading order: [`value`] (types), this file (keys of any type), [`strings`], [`leases`],
-//! [`alteration`] (changes of collections), [`hash`], [`list`], [`set`], [`sorted_set`] with their parts
-//! [`insertion_order_map`], [`index_range`] and [`score`], [`list_move`] (from one list to another), and
-//! [`scan`] (listing keys in small steps).
+//! Modules, in reading order: [`value`] (types), this file (keys of any type), [`expiry`], [`strings`],
+//! [`leases`], [`blocks`] (keys from before a recovery), [`alteration`] (changes of collections), [`hash`],
+//! [`list`], [`set`], [`sorted_set`] with their parts [`insertion_order_map`], [`index_range`] and [`score`],
+//! [`list_move`] (from one list to another), and [`scan`] (listing keys in small steps).
 //!
 //! Invariants:
 //! * `due` has exactly the keys with an expiry, sorted by it.
@@ -17,12 +17,15 @@
 //!   the desk.
 //! * `scan_order` has exactly the existing keys.
 //! * Keys that are due at `now` have been removed: a read never finds an expired key.
-//! * The token of a key changes whenever the key appears or its value changes, and only then.
+//! * The token of a key changes whenever the key appears or its value changes. Otherwise it changes only
+//!   when a key of an earlier epoch gets its first expiry.
 //!
 //! The *desk* is the trading configuration, which names the leases of its bots. A key's *place* is its share
 //! of [`KEYS_MAX`].
 
 pub mod alteration;
+mod blocks;
+mod expiry;
 pub mod hash;
 pub mod index_range;
 pub mod insertion_order_map;
@@ -49,8 +52,11 @@ use crate::digest::{Hasher, Sum};
 use crate::events::{Events, KeyEvent};
 use crate::keyspace::scan::ScanOrder;
 use crate::keyspace::value::Kind;
-use crate::limits::{KEYS_MAX, TTL_MS_MAX, VALUE_BYTES_MAX};
-use crate::{Answer, Epoch, ExpireCondition, Expiry, Guard, LogTime, Refusal, Serial, Token, Traces, Value};
+use crate::limits::{KEYS_MAX, VALUE_BYTES_MAX};
+use crate::{
+    Answer, Epoch, ExpireCondition, Expiry, FeatureLevel, Guard, LogTime, Refusal, Serial, Token, Traces,
+    Value,
+};
 
 /// Value of a key, with its token and expiry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -138,12 +144,13 @@ pub(crate) struct Keyspace {
     pub(crate) is_room_reserved: bool,
 }
 
-/// Log time, epoch and serial of a change.
+/// Log time, epoch, serial and feature level of a change.
 #[derive(Clone, Copy)]
 pub(crate) struct Change {
     pub(crate) now: LogTime,
     pub(crate) epoch: Epoch,
     pub(crate) serial: Serial,
+    pub(crate) level: FeatureLevel,
 }
 
 // Reads, and `insert` and `remove`, which keep the fields consistent.
@@ -302,7 +309,7 @@ impl Keyspace {
         Some(entry)
     }
 
-    /// Removes all keys of a database, or of all databases, and returns their number.
+    /// Removes all keys of a database, or of all databases, and returns their number. Blocked keys go too.
     pub(crate) fn flush(&mut self, serial: Serial, database: Option<u8>) -> u64 {
         let gone: Vec<Key> = self
             .entries
@@ -358,7 +365,8 @@ impl Keyspace {
         }
 
         let before = entry.expires_at;
-        let (after, ttl_ms) = resolve_expiry(expiry, change.now, entry)?;
+        let entry = entry.clone().with_expiry(change, expiry)?;
+        let after = entry.expires_at;
         // No expiry counts as infinitely late.
         let order = after.unwrap_or(LogTime::MAX).cmp(&before.unwrap_or(LogTime::MAX));
         let holds = match condition {
@@ -374,7 +382,6 @@ impl Keyspace {
         // `PERSIST` on a key without an expiry changes nothing and reports that.
         let changes = holds && !(before.is_none() && after.is_none());
         if changes {
-            let entry = Entry { expires_at: after, ttl_ms, revision: change.serial, ..entry.clone() };
             self.put_back(change, key, entry);
         }
         Ok(Answer::Changed(changes))
@@ -454,22 +461,20 @@ impl Keyspace {
         expiry: Expiry,
         what: KeyEvent,
     ) -> Result<(), Refusal> {
-        let Change { now, epoch, serial } = change;
+        let Change { now, epoch, serial, .. } = change;
         let entry = match self.entries.get(&key) {
             Some(entry) => {
                 // `TokenKept` is a planted bug for the checkers, and never active in the product.
                 let keeps_token = entry.value == value || planted::is_active(Bug::TokenKept);
                 let token = if keeps_token { entry.token } else { Token::new(epoch, serial) };
-                let (end, ttl_ms) = resolve_expiry(expiry, now, entry)?;
-                Entry { value, token, revision: serial, expires_at: end, ttl_ms }
+                Entry { value, token, ..*entry }
             }
             None => {
                 let token = Token::new(epoch, serial);
-                let fresh = Entry { value, token, revision: serial, expires_at: None, ttl_ms: None };
-                let (end, ttl_ms) = resolve_expiry(expiry, now, &fresh)?;
-                Entry { expires_at: end, ttl_ms, ..fresh }
+                Entry { value, token, revision: serial, expires_at: None, ttl_ms: None }
             }
         };
+        let entry = entry.with_expiry(change, expiry)?;
 
         if !self.entries.contains_key(&key) {
             self.events.note(&key, KeyEvent::New);
@@ -501,34 +506,6 @@ impl Keyspace {
             None => {}
         }
         self.insert(key, entry);
-    }
-}
-
-/// Returns the new expiry and TTL of `entry`.
-fn resolve_expiry(
-    expiry: Expiry,
-    now: LogTime,
-    entry: &Entry,
-) -> Result<(Option<LogTime>, Option<u64>), Refusal> {
-    let ms = match expiry {
-        Expiry::Keep => return Ok((entry.expires_at, entry.ttl_ms)),
-        Expiry::Never => return Ok((None, None)),
-        // `apply` has no wall clock: the leader must have converted the time to a TTL.
-        Expiry::AtWallMs(_) => return Err(Refusal::WallClock),
-        Expiry::InMs(ms) => ms,
-        Expiry::LaterByMs(ms) => {
-            let left = entry.expires_at.map_or(0, |end| end.remaining_ms(now));
-            ms.checked_add_unsigned(left).ok_or(Refusal::InvalidTtl)?
-        }
-    };
-    if ms > TTL_MS_MAX {
-        return Err(Refusal::InvalidTtl);
-    }
-
-    // A negative TTL expires now.
-    match u64::try_from(ms) {
-        Ok(ms) => Ok((Some(now.plus_ms(ms)), Some(ms))),
-        Err(_) => Ok((Some(now), None)),
     }
 }
 

@@ -41,4 +41,6 @@ pub enum Refusal {
     NotANumber,
     /// A request with another fingerprint has run under this id.
     ReusedId,
+    /// The command would change a key that is blocked after a recovery or a restore.
+    Blocked,
 }

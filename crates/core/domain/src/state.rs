@@ -262,7 +262,9 @@ impl State {
     fn try_run(&mut self, at: Position, action: Action) -> Result<Answer, Refusal> {
         // The log index takes the serial's place only in a planted bug, which the checkers must find.
         let serial = if planted::is_active(Bug::TokenFromIndex) { Serial(at.index) } else { self.serial };
-        let change = Change { now: self.now, epoch: self.epoch, serial };
+        let change = Change { now: self.now, epoch: self.epoch, serial, level: self.level };
+        self.keys.check_blocks(change, &action)?;
+
         Ok(match action {
             Action::Tick => Answer::Done,
 

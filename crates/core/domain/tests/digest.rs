@@ -464,7 +464,7 @@ fn every_answer_field_changes_the_digest() {
     }
 }
 
-const REFUSALS: [Refusal; 15] = [
+const REFUSALS: [Refusal; 16] = [
     Refusal::StaleStamp,
     Refusal::Late,
     Refusal::Overload,
@@ -480,6 +480,7 @@ const REFUSALS: [Refusal; 15] = [
     Refusal::OutOfRange,
     Refusal::NotANumber,
     Refusal::ReusedId,
+    Refusal::Blocked,
 ];
 
 #[test]

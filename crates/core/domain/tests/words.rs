@@ -136,6 +136,7 @@ fn reason(refusal: Refusal) -> &'static str {
         Refusal::OutOfRange => "index out of range",
         Refusal::NotANumber => "not a number",
         Refusal::ReusedId => "the id of another request",
+        Refusal::Blocked => "the key is blocked",
     }
 }
 

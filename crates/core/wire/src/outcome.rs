@@ -156,6 +156,7 @@ impl From<domain::Refusal> for log::Refusal {
             domain::Refusal::OutOfRange => Self::OutOfRange,
             domain::Refusal::NotANumber => Self::NotANumber,
             domain::Refusal::ReusedId => Self::ReusedId,
+            domain::Refusal::Blocked => Self::Blocked,
         }
     }
 }
@@ -181,6 +182,7 @@ impl TryFrom<log::Refusal> for domain::Refusal {
             log::Refusal::OutOfRange => Self::OutOfRange,
             log::Refusal::NotANumber => Self::NotANumber,
             log::Refusal::ReusedId => Self::ReusedId,
+            log::Refusal::Blocked => Self::Blocked,
         })
     }
 }

@@ -199,6 +199,7 @@ pub(crate) fn from_refusal(refusal: Refusal) -> Status {
         | Refusal::NotOnKeys
         | Refusal::NoSuchKey
         | Refusal::OutOfRange
+        | Refusal::Blocked
         | Refusal::NotANumber => Reason::Invalid.status(format!("refused: {refusal:?}")),
         // Proposals return these as errors, so they do not arrive here.
         Refusal::StaleStamp | Refusal::Late | Refusal::Overload => {

@@ -351,6 +351,11 @@ pub enum Error {
         "OOM command not executed: the memory of the cluster is full, only commands that add no data are accepted"
     )]
     MemoryLow,
+    #[error(
+        "ERR command not executed: the key is blocked after a recovery or restore, because its holder is unknown; \
+         wait until it expires (see PTTL), or use another key"
+    )]
+    KeyBlocked,
     #[error("ERR this node is out of service because it was removed or its data is wrong; use another node")]
     OutOfService,
     #[error("ERR command not executed: longer than the limit of {BATCH_BYTES_MAX} bytes for a log entry")]
@@ -411,6 +416,7 @@ impl Error {
             Refusal::StaleStamp => Self::NoLeader,
             Refusal::Overload => Self::Overloaded("too many commands in a short time"),
             Refusal::Full => Self::Full,
+            Refusal::Blocked => Self::KeyBlocked,
             Refusal::NotAnInteger if command == "hincrby" => Self::HashValueNotAnInteger,
             Refusal::NotAnInteger => Self::NotAnInteger,
             Refusal::WrongKind => Self::WrongKind,
@@ -465,6 +471,7 @@ impl Error {
             | Self::ScriptsFull
             | Self::DiskLow
             | Self::MemoryLow
+            | Self::KeyBlocked
             | Self::OutOfService
             | Self::LevelTooLow
             | Self::TransactionConflict => Severity::Unavailable,

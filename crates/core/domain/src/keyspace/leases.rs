@@ -10,17 +10,9 @@ use std::sync::Arc;
 
 use planted::Bug;
 
-use super::{Change, Entry, Keyspace, resolve_expiry};
+use super::{Change, Entry, Keyspace};
 use crate::limits::TTL_MS_MAX;
-use crate::{Answer, Epoch, Expiry, KeyEvent, LogTime, Refusal, Token};
-
-impl Entry {
-    /// Whether the lease is from before a recovery of the cluster. Its last holder is unknown then. Nobody
-    /// therefore holds it until it expires.
-    pub(crate) fn is_blocked(&self, epoch: Epoch) -> bool {
-        self.expires_at.is_some() && self.token.epoch() < epoch
-    }
-}
+use crate::{Answer, Expiry, KeyEvent, LogTime, Refusal, Token};
 
 impl Keyspace {
     /// Grants a free lease under a new token. With `take_over`, a holder also gets its own lease again, which
@@ -78,8 +70,7 @@ impl Keyspace {
             // A Redis client can set a lease without an expiry, which then has no TTL.
             None => Expiry::Keep,
         };
-        let (end, ttl_ms) = resolve_expiry(expiry, change.now, entry)?;
-        let entry = Entry { expires_at: end, ttl_ms, revision: change.serial, ..entry.clone() };
+        let entry = entry.clone().with_expiry(change, expiry)?;
         let lease = entry.lease(change.now)?;
 
         // Only a planted bug, which the checkers must find, skips the write.
@@ -120,17 +111,5 @@ impl Keyspace {
         let Some(entry) = self.entries.get(key) else { return Ok(None) };
         let held = entry.is_held_by(holder)? && token.is_none_or(|token| token == entry.token);
         Ok(Some(entry).filter(|entry| held && !entry.is_blocked(change.epoch)))
-    }
-
-    /// Restarts the TTL of every key with an expiry, because a new epoch has begun.
-    /// The lost part of the log may have renewed or granted a lease, so its holder can still rely on a whole
-    /// TTL.
-    pub(crate) fn block_leases(&mut self, change: Change) {
-        let ending: Vec<Key> = self.due.iter().map(|(_, key)| key.clone()).collect();
-        for key in ending {
-            let entry = self.entries[&key].clone();
-            let end = entry.expires_at.max(entry.ttl_ms.map(|ttl_ms| change.now.plus_ms(ttl_ms)));
-            self.insert(key, Entry { expires_at: end, revision: change.serial, ..entry });
-        }
     }
 }

@@ -22,23 +22,25 @@ impl Keyspace {
         expiry: Expiry,
         previous: bool,
     ) -> Result<Answer, Refusal> {
-        let is_present = self.entries.contains_key(&key);
-
         // The old value is read only where it is needed: a plain `SET` replaces a value of any type.
-        let present = || self.string(&key);
-        let before = if previous { Some(present()?.cloned()) } else { None };
-        let holds = match &condition {
-            SetCondition::Always => true,
-            SetCondition::IfAbsent => !is_present,
-            SetCondition::IfPresent => is_present,
-            SetCondition::IfEqual(value) => present()? == Some(value),
-            SetCondition::IfNotEqual(value) => present()? != Some(value),
-        };
+        let before = if previous { Some(self.string(&key)?.cloned()) } else { None };
 
+        let holds = self.meets(&key, &condition)?;
         if holds {
             self.write(change, key, value.into(), expiry, KeyEvent::Set)?;
         }
         Ok(Answer::Set { written: holds, previous: before })
+    }
+
+    /// Returns whether a key meets the condition of a `SET`. A comparison refuses other types than strings.
+    pub(super) fn meets(&self, key: &Key, condition: &SetCondition) -> Result<bool, Refusal> {
+        Ok(match condition {
+            SetCondition::Always => true,
+            SetCondition::IfAbsent => !self.entries.contains_key(key),
+            SetCondition::IfPresent => self.entries.contains_key(key),
+            SetCondition::IfEqual(value) => self.string(key)? == Some(value),
+            SetCondition::IfNotEqual(value) => self.string(key)? != Some(value),
+        })
     }
 
     /// Writes several strings without an expiry, as `MSET` does; with `if_none_exist`, as `MSETNX` does.

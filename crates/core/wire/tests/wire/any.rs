@@ -321,7 +321,7 @@ fn lease() -> impl Strategy<Value = Lease> {
         .prop_map(|(holder, token, ttl_ms, remaining_ms)| Lease { holder, token, ttl_ms, remaining_ms })
 }
 
-pub(crate) const REFUSALS: [Refusal; 15] = [
+pub(crate) const REFUSALS: [Refusal; 16] = [
     Refusal::StaleStamp,
     Refusal::Late,
     Refusal::Overload,
@@ -337,6 +337,7 @@ pub(crate) const REFUSALS: [Refusal; 15] = [
     Refusal::OutOfRange,
     Refusal::NotANumber,
     Refusal::ReusedId,
+    Refusal::Blocked,
 ];
 
 /// Generates the answer of a command or of a transaction.

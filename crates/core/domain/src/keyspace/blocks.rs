@@ -1,0 +1,57 @@
+//! Blocks the keys that may be leases after a recovery or a restore.
+//!
+//! The lost part of the log may have granted or renewed a lease, so an unknown holder can still rely on it.
+//! Redis clients build locks from every type of value. So each key with an expiry is *blocked*: it has no
+//! holder, and no command changes it until it expires. Only a flush removes it earlier. That is an operator's
+//! audited command to release every lease.
+
+use super::{Change, Entry, Keyspace};
+use crate::{Action, Epoch, Key, Refusal, level};
+
+impl Entry {
+    /// Whether the key is blocked: it expires, and its token is from before a recovery of the cluster.
+    pub(crate) fn is_blocked(&self, epoch: Epoch) -> bool {
+        self.expires_at.is_some() && self.token.epoch() < epoch
+    }
+}
+
+impl Keyspace {
+    /// Restarts the TTL of every key with an expiry, because a new epoch has begun. Its unknown holder can
+    /// rely on a whole TTL.
+    pub(crate) fn block_leases(&mut self, change: Change) {
+        let ending: Vec<Key> = self.due.iter().map(|(_, key)| key.clone()).collect();
+        for key in ending {
+            let entry = self.entries[&key].clone();
+            let end = entry.expires_at.max(entry.ttl_ms.map(|ttl_ms| change.now.plus_ms(ttl_ms)));
+            self.insert(key, Entry { expires_at: end, revision: change.serial, ..entry });
+        }
+    }
+
+    /// Refuses an action that would change a blocked key. Every action passes this check before it runs, so
+    /// that one on several keys is refused whole.
+    pub(crate) fn check_blocks(&self, change: Change, action: &Action) -> Result<(), Refusal> {
+        if change.level < level::BLOCKED_KEYS_STAY {
+            return Ok(());
+        }
+
+        let is_blocked = |key: &Key| self.get(key).is_some_and(|entry| entry.is_blocked(change.epoch));
+        let changes_blocked_key = match action {
+            // These skip a blocked key by themselves, and answer as for a lease of another holder.
+            Action::Acquire { .. }
+            | Action::Renew { .. }
+            | Action::Release { .. }
+            | Action::Remove { .. }
+            | Action::Expire { .. } => false,
+
+            // A write whose condition fails keeps its answer, so that a standby's `SET NX` gets no error.
+            Action::Set { key, condition, .. } => is_blocked(key) && self.meets(key, condition)?,
+            Action::SetMany { if_none_exist: true, .. } => false,
+            Action::Copy { from, to, if_absent, moves } => {
+                (*moves && is_blocked(from)) || (!if_absent && is_blocked(to))
+            }
+
+            _ => action.changed_keys().any(is_blocked),
+        };
+        if changes_blocked_key { Err(Refusal::Blocked) } else { Ok(()) }
+    }
+}
