@@ -173,7 +173,9 @@ impl State {
         };
 
         // A retry gets the outcome of the first run for as long as its entry is stored.
-        if let Some(stored) = self.outcomes.get(once.id) {
+        let stored = self.outcomes.get(once.id);
+        let replaces_entry = stored.is_some();
+        if let Some(stored) = stored {
             if !stored.is_of_other_request(once.fingerprint) {
                 return self.repeat(stored, &action);
             }
@@ -183,7 +185,6 @@ impl State {
             if !stored.is_lasting || self.now < stored.until {
                 return fresh_outcome(Answer::Refused(Refusal::ReusedId));
             }
-            self.outcomes.remove(once.id);
         }
 
         // After the deadline the entry of an earlier copy may be gone, so the command could run twice.
@@ -197,6 +198,12 @@ impl State {
             if action.stops_trading() { self.has_room_for_stops(1) } else { self.has_room_for_outcomes(1) };
         if !has_room {
             return fresh_outcome(Answer::Refused(Refusal::Overload));
+        }
+
+        // Only a command that runs takes the id from a lasting entry. After a refusal the entry must still
+        // keep out the copies of its own request.
+        if replaces_entry {
+            self.outcomes.remove(once.id);
         }
 
         // A switch is a kill switch, a mode or a forced breaker. In a take-over a holder acquires its own

@@ -4,13 +4,15 @@
 //! The outcome of an ordinary command is forgotten after [`CLIENT_OUTCOME_MS`], and a copy then runs again. A
 //! *take-over* is a holder's acquisition of its own lease under a new token.
 
-use domain::limits::{CLIENT_OUTCOME_MS, LASTING_OUTCOMES_MAX, RELEASED_SCOPES_MAX, VALID_MS};
+use domain::limits::{
+    CLIENT_OUTCOME_MS, LASTING_OUTCOMES_MAX, RELEASED_SCOPES_MAX, VALID_MS, VALUE_BYTES_MAX,
+};
 use domain::orders::reason::Mode;
 use domain::trading::Subject;
 use domain::trading::command::TradingAction;
 use domain::{
-    Action, Answer, Audit, Command, FeatureLevel, Fingerprint, IdempotencyKey, Key, Outcome, Position,
-    Refusal, RequestId, Serial, Stamp, State, level,
+    Action, Answer, Audit, Command, Expiry, FeatureLevel, Fingerprint, IdempotencyKey, Key, Outcome,
+    Position, Refusal, RequestId, Serial, SetCondition, Stamp, State, level,
 };
 
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
@@ -43,6 +45,24 @@ impl Log {
             fingerprint: Some(Fingerprint::of(format!("{action:?}").as_bytes())),
         };
         self.apply(after_ms, Command { once: Some(once), action })
+    }
+
+    /// Fills the deduplication table with answers that contain a value of the greatest size.
+    fn fill_outcomes(&mut self) {
+        let set = Action::Set {
+            key: Key::new(0, *b"large"),
+            value: vec![7; VALUE_BYTES_MAX].into(),
+            condition: SetCondition::IfAbsent,
+            expiry: Expiry::Never,
+            previous: true,
+        };
+        let valid_until = self.0.now().plus_ms(VALID_MS);
+
+        while self.0.has_room_for_outcomes(1) {
+            let id = RequestId::Node { incarnation: 1, sequence: self.0.serial().0 };
+            let once = Some(IdempotencyKey { id, valid_until, fingerprint: None });
+            self.apply(0, Command { once, action: set.clone() });
+        }
     }
 
     /// Replaces the state by that of its snapshot.
@@ -130,6 +150,31 @@ fn id_becomes_free_for_other_requests() {
 
     log.send(1, 1, kill(true));
     assert!(log.0.trading().switches.kills.contains_key(&Subject::All));
+}
+
+/// Another request under the free id is refused as late, or because the table is full. A copy of the first
+/// request must still count as a repetition: it would release the kill switch.
+#[test]
+fn refused_request_leaves_lasting_outcome() {
+    for (valid_ms, refusal) in [(0, Refusal::Late), (VALID_MS, Refusal::Overload)] {
+        let mut log = Log::at(level::PROTECTION);
+        log.send(0, 1, kill(false));
+        log.send(0, 2, kill(true));
+        log.apply(CLIENT_OUTCOME_MS, Command::harmless(Action::Tick));
+        if refusal == Refusal::Overload {
+            log.fill_outcomes();
+        }
+
+        let once = IdempotencyKey {
+            id: RequestId::Client(1_u128.to_le_bytes()),
+            valid_until: log.0.now().plus_ms(valid_ms),
+            fingerprint: Some(Fingerprint::of(b"another request")),
+        };
+        let other = log.apply(0, Command { once: Some(once), action: Action::Tick });
+        assert_eq!(other.answer, Answer::Refused(refusal));
+
+        assert!(log.send(YEAR_MS, 1, kill(false)).repeated, "{refusal:?}");
+    }
 }
 
 /// With one switch more than are kept, the oldest outcome (id 0) expires like an ordinary one, and the next
