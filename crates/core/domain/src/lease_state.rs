@@ -131,6 +131,11 @@ impl LeaseStates {
         &self.sizes
     }
 
+    /// Returns the size of one lease's state, or 0 if it has none.
+    pub fn lease_size(&self, lease: &LeaseName) -> usize {
+        self.sizes.get(lease).copied().unwrap_or_default()
+    }
+
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         // Earlier feature levels keep their digest.
         if !self.is_empty() {
@@ -141,11 +146,15 @@ impl LeaseStates {
 
 // Writes.
 impl LeaseStates {
-    /// Returns whether a change exceeds no limit by more than `reserve`. One that needs no more room passes
-    /// even a full table.
+    /// Returns whether a change exceeds no limit by more than `reserve`.
     pub(crate) fn has_room(&self, lease: &LeaseName, change: &StateChange, reserve: usize) -> bool {
-        let growth = self.growth(lease, change);
-        let own_size = self.sizes.get(lease).copied().unwrap_or_default();
+        self.can_grow(lease, self.growth(lease, change), reserve)
+    }
+
+    /// Returns whether `growth` exceeds no limit by more than `reserve`. Without growth, a write passes even
+    /// a full table.
+    pub(crate) fn can_grow(&self, lease: &LeaseName, growth: usize, reserve: usize) -> bool {
+        let own_size = self.lease_size(lease);
         let fits = |size: usize, limit: usize| size + growth <= limit + reserve;
         growth == 0 || (fits(own_size, LEASE_STATE_BYTES_MAX) && fits(self.size, ALL_STATE_BYTES_MAX))
     }

@@ -129,6 +129,17 @@ fn full_state_evicts_nothing_and_can_shrink() {
     assert_eq!(log.set("grid", [(key, bytes - STATE_VALUE_BYTES_MIN)]), Ok(()));
     assert_eq!(log.set("swing", small()), Ok(()));
     assert_eq!(log.0.lease_states().size(), ALL_STATE_BYTES_MAX);
+
+    // A write that clears its lease first has the room of the cleared values, and no more.
+    let mut clear_and_set = |lease: &str, keys: &[&str]| {
+        let change = StateChange(keys.iter().map(|key| (Arc::from(*key), Some(text("v")))).collect());
+        let write = StateWrite { clear: Some(audit()), ..write(lease, log.take(lease), change) };
+        let grows = log.0.grows_by(&Action::Bot(Box::new(BotAction::WriteState(write.clone()))));
+        (grows, log.send(write))
+    };
+    assert_eq!(clear_and_set("swing", &["one", "two"]), (true, Answer::Refused(Refusal::Full)));
+    assert!(matches!(clear_and_set("swing", &["one"]), (false, Answer::Lease { granted: true, .. })));
+    assert!(matches!(clear_and_set("grid", &["one", "two"]), (false, Answer::Lease { granted: true, .. })));
 }
 
 /// Each value with its revision, by lease and key.

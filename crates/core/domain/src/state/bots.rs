@@ -35,6 +35,7 @@ impl State {
     /// token is not the present one. Answers with a conflict if the guard fails. Refuses a change that is too
     /// large, or has no room.
     fn write_state(&mut self, at: Position, write: StateWrite) -> Result<Answer, Refusal> {
+        let growth = self.state_growth(&write);
         let StateWrite { lease: name, token, guard, clear, change, claimed } = write;
         let lease = self.lease_of(&name);
         // Always false in the product: the checkers must find this planted bug.
@@ -53,7 +54,7 @@ impl State {
 
         // No reserve here: that is for the state which an exit carries.
         change.check_limits()?;
-        if !self.lease_states.has_room(&name, &change, 0) {
+        if !self.lease_states.can_grow(&name, growth, 0) {
             return Err(Refusal::Full);
         }
 
@@ -66,6 +67,16 @@ impl State {
         // The bot's saved files contain these orders now, or its successor has been shown them.
         self.claim_orders(&name, &claimed);
         Ok(Answer::Lease { granted: true, lease })
+    }
+
+    /// Returns the size that a write adds to the state of its lease, less that of the values which it
+    /// replaces, deletes or clears.
+    pub(super) fn state_growth(&self, write: &StateWrite) -> usize {
+        if write.clear.is_some() {
+            write.change.size().saturating_sub(self.lease_states.lease_size(&write.lease))
+        } else {
+            self.lease_states.growth(&write.lease, &write.change)
+        }
     }
 
     /// Records an operator's request that the holder with this token gives way. Answers like a renewal: not

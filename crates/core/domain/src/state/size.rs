@@ -33,8 +33,7 @@ impl State {
             Action::Order(action) => {
                 action.submit().is_some_and(|submit| self.known(&submit.intent).is_none())
             }
-            Action::Bot(_) => state_write(action)
-                .is_some_and(|write| self.lease_states.growth(&write.lease, &write.change) > 0),
+            Action::Bot(_) => state_write(action).is_some_and(|write| self.state_growth(write) > 0),
             // The source may be absent now, and be created by a command in flight. So a copy always counts.
             Action::Copy { moves: false, .. } => true,
             // A counter gains a few digits at most.
