@@ -65,6 +65,7 @@ fn page(
         has_position: state.has_position_under(lease),
         // A smaller token is from before the last restore or recovery.
         token_min: Token::new(state.epoch(), Serial(0)).as_u64(),
+        size_bytes: state.lease_states().lease_size(lease) as u64,
         ..Default::default()
     };
 

@@ -46,8 +46,9 @@ impl Client {
         self.call_hedged(Hedge::Read, call).await
     }
 
-    /// Returns all pages as one, with the header of the first. The pages are separate reads: a value whose
-    /// revision exceeds the serial in that header was written in between.
+    /// Returns all pages as one, with the header and `size_bytes` of the first. The pages are separate reads:
+    /// a value whose revision exceeds the serial in that header was written in between, and one that was
+    /// deleted in between can be missing.
     pub async fn read_all_state(
         &self,
         request: v1::ReadStateRequest,

@@ -202,10 +202,7 @@ async fn export(client: &Client, name: String) -> Result<()> {
     let request = v1::ReadStateRequest { name: name.clone(), with_files: true, ..Default::default() };
     for _ in 0..EXPORT_ATTEMPTS_MAX {
         let all = client.read_all_state(request.clone()).await?;
-        let began_at = all.header.unwrap_or_default().serial;
-
-        // The values come in pages. A revision after the first page shows that the bot wrote during the read.
-        if all.values.iter().all(|value| value.revision <= began_at) {
+        if is_one_revision(&all) {
             return Ok(
                 Format::Jsonl.many(&Vec::from_iter(all.values.into_iter().map(StateValue::from)), table)?
             );
@@ -222,6 +219,17 @@ async fn export(client: &Client, name: String) -> Result<()> {
         "stop the bot, or export from a restored backup",
     )
     .into())
+}
+
+/// Returns whether the pages of a read have exactly the values that the lease had at the first page.
+fn is_one_revision(all: &v1::ReadStateResponse) -> bool {
+    // A value that the bot wrote during the read has a later revision than the first page.
+    let began_at = all.header.as_ref().map_or(0, |header| header.serial);
+    let has_later_value = all.values.iter().any(|value| value.revision > began_at);
+
+    // A value that it deleted leaves no revision, but is missing from the size that the first page reported.
+    let sizes = all.values.iter().map(|value| domain::lease_state::size_of(&value.key, &value.value));
+    !has_later_value && sizes.sum::<usize>() as u64 == all.size_bytes
 }
 
 /// Reads and checks a whole export, so that a bad line deletes nothing.
@@ -355,4 +363,28 @@ async fn choose(client: &Client, name: &str, paths: &[PathBuf], contents: Conten
         Err(error) => return Err(error.into()),
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use domain::limits::STATE_VALUE_BYTES_MIN;
+
+    use super::*;
+
+    /// At the first page, under the serial 10, the lease had two small values.
+    #[test]
+    fn export_notices_changes_between_pages() {
+        let read = |revisions: &[u64]| v1::ReadStateResponse {
+            header: Some(v1::ReplyHeader { serial: 10, ..Default::default() }),
+            values: Vec::from_iter(
+                revisions.iter().map(|&revision| v1::StateValue { revision, ..Default::default() }),
+            ),
+            size_bytes: 2 * STATE_VALUE_BYTES_MIN as u64,
+            ..Default::default()
+        };
+
+        assert!(is_one_revision(&read(&[9, 10])));
+        assert!(!is_one_revision(&read(&[9, 11])), "the second value was written");
+        assert!(!is_one_revision(&read(&[9])), "the second value was deleted");
+    }
 }
