@@ -126,6 +126,10 @@ fn parse(text: &[u8]) -> Option<f64> {
     };
 
     if let Some(hexadecimal) = digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {
+        // Rust would also accept a sign here.
+        if hexadecimal.starts_with('+') {
+            return None;
+        }
         return u64::from_str_radix(hexadecimal, 16).ok().map(|number| sign * number as f64);
     }
 
@@ -140,4 +144,15 @@ fn parse(text: &[u8]) -> Option<f64> {
 /// Copies the bytes of a Lua string.
 pub(crate) fn bytes_of(text: &LuaString) -> bytes::Bytes {
     bytes::Bytes::copy_from_slice(&text.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sign_comes_before_hexadecimal_prefix() {
+        assert_eq!([parse(b"+0xa"), parse(b"-0xa")], [Some(10.0), Some(-10.0)]);
+        assert_eq!([parse(b"0x+a"), parse(b"0x-a")], [None, None]);
+    }
 }

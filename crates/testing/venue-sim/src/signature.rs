@@ -30,7 +30,7 @@ impl Scheme {
             Scheme::Hmac(secret) => {
                 let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).ok()?;
                 mac.update(payload.as_bytes());
-                mac.verify_slice(&from_hex(signature)?).ok()
+                mac.verify_slice(&hex::decode(signature).ok()?).ok()
             }
             Scheme::Ed25519(public) => {
                 let signature = Signature::from_slice(&STANDARD.decode(signature).ok()?).ok()?;
@@ -49,15 +49,6 @@ pub(crate) fn payload(query: &str, body: &str) -> String {
         pairs.collect::<Vec<_>>().join("&")
     };
     unsigned(query) + &unsigned(body)
-}
-
-/// Decodes hexadecimal text in either case; `None` if it is malformed.
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    if !text.is_ascii() || !text.len().is_multiple_of(2) {
-        return None;
-    }
-    let byte = |at: usize| u8::from_str_radix(&text[at..at + 2], 16).ok();
-    (0..text.len()).step_by(2).map(byte).collect()
 }
 
 #[cfg(test)]
@@ -95,6 +86,13 @@ mod tests {
             assert!(!Scheme::Hmac(identity::SECRET).verify(payload, signature));
             assert!(!Scheme::Hmac(SECRET).verify(payload, &signature[2..]));
         }
+    }
+
+    /// A parser of numbers would read `+5` as the byte `05`.
+    #[test]
+    fn signature_with_a_sign_is_invalid() {
+        let (payload, signature) = EXAMPLES[0];
+        assert!(!Scheme::Hmac(SECRET).verify(payload, &signature.replace("2b053c", "2b+53c")));
     }
 
     /// Uses a signature made by `openssl pkeyutl -sign -rawin` with the private key of the test identity.

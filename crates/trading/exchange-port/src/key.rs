@@ -68,7 +68,7 @@ impl Key {
 
     /// Whether `signature` is the HMAC-SHA256 of `payload` under the secret, in hexadecimal.
     fn has_signed(&self, payload: &str, signature: &str) -> bool {
-        let Some(signature) = decode_hex(signature) else { return false };
+        let Ok(signature) = hex::decode(signature) else { return false };
         let mac =
             Hmac::<Sha256>::new_from_slice(self.secret.as_bytes()).expect("HMAC takes keys of any length");
         mac.chain_update(payload).verify_slice(&signature).is_ok()
@@ -98,16 +98,6 @@ fn window_left_ms(params: &Params, now_ms: i64) -> Result<u64, Refusal> {
         .map_err(|_| Refusal::new(-1021, "Timestamp for this request is outside of the recvWindow."))
 }
 
-/// Decodes pairs of hexadecimal digits; `None` for an odd length or a pair that is no number.
-fn decode_hex(text: &str) -> Option<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(text.len() / 2);
-    for at in (0..text.len()).step_by(2) {
-        let digits = text.get(at..at + 2)?;
-        bytes.push(u8::from_str_radix(digits, 16).ok()?);
-    }
-    Some(bytes)
-}
-
 /// Returns a client order id for a request that names none.
 pub(crate) fn random_order_id() -> String {
     random_text(22)
@@ -134,5 +124,15 @@ mod tests {
         assert_eq!(left("timestamp=40000&recvWindow=60000"), Ok(0));
         assert_eq!(left("timestamp=100000&recvWindow=60001"), Err(-1102));
         assert_eq!(left("timestamp=9223372036854775807"), Err(-1021));
+    }
+
+    /// A parser of numbers would read `+b` as the byte `0b`.
+    #[test]
+    fn signature_with_a_sign_is_invalid() {
+        let key = Key { secret: "secret".into(), ..Key::random() };
+        let signature = "0b2bfdfb273b914212a5b9e0fb2cfc829c87d30538514e2c0f190eddc086cfd9";
+
+        assert!(key.has_signed("timestamp=186", signature));
+        assert!(!key.has_signed("timestamp=186", &signature.replacen('0', "+", 1)));
     }
 }
