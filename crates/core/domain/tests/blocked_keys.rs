@@ -1,8 +1,9 @@
-//! Keys that are blocked after a recovery: no command but a flush changes one before it expires, and no
-//! command blocks another.
+//! Keys that are blocked after a recovery: no command but a flush changes a lock before it expires, and no
+//! command blocks another key.
 
 use std::collections::BTreeMap;
 
+use domain::limits::LOCK_TTL_MS_MAX;
 use domain::{
     Action, Alteration, Answer, Audit, Command, Entry, Epoch, EpochShare, ExpireCondition, Expiry,
     FeatureLevel, HashChange, Key, ListChange, Position, Refusal, Score, ScoreCondition, SetChange,
@@ -98,6 +99,16 @@ fn write_of_blocked_key_is_refused() {
         old.apply(0, write.clone());
         old.apply(1, Action::Tick);
         assert!(old.blocked().is_empty(), "{write:?}");
+    }
+}
+
+#[test]
+fn key_that_outlives_locks_can_be_written() {
+    let written = Answer::Set { written: true, previous: None };
+    for (ttl_ms, answer) in [(LOCK_TTL_MS_MAX, BLOCKED), (LOCK_TTL_MS_MAX + 1, written)] {
+        let expiry = Expiry::InMs(ttl_ms as i64);
+        let mut log = Log::recovered(level::BLOCKED_KEYS_STAY, [set("cache", "a", expiry)]);
+        assert_eq!(log.apply(0, set("cache", "b", expiry)), answer);
     }
 }
 

@@ -1,17 +1,25 @@
 //! Blocks the keys that may be leases after a recovery or a restore.
 //!
 //! The lost part of the log may have granted or renewed a lease, so an unknown holder can still rely on it.
-//! Redis clients build locks from every type of value. So each key with an expiry is *blocked*: it has no
-//! holder, and no command changes it until it expires. Only a flush removes it earlier. That is an operator's
-//! audited command to release every lease.
+//! Redis clients build locks from every type of value. So each key with an expiry is *blocked*: until it
+//! expires it has no holder, and cannot be acquired, renewed or deleted.
+//!
+//! If its TTL is that of a lock, every other write is refused too. Only a flush removes it earlier, which is
+//! an operator's audited command to release every lease.
 
 use super::{Change, Entry, Keyspace};
+use crate::limits::LOCK_TTL_MS_MAX;
 use crate::{Action, Epoch, Key, Refusal, level};
 
 impl Entry {
     /// Whether the key is blocked: it expires, and its token is from before a recovery of the cluster.
     pub(crate) fn is_blocked(&self, epoch: Epoch) -> bool {
         self.expires_at.is_some() && self.token.epoch() < epoch
+    }
+
+    /// Whether the key is blocked, and has the TTL of a lock.
+    fn is_blocked_lock(&self, epoch: Epoch) -> bool {
+        self.is_blocked(epoch) && self.ttl_ms.is_some_and(|ttl_ms| ttl_ms <= LOCK_TTL_MS_MAX)
     }
 }
 
@@ -27,15 +35,15 @@ impl Keyspace {
         }
     }
 
-    /// Refuses an action that would change a blocked key. Every action passes this check before it runs, so
+    /// Refuses an action that would change a blocked lock. Every action passes this check before it runs, so
     /// that one on several keys is refused whole.
     pub(crate) fn check_blocks(&self, change: Change, action: &Action) -> Result<(), Refusal> {
         if change.level < level::BLOCKED_KEYS_STAY {
             return Ok(());
         }
 
-        let is_blocked = |key: &Key| self.get(key).is_some_and(|entry| entry.is_blocked(change.epoch));
-        let changes_blocked_key = match action {
+        let is_blocked = |key: &Key| self.get(key).is_some_and(|entry| entry.is_blocked_lock(change.epoch));
+        let changes_blocked_lock = match action {
             // These skip a blocked key by themselves, and answer as for a lease of another holder.
             Action::Acquire { .. }
             | Action::Renew { .. }
@@ -52,6 +60,6 @@ impl Keyspace {
 
             _ => action.changed_keys().any(is_blocked),
         };
-        if changes_blocked_key { Err(Refusal::Blocked) } else { Ok(()) }
+        if changes_blocked_lock { Err(Refusal::Blocked) } else { Ok(()) }
     }
 }
