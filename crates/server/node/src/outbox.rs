@@ -19,45 +19,60 @@ const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
 /// to write it.
 const GATHER_PAUSE: Duration = Duration::from_millis(20);
 
-pub(crate) struct Outbox {
-    queue: Mutex<Queue>,
+/// Maximum number of messages in one delivery. Their room is free only after it, so a slow receiver must not
+/// get the whole queue at once.
+const BATCH_MESSAGES_MAX: usize = 64;
+
+pub(crate) trait Message: Send + 'static {
+    /// Returns the size that counts for [`QUEUED_BYTES_MAX`].
+    fn size_bytes(&self) -> usize;
+}
+
+impl Message for String {
+    fn size_bytes(&self) -> usize {
+        self.len()
+    }
+}
+
+pub(crate) struct Outbox<M> {
+    queue: Mutex<Queue<M>>,
     /// Signalled when a message enters an empty queue.
     filled: Condvar,
     /// Signalled when the last message has been delivered.
     emptied: Condvar,
 }
 
-struct Queue {
-    messages: VecDeque<String>,
-    /// Includes the message that is being delivered.
+struct Queue<M> {
+    messages: VecDeque<M>,
+    /// Includes the messages that are being delivered.
     bytes: usize,
     dropped: u64,
 }
 
-impl Outbox {
+impl<M: Message> Outbox<M> {
     pub(crate) const fn new() -> Self {
         let queue = Mutex::new(Queue { messages: VecDeque::new(), bytes: 0, dropped: 0 });
         Self { queue, filled: Condvar::new(), emptied: Condvar::new() }
     }
 
-    /// Starts the thread that passes each message to `deliver`.
+    /// Starts the thread that passes batches of messages to `deliver`, which returns the number of lost ones.
     pub(crate) fn start(
         &'static self,
         name: &str,
-        mut deliver: impl FnMut(&str) -> io::Result<()> + Send + 'static,
+        mut deliver: impl FnMut(&[M]) -> usize + Send + 'static,
     ) -> io::Result<()> {
         let run = move || {
             loop {
-                let filled = self.filled.wait_while(self.queue(), |queue| queue.messages.is_empty());
-                let message =
-                    filled.unwrap_or_else(PoisonError::into_inner).messages.pop_front().unwrap_or_default();
+                let batch = self.next_batch();
 
                 // The lock is free during the delivery, which may block for any time.
-                let is_lost = deliver(&message).is_err();
+                let lost = deliver(&batch);
+                let bytes: usize = batch.iter().map(M::size_bytes).sum();
+                drop(batch);
 
                 let mut queue = self.queue();
-                queue.bytes -= message.len();
-                queue.dropped += u64::from(is_lost);
+                queue.bytes -= bytes;
+                queue.dropped += lost as u64;
                 if queue.bytes == 0 {
                     self.emptied.notify_all();
                     drop(queue);
@@ -69,10 +84,19 @@ impl Outbox {
         std::thread::Builder::new().name(name.into()).spawn(run).map(drop)
     }
 
+    /// Waits for a message, and takes the oldest ones out of the queue.
+    fn next_batch(&self) -> Vec<M> {
+        let filled = self.filled.wait_while(self.queue(), |queue| queue.messages.is_empty());
+        let mut queue = filled.unwrap_or_else(PoisonError::into_inner);
+        let count = queue.messages.len().min(BATCH_MESSAGES_MAX);
+        queue.messages.drain(..count).collect()
+    }
+
     /// Queues a message, or drops it if the queue is full. It never waits for the receiver.
-    pub(crate) fn send(&self, message: String) {
+    pub(crate) fn send(&self, message: M) {
+        let bytes = message.size_bytes();
         let mut queue = self.queue();
-        if queue.bytes + message.len() > QUEUED_BYTES_MAX {
+        if queue.bytes + bytes > QUEUED_BYTES_MAX {
             queue.dropped += 1;
             return;
         }
@@ -81,7 +105,7 @@ impl Outbox {
         if queue.messages.is_empty() {
             self.filled.notify_one();
         }
-        queue.bytes += message.len();
+        queue.bytes += bytes;
         queue.messages.push_back(message);
     }
 
@@ -95,7 +119,7 @@ impl Outbox {
         self.queue().dropped
     }
 
-    fn queue(&self) -> MutexGuard<'_, Queue> {
+    fn queue(&self) -> MutexGuard<'_, Queue<M>> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -108,9 +132,12 @@ mod tests {
 
     #[test]
     fn stalled_receiver_costs_only_messages() {
-        static OUTBOX: Outbox = Outbox::new();
-        let (deliver, received) = sync_channel(0);
-        OUTBOX.start("test", move |message| deliver.send(message.len()).map_err(io::Error::other)).unwrap();
+        static OUTBOX: Outbox<String> = Outbox::new();
+        let (sender, received) = sync_channel(0);
+        let deliver = move |batch: &[String]| {
+            batch.iter().filter(|message| sender.send(message.len()).is_err()).count()
+        };
+        OUTBOX.start("test", deliver).unwrap();
 
         // The receiver takes nothing yet, so only the first message and one more byte fit.
         for bytes in [QUEUED_BYTES_MAX - 1, 2, 1, 1] {
@@ -120,5 +147,17 @@ mod tests {
         assert_eq!(OUTBOX.dropped(), 2);
 
         assert_eq!(Vec::from_iter(received.iter().take(2)), [QUEUED_BYTES_MAX - 1, 1]);
+    }
+
+    #[test]
+    fn batches_are_limited_and_ordered() {
+        let outbox: Outbox<String> = Outbox::new();
+        let messages = Vec::from_iter((0..=BATCH_MESSAGES_MAX).map(|number| number.to_string()));
+        for message in &messages {
+            outbox.send(message.clone());
+        }
+
+        assert_eq!(outbox.next_batch(), messages[..BATCH_MESSAGES_MAX]);
+        assert_eq!(outbox.next_batch(), messages[BATCH_MESSAGES_MAX..]);
     }
 }

@@ -32,16 +32,22 @@ fn is_supervised() -> bool {
     std::env::var_os("NOTIFY_SOCKET").is_some()
 }
 
-static REPORTS: Outbox = Outbox::new();
+static REPORTS: Outbox<String> = Outbox::new();
 
 /// Starts the thread that sends the reports: the socket blocks while systemd does not read it.
 pub(crate) fn start() -> io::Result<()> {
     if !is_supervised() {
         return Ok(());
     }
-    REPORTS.start("systemd", |report| {
-        let sent = sd_notify::notify(&[NotifyState::Custom(report)]);
-        sent.inspect_err(|error| tracing::warn!(%error, "systemd cannot be notified"))
+    REPORTS.start("systemd", |reports| {
+        let mut lost = 0;
+        for report in reports {
+            if let Err(error) = sd_notify::notify(&[NotifyState::Custom(report.as_str())]) {
+                tracing::warn!(%error, "systemd cannot be notified");
+                lost += 1;
+            }
+        }
+        lost
     })
 }
 

@@ -19,6 +19,9 @@ const SUBJECTS: [&str; 7] = ["venue", "account", "strategy", "lease", "code", "p
 /// Target of the lines that each stand for a change in the log (`consensus/src/activity/lines.rs`).
 const TRADING: &str = "trading";
 
+/// Bytes that JSON adds to the values in the line of an order: timestamp, level, target, names and quotes.
+const JSON_OVERHEAD_BYTES: usize = 300;
+
 pub(super) struct Line {
     metadata: &'static Metadata<'static>,
     /// Each field with the range of its text in `values`. One buffer for all saves an allocation per field.
@@ -63,11 +66,16 @@ impl Line {
         }
     }
 
+    /// Estimates the size of the formatted line.
+    pub(super) fn size_bytes(&self) -> usize {
+        self.values.len() + JSON_OVERHEAD_BYTES
+    }
+
     /// Formats the line as one JSON object. The value of a numeric field that is no integer becomes `null`.
     pub(super) fn json(&self, now: SystemTime) -> String {
         let timestamp = humantime::format_rfc3339_micros(now);
         let level = self.metadata.level();
-        let mut json = String::with_capacity(self.values.len() + 400);
+        let mut json = String::with_capacity(self.size_bytes());
         let _ = write!(json, r#"{{"timestamp":"{timestamp}","level":"{level}""#);
 
         for (name, value) in self.fields().chain([("target", self.metadata.target())]) {

@@ -5,11 +5,13 @@
 //! invalid `TENURE_LOG` the default filter applies. An invalid `node.log` is an error of the node's file.
 //!
 //! A node never waits for the reader of its log: it queues the lines, and drops them when the queue is full.
+//! The thread that writes them also formats them, so that an order does not wait for its JSON.
 
 mod line;
+mod record;
 mod repeats;
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Instant, SystemTime};
@@ -22,6 +24,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry};
 
 use self::line::Line;
+use self::record::Record;
 use self::repeats::Repeats;
 use crate::outbox::Outbox;
 
@@ -32,7 +35,7 @@ const DEFAULT: &str = "info,openraft=off,opentelemetry_sdk=warn";
 
 static FILTER: OnceLock<Handle<EnvFilter, Registry>> = OnceLock::new();
 
-static LINES: Outbox = Outbox::new();
+static LINES: Outbox<Record> = Outbox::new();
 
 static IS_QUEUED: AtomicBool = AtomicBool::new(false);
 
@@ -58,14 +61,15 @@ fn has_no_secrets(event: &Metadata<'_>) -> bool {
 /// Writes the lines in the background from now on.
 pub(crate) fn queue_lines() -> io::Result<()> {
     let mut reported = 0;
-    LINES.start("log lines", move |line| {
-        io::stderr().write_all(line.as_bytes())?;
+    LINES.start("log lines", move |records| {
+        let lost = record::write(&mut io::stderr(), records);
+
         // Only when the count has doubled, so that these warnings do not fill the queue themselves.
-        if LINES.dropped() > 2 * reported {
+        if lost == 0 && LINES.dropped() > 2 * reported {
             reported = LINES.dropped();
             tracing::warn!(total = reported, "log lines were dropped, because their reader stalled");
         }
-        Ok(())
+        lost
     })?;
     IS_QUEUED.store(true, Ordering::Relaxed);
     Ok(())
@@ -73,12 +77,16 @@ pub(crate) fn queue_lines() -> io::Result<()> {
 
 /// Writes one line, whatever the filter. Control characters are escaped.
 pub(crate) fn write_line(line: &str) {
-    let line = format!("{}\n", text::printable(line));
+    submit(Record::Plain(line.to_owned()));
+}
+
+/// Queues a line, or writes it at once if this process has no thread for that.
+fn submit(record: Record) {
     if IS_QUEUED.load(Ordering::Relaxed) {
-        LINES.send(line);
+        LINES.send(record);
     } else {
-        // Standard error may be closed.
-        let _ = io::stderr().write_all(line.as_bytes());
+        // Standard error may be closed, so a lost line is ignored.
+        record::write(&mut io::stderr(), &[record]);
     }
 }
 
@@ -110,7 +118,7 @@ impl<S: Subscriber> Layer<S> for Lines {
         }
 
         let now = SystemTime::now();
-        write_line(&if self.is_json { line.json(now) } else { line.text(now) });
+        submit(if self.is_json { Record::Json(line, now) } else { Record::Text(line, now) });
     }
 }
 
