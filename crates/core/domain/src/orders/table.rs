@@ -24,7 +24,7 @@ use crate::orders::id::OrderId;
 use crate::orders::order::Order;
 use crate::orders::status::{self, Status};
 use crate::orders::tombstone::{StrategyKey, Tombstone, Tombstones};
-use crate::{AccountId, LogTime, Serial, Symbol, VenueOrderId};
+use crate::{AccountId, Digest, LogTime, Serial, Symbol, VenueOrderId};
 
 /// Order in the table, shared with readers in the background.
 pub type Row = Arc<Order>;
@@ -48,10 +48,18 @@ impl Stage {
 /// Name of an order at its venue.
 pub type VenueName = (AccountId, Symbol, VenueOrderId);
 
+/// Row with the values that were computed at its insertion, and that its removal needs again.
+#[derive(Clone, Debug)]
+struct Slot {
+    row: Row,
+    digest: Digest,
+    stage: Stage,
+}
+
 /// All orders in memory, and the tombstones of archived ones.
 #[derive(Clone, Debug, Default)]
 pub struct Orders {
-    rows: BTreeMap<OrderId, Row>,
+    rows: BTreeMap<OrderId, Slot>,
     by_key: BTreeMap<StrategyKey, OrderId>,
     by_venue_order_id: BTreeSet<(VenueName, OrderId)>,
     /// All orders, by the serial of their last change.
@@ -71,12 +79,12 @@ pub struct Orders {
 
 impl Orders {
     pub fn get(&self, id: OrderId) -> Option<&Row> {
-        self.rows.get(&id)
+        self.rows.get(&id).map(|slot| &slot.row)
     }
 
     /// Returns the orders by id, which is the order in which they were recorded.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Row> {
-        self.rows.values()
+        self.rows.values().map(|slot| &slot.row)
     }
 
     /// Returns the orders with lower ids than `id` and a wanted stage, the newest first. Orders of other
@@ -102,13 +110,13 @@ impl Orders {
     pub fn changed_after(&self, serial: Serial) -> impl Iterator<Item = &Row> {
         // The greatest id excludes every order that changed under `serial` itself.
         let after = (Bound::Excluded((serial, OrderId(Serial(u64::MAX)))), Bound::Unbounded);
-        self.by_revision.range(after).filter_map(|(_, id)| self.rows.get(id))
+        self.by_revision.range(after).filter_map(|(_, id)| self.get(*id))
     }
 
     /// Returns the orders that changed at or after a log time, the last change first.
     pub fn changed_since(&self, time: LogTime) -> impl Iterator<Item = &Row> {
         // Log time never falls from one serial to the next, so the first older order ends the search.
-        let rows = self.by_revision.iter().rev().filter_map(|(_, id)| self.rows.get(id));
+        let rows = self.by_revision.iter().rev().filter_map(|(_, id)| self.get(*id));
         rows.take_while(move |row| row.updated_at >= time)
     }
 
@@ -116,7 +124,7 @@ impl Orders {
     /// being canceled or amended.
     pub fn pending(&self, account: &AccountId) -> impl Iterator<Item = &Row> {
         let ids = self.by_account.get(account).into_iter().flat_map(|orders| &orders.pending);
-        ids.filter_map(|id| self.rows.get(id))
+        ids.filter_map(|id| self.get(*id))
     }
 
     /// Returns the symbols in which an account has orders in memory.
@@ -127,7 +135,7 @@ impl Orders {
     /// Returns the orders in a symbol of an account that the venue has shown, and not closed.
     pub fn resting(&self, account: &AccountId, symbol: &Symbol) -> impl Iterator<Item = &Row> + use<'_> {
         let ids = self.symbol_orders(account, symbol).into_iter().flat_map(|orders| &orders.resting);
-        ids.filter_map(|id| self.rows.get(id))
+        ids.filter_map(|id| self.get(*id))
     }
 
     /// Returns the resting orders of an account that this cluster placed after the backup from which it was
@@ -178,7 +186,7 @@ impl Orders {
 
     /// Returns an order in memory by its idempotency key.
     pub fn by_key(&self, key: &StrategyKey) -> Option<&Row> {
-        self.rows.get(self.by_key.get(key)?)
+        self.get(*self.by_key.get(key)?)
     }
 
     /// Returns an order by its name at the venue. If two orders claim the same name, returns the older one:
@@ -193,7 +201,7 @@ impl Orders {
         // The index is sorted by name and then by id, so this range has every id under the name.
         let first = (name.clone(), OrderId(Serial(0)));
         let last = (name.clone(), OrderId(Serial(u64::MAX)));
-        self.by_venue_order_id.range(first..=last).filter_map(|(_, id)| self.rows.get(id))
+        self.by_venue_order_id.range(first..=last).filter_map(|(_, id)| self.get(*id))
     }
 
     /// Returns the tombstone of an archived order by its key.
@@ -229,60 +237,51 @@ impl Orders {
 
     /// Inserts a new order, or replaces one that has changed.
     pub(crate) fn put(&mut self, row: Row) {
-        let before = self.rows.insert(row.id, row.clone());
-        if let Some(before) = &before {
-            self.unlink(before);
-        }
-        self.link(&row);
-        self.update_names(row.id, before.as_deref(), Some(&*row));
+        let id = row.id;
+        let after = Slot { digest: row.digest(), stage: Stage::of(&row), row };
+        let before = self.rows.insert(id, after.clone());
+        self.update_indexes(id, before.as_ref(), Some(&after));
     }
 
     /// Removes an order from the table and its indexes. It leaves no tombstone: the caller adds that.
     pub(crate) fn remove(&mut self, id: OrderId) -> Option<Row> {
-        let row = self.rows.remove(&id)?;
-        self.unlink(&row);
-        self.update_names(id, Some(&*row), None);
-        Some(row)
+        let before = self.rows.remove(&id)?;
+        self.update_indexes(id, Some(&before), None);
+        Some(before.row)
     }
 
-    /// Adds an order to the digest, and to every index but those of its names.
-    fn link(&mut self, order: &Row) {
-        self.touched.note(&order.id);
-        self.sum.add(order.digest().0);
+    /// Replaces one version of an order by the next in the digest and in every index. A version is `None` if
+    /// it is not in the table.
+    fn update_indexes(&mut self, id: OrderId, before: Option<&Slot>, after: Option<&Slot>) {
+        self.touched.note(&id);
 
-        self.by_revision.insert((order.revision, order.id));
-        if let Some(settled_at) = order.settled_at {
-            self.by_settled.insert((settled_at, order.id));
-        }
-        self.by_stage.entry(Stage::of(order)).or_default().insert(order.id, order.clone());
-        self.by_account.entry(order.account().clone()).or_default().add(order);
-        if let Some(held_until) = order.held_until {
-            self.by_hold.insert((held_until, order.id));
-        }
-    }
+        if let Some(Slot { row, digest, stage }) = before {
+            self.sum.remove(digest.0);
+            self.by_account.entry(row.account().clone()).or_default().remove(row);
 
-    /// Reverses [`Self::link`]. `order` must be the version that was linked, because its fields locate the
-    /// entries.
-    fn unlink(&mut self, order: &Order) {
-        self.touched.note(&order.id);
-        self.sum.remove(order.digest().0);
+            // Within one stage, the insertion below replaces the row.
+            if after.is_none_or(|after| after.stage != *stage)
+                && let Some(rows) = self.by_stage.get_mut(stage)
+            {
+                rows.remove(&id);
+            }
+        }
+        if let Some(Slot { row, digest, stage }) = after {
+            self.sum.add(digest.0);
+            self.by_account.entry(row.account().clone()).or_default().add(row);
+            self.by_stage.entry(*stage).or_default().insert(id, row.clone());
+        }
 
-        self.by_revision.remove(&(order.revision, order.id));
-        if let Some(settled_at) = order.settled_at {
-            self.by_settled.remove(&(settled_at, order.id));
-        }
-        if let Some(rows) = self.by_stage.get_mut(&Stage::of(order)) {
-            rows.remove(&order.id);
-        }
-        self.by_account.entry(order.account().clone()).or_default().remove(order);
-        if let Some(held_until) = order.held_until {
-            self.by_hold.remove(&(held_until, order.id));
-        }
+        let versions = [before, after].map(|slot| slot.map(|slot| &*slot.row));
+        move_in_index(&mut self.by_revision, id, versions.map(|order| Some(order?.revision)));
+        move_in_index(&mut self.by_settled, id, versions.map(|order| order?.settled_at));
+        move_in_index(&mut self.by_hold, id, versions.map(|order| order?.held_until));
+        self.update_names(id, versions);
     }
 
     /// Updates the indexes of an order's key and of its names at the venue. They are the most costly to
-    /// search, and few changes of an order affect them. A version is `None` if it is not in the table.
-    fn update_names<'a>(&mut self, id: OrderId, before: Option<&'a Order>, after: Option<&'a Order>) {
+    /// search, and few changes of an order affect them.
+    fn update_names<'a>(&mut self, id: OrderId, [before, after]: [Option<&'a Order>; 2]) {
         let old_key = before.and_then(Order::strategy_key);
         let new_key = after.and_then(Order::strategy_key);
         if old_key != new_key {
@@ -318,8 +317,81 @@ impl Orders {
     }
 }
 
+/// Moves an order in an index from its old key to its new one. A key is `None` if the index does not list
+/// that version of the order.
+fn move_in_index<K: Ord>(index: &mut BTreeSet<(K, OrderId)>, id: OrderId, [old, new]: [Option<K>; 2]) {
+    if old == new {
+        return;
+    }
+
+    if let Some(key) = old {
+        index.remove(&(key, id));
+    }
+    if let Some(key) = new {
+        index.insert((key, id));
+    }
+}
+
 /// Returns every name that the venue or a bot has reported for the order; twice if both have.
 fn venue_names(order: &Order) -> impl Iterator<Item = VenueName> {
     let ids = order.venue.venue_order_ids.iter().chain(order.hints.venue_order_ids.iter());
     ids.map(|id| (order.account().clone(), order.symbol().clone(), id.clone()))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::orders::external::External;
+    use crate::orders::order::Origin;
+
+    /// Returns a version of one of three orders. Its fields have few values, so a change often keeps some.
+    fn any_order() -> impl Strategy<Value = Order> {
+        let any_time = || prop::option::of((0..2_u64).prop_map(LogTime::from_ms));
+        let fields = (0..3_u64, 0..2_u64, any_time(), any_time(), any::<bool>());
+
+        fields.prop_map(|(id, revision, settled_at, held_until, is_canceled)| {
+            let origin = Origin::External(External::new("a".parse().unwrap(), "BTCUSDT".parse().unwrap()));
+            let mut order = Order::new(OrderId(Serial(id)), origin, LogTime::ZERO);
+            order.venue.ends.canceled = is_canceled;
+            Order { revision: Serial(revision), settled_at, held_until, ..order }
+        })
+    }
+
+    /// Checks the digest and the indexes of a table against its rows.
+    fn check_indexes(orders: &Orders) {
+        let sum = orders.iter().map(|row| row.digest().0).fold(0, u128::wrapping_add);
+        assert_eq!(orders.sum.get(), sum);
+
+        let by_revision: BTreeSet<_> = orders.iter().map(|row| (row.revision, row.id)).collect();
+        let by_settled: BTreeSet<_> =
+            orders.iter().filter_map(|row| Some((row.settled_at?, row.id))).collect();
+        let by_hold: BTreeSet<_> = orders.iter().filter_map(|row| Some((row.held_until?, row.id))).collect();
+        assert_eq!(orders.by_revision, by_revision);
+        assert_eq!(orders.by_settled, by_settled);
+        assert_eq!(orders.by_hold, by_hold);
+
+        for (stage, rows) in &orders.by_stage {
+            assert!(rows.values().eq(orders.iter().filter(|row| Stage::of(row) == *stage)), "{stage:?}");
+        }
+        assert_eq!(orders.by_stage.values().map(BTreeMap::len).sum::<usize>(), orders.len());
+    }
+
+    proptest! {
+        #[test]
+        fn indexes_follow_every_change(
+            changes in prop::collection::vec((any_order(), prop::bool::weighted(0.2)), 1..20),
+        ) {
+            let mut orders = Orders::default();
+            for (order, is_removal) in changes {
+                if is_removal {
+                    orders.remove(order.id);
+                } else {
+                    orders.put(order.into());
+                }
+                check_indexes(&orders);
+            }
+        }
+    }
 }
