@@ -31,8 +31,9 @@ impl fmt::Display for Digest {
 pub(crate) struct Hasher {
     gathered: [u8; GATHERED_BYTES_MAX],
     gathered_bytes: usize,
-    /// Hash of the bytes before the buffered ones, if the buffer was ever full.
-    hash: Option<Xxh3>,
+    /// Hash of the bytes before the buffered ones, if the buffer was ever full. It is boxed, because it is
+    /// larger than the buffer and few rows need it.
+    hash: Option<Box<Xxh3>>,
 }
 
 impl Hasher {
@@ -44,15 +45,15 @@ impl Hasher {
     }
 
     pub(crate) fn u64(&mut self, value: u64) -> &mut Self {
-        self.put(&value.to_le_bytes())
+        self.put_number(value.to_le_bytes())
     }
 
     pub(crate) fn i64(&mut self, value: i64) -> &mut Self {
-        self.put(&value.to_le_bytes())
+        self.put_number(value.to_le_bytes())
     }
 
     pub(crate) fn u128(&mut self, value: u128) -> &mut Self {
-        self.put(&value.to_le_bytes())
+        self.put_number(value.to_le_bytes())
     }
 
     pub(crate) fn option(&mut self, value: Option<u64>) -> &mut Self {
@@ -78,12 +79,22 @@ impl Hasher {
         }
     }
 
+    /// Appends the bytes of a number. Their length is a constant, so the copy needs no call of `memcpy`.
+    fn put_number<const BYTES: usize>(&mut self, bytes: [u8; BYTES]) -> &mut Self {
+        let Some(room) = self.gathered[self.gathered_bytes..].first_chunk_mut::<BYTES>() else {
+            return self.put(&bytes);
+        };
+        *room = bytes;
+        self.gathered_bytes += BYTES;
+        self
+    }
+
     /// Appends bytes to the input of the hash, through the buffer.
     fn put(&mut self, bytes: &[u8]) -> &mut Self {
         // Empty the buffer if the bytes do not fit. Those that would not even fit an empty one are hashed
         // directly.
         if bytes.len() > GATHERED_BYTES_MAX - self.gathered_bytes {
-            let hash = self.hash.get_or_insert_with(Xxh3::new);
+            let hash = self.hash.get_or_insert_default();
             hash.update(&self.gathered[..std::mem::take(&mut self.gathered_bytes)]);
             if bytes.len() > GATHERED_BYTES_MAX {
                 hash.update(bytes);
@@ -143,6 +154,24 @@ mod tests {
             hasher.u64(9);
             hash.update(&9_u64.to_le_bytes());
             assert_eq!(hasher.finish(), hash.digest128(), "{length} bytes and one more number");
+        }
+    }
+
+    /// The first text shifts the numbers, so that the buffer ends at each byte of one.
+    #[test]
+    fn numbers_are_hashed_across_buffer_end() {
+        for length in 0..24 {
+            let name = "x".repeat(length);
+            let mut hasher = Hasher::new(&name);
+            let mut input = (length as u64).to_le_bytes().to_vec();
+            input.extend(name.bytes());
+
+            for number in 0..50_u64 {
+                hasher.u64(number).u128(number.into());
+                input.extend(number.to_le_bytes());
+                input.extend(u128::from(number).to_le_bytes());
+            }
+            assert_eq!(hasher.finish(), xxh3_128(&input), "{length} bytes");
         }
     }
 }

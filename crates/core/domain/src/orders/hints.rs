@@ -5,6 +5,7 @@ use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, LazyLock};
 
+use crate::Digest;
 use crate::orders::evidence::Evidence;
 
 /// Copy-on-write evidence that is empty by default. It must behave like a plain [`Evidence`].
@@ -15,6 +16,15 @@ impl Hints {
     /// Returns whether no bot has reported anything.
     pub fn is_empty(&self) -> bool {
         self.0.as_deref().is_none_or(Evidence::is_empty)
+    }
+
+    /// Returns the digest of the evidence. That of empty hints is computed only once.
+    pub fn digest(&self) -> Digest {
+        static OF_EMPTY: LazyLock<Digest> = LazyLock::new(|| Evidence::default().digest());
+        match &self.0 {
+            Some(evidence) => evidence.digest(),
+            None => *OF_EMPTY,
+        }
     }
 }
 
@@ -67,6 +77,7 @@ mod tests {
 
         assert!(allocated.is_empty());
         assert_eq!(allocated, Hints::default());
+        assert_eq!(allocated.digest(), Hints::default().digest());
     }
 
     #[test]
