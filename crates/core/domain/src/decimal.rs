@@ -14,6 +14,17 @@ use std::str::FromStr;
 use crate::digest::Hasher;
 use crate::limits::{DECIMAL_DIGITS_MAX, DECIMAL_SCALE_MAX};
 
+/// Powers of ten by their exponent, up to [`DECIMAL_SCALE_MAX`].
+const POWERS_OF_TEN: [u64; DECIMAL_SCALE_MAX + 1] = {
+    let mut powers = [1; DECIMAL_SCALE_MAX + 1];
+    let mut exponent = 1;
+    while exponent <= DECIMAL_SCALE_MAX {
+        powers[exponent] = 10 * powers[exponent - 1];
+        exponent += 1;
+    }
+    powers
+};
+
 /// Exact decimal number. Parsed numbers have at most [`DECIMAL_DIGITS_MAX`] digits; sums and products have up
 /// to 28.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,6 +72,11 @@ impl Decimal {
 
     pub fn is_positive(self) -> bool {
         self > Self::ZERO
+    }
+
+    /// Returns whether two numbers are equal, and have the same trailing zeros.
+    pub(crate) fn is_identical_to(self, other: Self) -> bool {
+        self.0.scale() == other.0.scale() && self == other
     }
 
     /// Parses the output of `Display`. Sums and products can have more digits than [`FromStr`] accepts.
@@ -141,7 +157,7 @@ impl Decimal {
     /// `None` on overflow.
     pub(crate) fn basis_points(self, bps: u64) -> Option<Self> {
         let part = self.times(Self(rust_decimal::Decimal::from_i128_with_scale(bps.into(), 4)))?;
-        Some(Self(part.0.normalize()))
+        Some(part.shortest())
     }
 
     /// Returns the bound that `other` exceeds, if it is more than `bps` basis points away from this number:
@@ -156,16 +172,16 @@ impl Decimal {
     /// Splits the number into the next lower integer and the rest in units of 10^-18 ([`DECIMAL_SCALE_MAX`]),
     /// rounded up. Example: -1.5 gives -2 and 5 × 10^17.
     pub(crate) fn split(self) -> (i128, u64) {
-        let scale = self.0.scale();
-        let missing_places = (DECIMAL_SCALE_MAX as u32).checked_sub(scale);
+        let scale = self.0.scale() as usize;
+        let missing_places = DECIMAL_SCALE_MAX.checked_sub(scale);
 
         // Nearly all quantities and prices fit into 64 bits, whose division is much cheaper.
         let (Ok(mantissa), Some(missing_places)) = (i64::try_from(self.0.mantissa()), missing_places) else {
             return self.split_wide();
         };
-        let one = 10_i64.pow(scale);
+        let one = POWERS_OF_TEN[scale].cast_signed();
         let rest = mantissa.rem_euclid(one).cast_unsigned();
-        (mantissa.div_euclid(one).into(), rest * 10_u64.pow(missing_places))
+        (mantissa.div_euclid(one).into(), rest * POWERS_OF_TEN[missing_places])
     }
 
     /// Does the work of [`Decimal::split`] for a number of any size.
@@ -189,8 +205,21 @@ impl Decimal {
         (whole + fraction / units, (fraction % units) as u64)
     }
 
-    /// Reverses [`Decimal::split`]. Returns the greatest or smallest number on overflow.
+    /// Reverses [`Decimal::split`], without trailing zeros. Returns the greatest or smallest number on
+    /// overflow.
     pub(crate) fn join(whole: i128, fraction: u64) -> Self {
+        // A whole part of 32 bits leaves room for every decimal place, so nothing is rounded.
+        if i32::try_from(whole).is_err() {
+            return Self::join_wide(whole, fraction);
+        }
+
+        let (fraction, scale) = without_trailing_zeros(fraction, DECIMAL_SCALE_MAX as u32);
+        let mantissa = whole * i128::from(POWERS_OF_TEN[scale as usize]) + i128::from(fraction);
+        Self(rust_decimal::Decimal::from_i128_with_scale(mantissa, scale))
+    }
+
+    /// Does the work of [`Decimal::join`] for a number of any size.
+    fn join_wide(whole: i128, fraction: u64) -> Self {
         let saturated = if whole < 0 { rust_decimal::Decimal::MIN } else { rust_decimal::Decimal::MAX };
         let fraction = rust_decimal::Decimal::from_i128_with_scale(fraction.into(), DECIMAL_SCALE_MAX as u32);
         let whole = rust_decimal::Decimal::try_from_i128_with_scale(whole, 0);
@@ -200,7 +229,12 @@ impl Decimal {
 
     /// Removes trailing zeros: `1.00` becomes `1`.
     pub(crate) fn shortest(self) -> Self {
-        Self(self.0.normalize())
+        // `normalize` divides 96 bits once for each zero, and exchanges send up to eight of them.
+        let mantissa = self.0.mantissa();
+        let Ok(digits) = u64::try_from(mantissa.unsigned_abs()) else { return Self(self.0.normalize()) };
+
+        let (digits, scale) = without_trailing_zeros(digits, self.0.scale());
+        Self(rust_decimal::Decimal::from_i128_with_scale(mantissa.signum() * i128::from(digits), scale))
     }
 
     /// Adds an optional number to a digest, so that `None` differs from zero.
@@ -214,6 +248,19 @@ impl Decimal {
         let number = self.shortest().0;
         hasher.u128(number.mantissa().cast_unsigned()).u64(number.scale().into());
     }
+}
+
+/// Removes the trailing zeros among the last `scale` digits. Returns the remaining digits and their scale.
+fn without_trailing_zeros(mut digits: u64, mut scale: u32) -> (u64, u32) {
+    // These steps add up to any number of zeros below 32, and a scale is at most 28.
+    for zeros in [16_u32, 8, 4, 2, 1] {
+        let power = POWERS_OF_TEN[zeros as usize];
+        if zeros <= scale && digits.is_multiple_of(power) {
+            digits /= power;
+            scale -= zeros;
+        }
+    }
+    (digits, scale)
 }
 
 impl FromStr for Decimal {
@@ -298,6 +345,8 @@ mod tests {
     fn trailing_zeros_are_kept_but_not_compared() {
         assert_eq!(decimal("1.00").to_string(), "1.00");
         assert_eq!(decimal("1.00"), decimal("1.0"));
+        let others = ["1.00", "1.0", "1.01"].map(decimal);
+        assert_eq!(others.map(|other| other.is_identical_to(decimal("1.00"))), [true, false, false]);
         assert_eq!(digest_of(decimal("1.00")), digest_of(decimal("1")));
         assert_eq!(digest_of(decimal("-0.0")), digest_of(Decimal::ZERO));
         assert_ne!(digest_of(decimal("10")), digest_of(decimal("1")));
@@ -369,6 +418,41 @@ mod tests {
                 let number = Decimal(rust_decimal::Decimal::from_i128_with_scale(mantissa, scale));
                 assert_eq!(number.split(), number.split_wide(), "{number}");
                 assert_eq!(number.negated().split(), number.negated().split_wide(), "-{number}");
+            }
+        }
+    }
+
+    /// The results are compared as bytes, because equal numbers can differ in scale and in the sign of zero.
+    #[test]
+    fn small_numbers_join_like_wide_ones() {
+        let least = i128::from(i32::MIN);
+        let greatest = i128::from(i32::MAX);
+        for whole in [least - 1, least, -100, -1, 0, 1, 100, greatest, greatest + 1] {
+            for power in &POWERS_OF_TEN[..DECIMAL_SCALE_MAX] {
+                for fraction in [0, *power, 9 * power, POWERS_OF_TEN[DECIMAL_SCALE_MAX] - power] {
+                    let expected = Decimal::join_wide(whole, fraction);
+                    assert_eq!(
+                        Decimal::join(whole, fraction).0.serialize(),
+                        expected.0.serialize(),
+                        "{expected}"
+                    );
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn shortest_equals_normalized_number() {
+        for digits in [0, 1, 25, 1_001] {
+            for zeros in 0..=24 {
+                for scale in 0..=28 {
+                    let size =
+                        rust_decimal::Decimal::from_i128_with_scale(digits * 10_i128.pow(zeros), scale);
+                    for number in [size, -size] {
+                        let expected = number.normalize().serialize();
+                        assert_eq!(Decimal(number).shortest().0.serialize(), expected, "{number}");
+                    }
+                }
             }
         }
     }

@@ -68,6 +68,10 @@ impl Total {
     /// large for a decimal.
     #[must_use]
     pub fn times(self, factor: Decimal) -> Self {
+        if self.is_zero() {
+            return Self::ZERO;
+        }
+
         let is_negative = (self < Self::ZERO) != (factor < Decimal::ZERO);
         let too_large = if is_negative { Self::TOO_LARGE.negated() } else { Self::TOO_LARGE };
         self.decimal().times(factor).map_or(too_large, Self::from)
