@@ -92,6 +92,15 @@ type Group = (PositionKey, Side, Alternatives);
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Greatest<K>(BTreeMap<K, BTreeMap<OrderId, Total>>);
 
+/// Amounts with which one order counts in the sums of its position and of its limits.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Share {
+    quantity: Total,
+    notional: Total,
+    /// 1 for an open order, and 0 for a closed one whose fills are missing.
+    orders: u64,
+}
+
 /// Direction in which an order changes the sums.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Change {
@@ -102,12 +111,22 @@ enum Change {
 impl Exposures {
     /// Adds an order to the sums with its whole remaining quantity, as one without alternatives.
     pub fn add(&mut self, order: &OrderExposure<'_>) {
-        self.change_sums(order, order.remaining.into(), order.notional(), Change::Add);
+        self.change_sums(order, Share::default(), order.share());
     }
 
     /// Removes an order, which must be given as it was when it was added.
     pub fn remove(&mut self, order: &OrderExposure<'_>) {
-        self.change_sums(order, order.remaining.into(), order.notional(), Change::Remove);
+        self.change_sums(order, order.share(), Share::default());
+    }
+
+    /// Has the effect of removing `old` and adding `new`, but searches each sum at most once.
+    fn replace(&mut self, old: &OrderExposure<'_>, new: &OrderExposure<'_>) {
+        if old.has_same_sums(new) {
+            self.change_sums(new, old.share(), new.share());
+        } else {
+            self.remove(old);
+            self.add(new);
+        }
     }
 
     /// Adds an order to the sums, and its terms to the duplicate check.
@@ -129,16 +148,27 @@ impl Exposures {
     /// Replaces an order, given as it was when it was added, by its next version.
     pub(crate) fn replace_order(&mut self, before: &Order, after: &Order) {
         // Most changes are reports, which leave the entry in the duplicate check as it is.
-        if before.authorization == after.authorization && before.origin == after.origin {
-            self.count_order(before, Change::Remove);
-            self.count_order(after, Change::Add);
-        } else {
+        if before.authorization != after.authorization || before.origin != after.origin {
             self.remove_order(before);
             self.add_order(after);
+            return;
+        }
+        if has_further_sums(before) || has_further_sums(after) {
+            self.count_order(before, Change::Remove);
+            self.count_order(after, Change::Add);
+            return;
+        }
+
+        match (before.exposure(), after.exposure()) {
+            (Some(old), Some(new)) => self.replace(&old, &new),
+            (Some(old), None) => self.remove(&old),
+            (None, Some(new)) => self.add(&new),
+            (None, None) => {}
         }
     }
 
-    /// Adds an order to all sums, or removes it from them.
+    /// Adds an order to all sums, or removes it from them. [`has_further_sums`] must name each case in which
+    /// this does more than [`Self::add`] or [`Self::remove`].
     fn count_order(&mut self, order: &Order, change: Change) {
         if let Some((side, quantity)) = order.unauthorized_fills() {
             // These are fills, so they add no open order.
@@ -149,32 +179,34 @@ impl Exposures {
         }
 
         let Some(exposure) = order.exposure() else { return };
-        let mut quantity = Total::from(exposure.remaining);
-        let mut notional = exposure.notional();
+        let mut share = exposure.share();
 
         if exposure.is_reducing
             && let Some(side) = symbol_side_of(order)
         {
             // An order without a quantity of its own can close any position.
             let is_unbounded = exposure.is_open && order.quantity(&order.venue).is_none();
-            let closable = if is_unbounded { Total::TOO_LARGE } else { quantity };
+            let closable = if is_unbounded { Total::TOO_LARGE } else { share.quantity };
             update_or_remove(&mut self.reducing, side, |sum| change.apply_to_total(sum, closable));
         }
 
         // An order that has alternatives counts only with the amount by which it changes the greatest of
         // them.
         if let Some(group) = group_of(order, &exposure) {
-            quantity = self.alternatives.change(group.clone(), order.id, quantity, change);
+            share.quantity = self.alternatives.change(group.clone(), order.id, share.quantity, change);
 
             // Alternatives can have different prices, so the greatest notional need not be that of the
             // greatest quantity.
             if let Some(valuation) = exposure.valuation {
                 let group = (group, valuation.quote.clone());
-                notional = self.alternative_notionals.change(group, order.id, notional, change);
+                share.notional = self.alternative_notionals.change(group, order.id, share.notional, change);
             }
         }
 
-        self.change_sums(&exposure, quantity, notional, change);
+        match change {
+            Change::Add => self.change_sums(&exposure, Share::default(), share),
+            Change::Remove => self.change_sums(&exposure, share, Share::default()),
+        }
     }
 
     /// Remembers the terms of an order ([`Intent::terms`](crate::orders::intent::Intent::terms)) and when it
@@ -255,34 +287,37 @@ impl Exposures {
         self.authorised.range(first..=last).next_back().map(|(_, at, _)| *at)
     }
 
-    /// Changes the sums of an order's position, and of every limit that covers it, by a quantity and a
-    /// notional.
-    fn change_sums(&mut self, order: &OrderExposure<'_>, quantity: Total, notional: Total, change: Change) {
+    /// Replaces an order's share in the sums of its position, and of every limit that covers it.
+    fn change_sums(&mut self, order: &OrderExposure<'_>, old: Share, new: Share) {
+        if old == new {
+            return;
+        }
+
         let position = &order.key;
-        // A closed order whose fills are missing adds its quantity, but no open order.
-        let for_position = OpenTotals::on_side(order.side, quantity, order.is_open.into());
-        update_or_remove(&mut self.own, position.clone(), |open| change.apply_to_orders(open, for_position));
+        let for_position = |share: Share| OpenTotals::on_side(order.side, share.quantity, share.orders);
+        update_or_remove(&mut self.own, position.clone(), |open| {
+            open.minus(for_position(old)).plus(for_position(new))
+        });
 
         // A reducing order cannot enlarge a position, so limits count it as an open order, but not its
         // quantity.
-        let for_limits = if order.is_reducing {
-            OpenTotals { orders: for_position.orders, ..OpenTotals::default() }
-        } else {
-            for_position
+        let for_limits = |share: Share| {
+            let quantity = if order.is_reducing { Total::ZERO } else { share.quantity };
+            OpenTotals::on_side(order.side, quantity, share.orders)
         };
+        let replace_share = |open: OpenTotals| open.minus(for_limits(old)).plus(for_limits(new));
+
         for key in LimitKey::all(&position.account, position.holder.strategy(), &position.symbol) {
             if position.holder == Holder::Restored {
-                update_or_remove(&mut self.restored, key.clone(), |open| {
-                    change.apply_to_orders(open, for_limits)
-                });
+                update_or_remove(&mut self.restored, key.clone(), replace_share);
             }
-            if let Some(valuation) = order.valuation {
+            if let Some(valuation) = order.valuation
+                && old.notional != new.notional
+            {
                 let key = (key.clone(), valuation.quote.clone());
-                update_or_remove(&mut self.notional, key, |sum| change.apply_to_total(sum, notional));
+                update_or_remove(&mut self.notional, key, |sum| sum.minus(old.notional).plus(new.notional));
             }
-            update_or_remove(&mut self.open, (key, position.position_side), |open| {
-                change.apply_to_orders(open, for_limits)
-            });
+            update_or_remove(&mut self.open, (key, position.position_side), replace_share);
         }
     }
 }
@@ -295,6 +330,19 @@ impl OrderExposure<'_> {
             Some(amount) => amount.into(),
             None => self.valuation.map_or(Total::ZERO, |valuation| valuation.notional(self.remaining)),
         }
+    }
+
+    /// Returns the share of an order without alternatives.
+    fn share(&self) -> Share {
+        Share { quantity: self.remaining.into(), notional: self.notional(), orders: self.is_open.into() }
+    }
+
+    /// Returns whether two exposures count in the same sums, whatever their amounts.
+    fn has_same_sums(&self, other: &Self) -> bool {
+        let quote = self.valuation.map(|valuation| &valuation.quote);
+        let other_quote = other.valuation.map(|valuation| &valuation.quote);
+        (&self.key, self.side, self.is_reducing, quote)
+            == (&other.key, other.side, other.is_reducing, other_quote)
     }
 }
 
@@ -374,6 +422,13 @@ impl OpenTotals {
             orders: self.orders.checked_sub(other.orders).expect("a removed order was added"),
         }
     }
+}
+
+/// Returns whether an order can count in more sums than those of its position and its limits: an untrusted
+/// bot has reported fills, it is reducing, or it has alternatives.
+fn has_further_sums(order: &Order) -> bool {
+    let has_alternatives = order.list().is_some() || order.first_alternative().is_some();
+    !order.hints.fills.is_empty() || order.is_reducing() || has_alternatives
 }
 
 /// Returns the group of an order's alternatives; `None` if it has none. Only an external order has the
@@ -473,6 +528,56 @@ mod tests {
             exposures.remove(order);
         }
         assert_eq!(exposures, Exposures::default());
+    }
+
+    /// Each version differs from the first in one field. Every pair of them is tried.
+    #[test]
+    fn replacement_equals_adding_new_version() {
+        let valuation = |price: u64, quote: &str| Valuation {
+            price: price.into(),
+            contract_size: Decimal::ONE,
+            quote: quote.parse().unwrap(),
+        };
+        let valuations = [valuation(100, "USDT"), valuation(101, "USDT"), valuation(100, "USDC")];
+        let key = PositionKey {
+            account: "main".parse().unwrap(),
+            symbol: "BTCUSDT".parse().unwrap(),
+            holder: Holder::Restored,
+            position_side: PositionSide::Both,
+        };
+        let first = OrderExposure {
+            key: key.clone(),
+            side: Side::Buy,
+            remaining: Decimal::from(2),
+            is_open: true,
+            is_reducing: false,
+            valuation: Some(&valuations[0]),
+            amount: None,
+        };
+        let versions = [
+            OrderExposure { key: key.held_by(Holder::ByHand), ..first.clone() },
+            OrderExposure { side: Side::Sell, ..first.clone() },
+            OrderExposure { remaining: Decimal::ONE, ..first.clone() },
+            OrderExposure { is_open: false, ..first.clone() },
+            OrderExposure { is_reducing: true, ..first.clone() },
+            OrderExposure { valuation: Some(&valuations[1]), ..first.clone() },
+            OrderExposure { valuation: Some(&valuations[2]), ..first.clone() },
+            OrderExposure { valuation: None, ..first.clone() },
+            OrderExposure { amount: Some(Decimal::ONE), ..first.clone() },
+            first,
+        ];
+
+        for old in &versions {
+            for new in &versions {
+                let mut replaced = Exposures::default();
+                replaced.add(old);
+                replaced.replace(old, new);
+
+                let mut expected = Exposures::default();
+                expected.add(new);
+                assert_eq!(replaced, expected, "{old:?} to {new:?}");
+            }
+        }
     }
 
     #[test]
