@@ -196,6 +196,11 @@ impl Trading {
 
         let sums = self.profits.sums.entry(key.clone()).or_insert_with(|| PositionSums::at(price, quantity));
         sums.set_first_price(price);
+
+        // Each report of a fill values all positions in its symbol, also if the price has not moved.
+        if sums.price.is_identical_to(price) {
+            return Total::ZERO;
+        }
         let before = sums.profit(quantity, instrument);
 
         // The proceeds of covered coins follow the price, which takes their part out of the profit.
@@ -295,7 +300,11 @@ impl Trading {
 
     /// Returns the fees that a position has paid in its base asset.
     pub(crate) fn base_fee(&self, key: &PositionKey) -> Total {
-        self.base_of(key).map_or(Total::ZERO, |base| self.fee(key, base))
+        // The base asset takes several look-ups, and most positions of unassigned trades do not exist.
+        let Some(sums) = self.profits.sums.get(key).filter(|sums| !sums.fees.is_empty()) else {
+            return Total::ZERO;
+        };
+        self.base_of(key).map_or(Total::ZERO, |base| sums.fee(base))
     }
 
     /// Returns the base asset of a spot position, also after its symbol or its account has left the desk.

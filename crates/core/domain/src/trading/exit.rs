@@ -111,7 +111,13 @@ impl DeskView<'_> {
             return self.closable_before_level_6(key, side);
         }
 
-        let position = self.confirmed_position(key, side).minus(self.all_unassigned_against(key, side));
+        // Unassigned trades can only lower the position, so they are not read if there is none to close.
+        let confirmed = self.confirmed_position(key, side);
+        if confirmed <= Total::ZERO {
+            return Total::ZERO;
+        }
+
+        let position = confirmed.minus(self.all_unassigned_against(key, side));
         self.with_fee_allowance(key, side, position)
     }
 

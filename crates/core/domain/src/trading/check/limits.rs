@@ -78,6 +78,11 @@ impl DeskView<'_> {
             return Vec::new();
         }
 
+        // The search below is in an index of all orders in memory.
+        if self.limits(intent).all(|(_, limits)| limits.duplicate_window_ms.is_none()) {
+            return Vec::new();
+        }
+
         let mut last_authorised = self.exposures.last_authorised(intent.terms());
 
         // An OCO list is a duplicate only with both legs: a position is often sold at several targets, with
@@ -176,10 +181,13 @@ impl DeskView<'_> {
         // An order by amount states its notional itself.
         let notional =
             intent.options.quote_quantity.map_or_else(|| valuation.notional(intent.quantity), Total::from);
-        let daily = self.daily_notional(key, &valuation.quote).plus(overlap.added_notional(notional));
-
         objections.add_size(limits, exceeded(Limit::Notional, scope, limits.notional_max, notional));
-        objections.add_size(limits, exceeded(Limit::DailyNotional, scope, limits.daily_notional_max, daily));
+
+        if limits.daily_notional_max.is_some() {
+            let daily = self.daily_notional(key, &valuation.quote).plus(overlap.added_notional(notional));
+            let reason = exceeded(Limit::DailyNotional, scope, limits.daily_notional_max, daily);
+            objections.add_size(limits, reason);
+        }
     }
 
     /// Checks the position that results if this order and every open one on its side are filled.
