@@ -385,10 +385,13 @@ impl Order {
     /// all its fills are here, no bot reported more than the venue confirms, and no reports of the venue or
     /// of bots contradict each other. Differences that an operator has resolved do not count.
     pub fn is_settled(&self) -> bool {
-        let evidence = self.evidence();
+        if self.hints.is_empty() {
+            return status::is_complete(self, &self.venue);
+        }
 
         // Both are checked: a trade that only a bot has reported can hide a contradiction among the venue's
         // own reports.
+        let evidence = self.evidence();
         status::is_complete(self, &self.venue)
             && status::is_complete(self, &evidence)
             && (evidence.filled() == self.venue.filled() || self.is_resolved_as_closed())

@@ -178,13 +178,16 @@ pub fn is_unresolved(order: &Order, evidence: &Evidence, present: TermAndTime) -
 /// Returns the terminal status that this evidence gives, which depends neither on the term nor on the time;
 /// `None` while the order is not closed.
 pub(super) fn end(order: &Order, evidence: &Evidence) -> Option<Status> {
+    if evidence.ends.filled {
+        return Some(Status::Filled);
+    }
+
     // No sum of fills closes an order with a pending amendment: nothing would query it any more, and its
     // terms would stay unknown.
     let quantity = order.quantity(evidence).filter(|_| order.amendment_pending_in(evidence).is_none());
 
     // Filled comes first: late fills can complete an order that was reported as canceled or expired.
-    let is_fully_filled = quantity.is_some_and(|quantity| evidence.filled() >= quantity);
-    if evidence.ends.filled || is_fully_filled {
+    if quantity.is_some_and(|quantity| evidence.filled() >= quantity) {
         return Some(Status::Filled);
     }
     if evidence.ends.canceled {
