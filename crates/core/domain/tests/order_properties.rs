@@ -240,6 +240,21 @@ proptest! {
         prop_assert_eq!(derived_facts(&order_after(&reports)), derived_facts(&order_after(&repeated)));
     }
 
+    /// Such reports are logged without a request id, so a copy can follow any later report.
+    #[test]
+    fn copy_of_idempotent_fact_changes_nothing(
+        reports in vec(report(&[ReportSource::Venue]), 1..=REPORTS_MAX),
+        has_ended in any::<bool>(),
+    ) {
+        let mut order = order_after(&reports);
+        let fact = if has_ended { Fact::Ended } else { Fact::Forgotten };
+        order.report(&Report { fact, ..reports[0].clone() }, Weight::Hint, Serial(100), NOW, LEVEL);
+
+        for copy in reports.iter().filter(|report| report.fact.is_idempotent()) {
+            prop_assert!(!order.report(copy, Weight::Hint, Serial(101), NOW, LEVEL), "{:?}", copy);
+        }
+    }
+
     /// The join is commutative and idempotent, and gives the same as one series of all reports.
     #[test]
     fn joined_evidence_equals_applying_all_reports(

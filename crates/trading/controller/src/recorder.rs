@@ -58,7 +58,7 @@ impl Controller {
             // matches `batch`.
             let rejection_counts = batch.iter().filter_map(|report| self.rejection_to_count(report));
             let actions = batch.iter().map(report_action).chain(rejection_counts).collect();
-            let mut results = self.0.replica.propose(actions).await;
+            let mut results = self.0.replica.propose_reports(actions).await;
             results.truncate(batch.len());
 
             if results.iter().flatten().any(is_store_full) {

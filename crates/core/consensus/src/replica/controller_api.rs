@@ -8,20 +8,32 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use domain::orders::OrderId;
-use domain::{AccountId, NodeId, Stamp, VenueId};
+use domain::{AccountId, Action, NodeId, Outcome, Stamp, VenueId};
 use observe::Trace;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Replica;
+use crate::ProposeError;
 use crate::shared::{ExchangeAnswer, TradingCheck};
 use crate::write::authorized::{Authorized, ExchangeTime};
+use crate::write::request_id::Deduplication;
 
 impl Replica {
     /// Registers the controller, which sends the orders that this node authorises as the leader. Returns the
     /// channel on which it receives them.
     pub fn act(&self, exchange_time: ExchangeTime) -> mpsc::Receiver<Authorized> {
         self.shared.as_leader.orders.register(exchange_time)
+    }
+
+    /// Proposes like [`Replica::propose`], but an [idempotent](domain::State::is_idempotent) report gets no
+    /// id. It can then run more than once, and at any later time. That suits a caller that repeats its
+    /// reports until the log has them.
+    pub async fn propose_reports(&self, actions: Vec<Action>) -> Vec<Result<Outcome, ProposeError>> {
+        // A trace travels under the id of its command.
+        let is_traced = Trace::current().is_some();
+        let deduplication = if is_traced { Deduplication::Always } else { Deduplication::UnlessIdempotent };
+        self.propose_with(actions, deduplication).await
     }
 
     /// Returns the term in which this node leads, and the log time. This is a belief without a quorum round.

@@ -25,7 +25,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use domain::Audit;
-use domain::{Action, Interest, NodeId, Outcome, RequestId, Serial, State, Tenure};
+use domain::{Action, Command, Interest, NodeId, Outcome, RequestId, Serial, State, Tenure};
 use observe::Trace;
 use planted::Bug;
 use store::{Snapshots, Wal};
@@ -43,8 +43,8 @@ use crate::storage::sealed::HistoryFiles;
 use crate::storage::state_writer::StateWriter;
 use crate::types::Member;
 use crate::watch::{RoleWatch, Watch};
-use crate::write::request_id::{ClientRequest, RequestIds};
-use crate::write::router::Router;
+use crate::write::request_id::{ClientRequest, Deduplication, RequestIds};
+use crate::write::router::{Results, Router};
 use crate::write::sequencer::Sequencer;
 use crate::{Archive, ProposeError, ReadError, Samples, Standbys};
 
@@ -82,6 +82,10 @@ impl Replica {
     /// Proposes the actions, in this order, to the leader and returns the outcome of each, in the same order.
     /// Waits for a leader for at most [`LEADER_WAIT`](crate::limits::LEADER_WAIT).
     pub async fn propose(&self, actions: Vec<Action>) -> Vec<Result<Outcome, ProposeError>> {
+        self.propose_with(actions, Deduplication::Always).await
+    }
+
+    async fn propose_with(&self, actions: Vec<Action>, deduplication: Deduplication) -> Results {
         if let Err(error) = self.admit(&actions) {
             return vec![Err(error); actions.len()];
         }
@@ -98,7 +102,7 @@ impl Replica {
             .zip(&reservations)
             .filter(|(_, reservation)| reservation.is_ok())
             .map(|(action, _)| action);
-        let mut results = self.send(admitted.collect()).await.into_iter();
+        let mut results = self.send(admitted.collect(), deduplication).await.into_iter();
 
         // Only the admitted actions have results. Merging them with the refusals restores the caller's order.
         let result_of = |reservation: Result<_, _>| {
@@ -107,15 +111,22 @@ impl Replica {
         reservations.into_iter().map(result_of).collect()
     }
 
-    /// Gives each action a new id, sends the commands to the leader, and returns their results in the same
-    /// order.
-    async fn send(&self, actions: Vec<Action>) -> Vec<Result<Outcome, ProposeError>> {
+    /// Gives a new id to each action that needs one, sends the commands to the leader, and returns their
+    /// results in the same order.
+    async fn send(&self, actions: Vec<Action>, deduplication: Deduplication) -> Results {
         if actions.is_empty() {
             return Vec::new();
         }
 
-        let commands: Vec<_> =
-            actions.into_iter().map(|action| self.naming.name(&self.shared, action)).collect();
+        let mut commands = Vec::with_capacity(actions.len());
+        for action in actions {
+            let needs_id = deduplication.applies_to(&self.shared, &action);
+            commands.push(if needs_id {
+                self.naming.name(&self.shared, action)
+            } else {
+                Command::harmless(action)
+            });
+        }
 
         // A trace never enters the log. These guards keep it under each command's id until the command is
         // answered.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use domain::limits::VALID_MS;
+use domain::orders::command::OrderAction;
 use domain::{Action, Command, Fingerprint, IdempotencyKey, RequestId, level};
 
 use crate::shared::Shared;
@@ -16,6 +17,24 @@ use crate::shared::Shared;
 pub struct ClientRequest {
     pub id: [u8; 16],
     pub fingerprint: Fingerprint,
+}
+
+/// Choice of the commands that get an id. Each id costs every node a deduplication entry, which is written to
+/// the state store and deleted there again.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Deduplication {
+    Always,
+    /// Idempotent reports get no id, and thus no deadline.
+    UnlessIdempotent,
+}
+
+impl Deduplication {
+    /// Returns whether the action gets an id.
+    pub(crate) fn applies_to(self, shared: &Shared, action: &Action) -> bool {
+        let (Self::UnlessIdempotent, Action::Order(action)) = (self, action) else { return true };
+        let OrderAction::Report(report) = &**action else { return true };
+        !shared.state.read().is_idempotent(report)
+    }
 }
 
 /// Counter of the commands since this node started.

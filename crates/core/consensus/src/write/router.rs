@@ -5,9 +5,9 @@
 //! were queued together form a *batch*, and each sending of a batch is an *attempt*. An attempt is *open*
 //! unless it was certainly refused: it may have been executed.
 //!
-//! A retry is safe: every command carries an id, so it runs once even if it is sent to several leaders. When
-//! the leader changes, all commands without an answer go to the new one at once and in their old order,
-//! without waiting for the old connection to break.
+//! A retry is safe: a command either carries an id, so it runs once even if it is sent to several leaders, or
+//! is harmless to repeat. When the leader changes, all commands without an answer go to the new one at once
+//! and in their old order, without waiting for the old connection to break.
 //!
 //! The router must never report *not executed* while an attempt is open. It then reports the outcome, or an
 //! unknown outcome. It gives up after 3 s without a leader or 10 s without an outcome. It refuses new

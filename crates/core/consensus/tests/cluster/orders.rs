@@ -168,6 +168,45 @@ fn authorized(answer: &OrderAnswer) -> OrderId {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_idempotent_reports_skip_deduplication() {
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    configure(&cluster, leader, draft(0)).await;
+    let token = acquire(&cluster, leader).await;
+    let id = authorized(&submit(&cluster, leader, "direct", 1, token).await);
+    let own = || OrderName::Id(id);
+    let external = OrderName::Venue(name("v2"));
+
+    for (order, by, status, is_deduplicated) in [
+        (own(), ReportSource::Venue, VenueStatus::Open, true),
+        (own(), ReportSource::Venue, VenueStatus::Filled, false),
+        (own(), ReportSource::Bot, VenueStatus::Filled, true),
+        (external, ReportSource::Venue, VenueStatus::Filled, true),
+    ] {
+        let report = Report {
+            account: name("direct"),
+            symbol: name("BTCUSDT"),
+            order,
+            by,
+            venue_ms: Some(1),
+            venue_order_id: None,
+            client_id: None,
+            terms: None,
+            fact: Fact::Status { status, cumulative: name("2") },
+        };
+        let action = Action::Order(Box::new(OrderAction::Report(report.clone())));
+        let mut results = cluster.replica(follower_of(leader)).propose_reports(vec![action]).await;
+        let made = results.remove(0).expect("an outcome").made;
+
+        let entries = cluster.replica(leader).local().image().outcomes;
+        assert_eq!(entries.iter().any(|(_, entry)| entry.made == made), is_deduplicated, "{report:?}");
+    }
+
+    cluster.agree().await;
+    assert_eq!(status(&cluster, leader, id), Status::Filled);
+}
+
+#[tokio::test(start_paused = true)]
 async fn orders_and_limits_survive_restarts() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;

@@ -297,6 +297,15 @@ impl Report {
     }
 }
 
+impl Fact {
+    /// Returns whether a second report of this fact leaves the order as it is, whatever was reported in
+    /// between. An open status does not: it overrules a later [`Fact::Forgotten`] or [`Fact::Ended`].
+    pub fn is_idempotent(&self) -> bool {
+        use VenueStatus::{Canceled, Expired, Filled};
+        matches!(self, Self::Trades(_) | Self::Status { status: Filled | Canceled | Expired(_), .. })
+    }
+}
+
 impl Rejection {
     /// Returns the length of its code and its message.
     pub(super) fn text_bytes(&self) -> usize {

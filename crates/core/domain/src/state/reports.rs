@@ -184,6 +184,14 @@ impl State {
         }
     }
 
+    /// Returns whether a report needs no deduplication, because a second copy changes nothing.
+    ///
+    /// A bot's report is dated by its arrival. A report about an external order would record the order and
+    /// its fills again, once the order has been archived.
+    pub fn is_idempotent(&self, report: &Report) -> bool {
+        report.by == ReportSource::Venue && report.fact.is_idempotent() && !self.may_be_external(report)
+    }
+
     /// Returns whether a report is about an external order: the venue reports it with an id by which it can
     /// be found again, and it was not recorded here. An order of this cluster that is not in memory is in the
     /// history, with all its trades.
