@@ -141,6 +141,13 @@ pub const JOURNAL_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// makes the receiver queue one install behind another.
 pub const SNAPSHOT_INSTALL_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// Number of consecutive node ids whose snapshot intervals all differ.
+pub const SNAPSHOT_TURNS: u64 = 8;
+
+/// Each turn shortens the snapshot interval by the setting divided by this. By default that is 390 entries:
+/// about two seconds at 200 orders a second.
+pub const SNAPSHOT_STAGGER_DIVISOR: u64 = 128;
+
 /// Size of one piece of a history file on its way to a peer.
 pub const HISTORY_PIECE_BYTES: usize = 256 * 1024;
 

@@ -6,17 +6,19 @@
 
 use std::time::Duration;
 
-use domain::FeatureLevel;
+use domain::{FeatureLevel, NodeId};
 use openraft::{Config, SnapshotPolicy};
 
-use crate::limits::{REPLICATION_ENTRIES_MAX, SNAPSHOT_INSTALL_TIMEOUT};
+use crate::limits::{
+    REPLICATION_ENTRIES_MAX, SNAPSHOT_INSTALL_TIMEOUT, SNAPSHOT_STAGGER_DIVISOR, SNAPSHOT_TURNS,
+};
 use crate::{Error, FirstUsers};
 
 /// Settings of a node in its Raft group.
 #[derive(Clone, Debug)]
 pub struct Options {
     pub timeouts: Timeouts,
-    /// A snapshot is taken after this many entries.
+    /// A snapshot is taken after at most this many entries.
     pub snapshot_entries: u64,
     /// A snapshot is taken after this many bytes of log, or after as many as the last snapshot has if that is
     /// more.
@@ -73,7 +75,7 @@ impl Timeouts {
 impl Options {
     /// Returns the configuration of openraft. openraft must never purge the log by itself: entries below the
     /// last snapshot are kept as long as the log's own limit in bytes allows. `housekeeping` purges them.
-    pub(crate) fn raft_config(&self) -> Result<Config, Error> {
+    pub(crate) fn raft_config(&self, node: NodeId) -> Result<Config, Error> {
         let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let Timeouts { heartbeat, election_min, election_max } = self.timeouts;
 
@@ -106,7 +108,7 @@ impl Options {
             // The first pause before an unreachable peer is tried again. openraft doubles it, up to 1 s.
             backoff: Some("50ms".into()),
 
-            snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_entries),
+            snapshot_policy: SnapshotPolicy::LogsSinceLast(staggered(self.snapshot_entries, node)),
             // In effect unlimited, so that only `housekeeping` purges the log.
             max_in_snapshot_log_to_keep: u64::MAX / 2,
             replication_lag_threshold: u64::MAX / 2,
@@ -114,5 +116,24 @@ impl Options {
             ..Config::default()
         };
         config.validate().map_err(|error| Error::Options(error.to_string()))
+    }
+}
+
+/// Returns the number of entries between two snapshots of a node. It differs a little between nodes, so that
+/// they do not all write their snapshots at once.
+fn staggered(snapshot_entries: u64, node: NodeId) -> u64 {
+    let turn = node.0 % SNAPSHOT_TURNS;
+    snapshot_entries - turn * (snapshot_entries / SNAPSHOT_STAGGER_DIVISOR)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_take_snapshots_at_different_entries() {
+        let intervals = |entries| [1, 2, 7, 8].map(|id| staggered(entries, NodeId(id)));
+        assert_eq!(intervals(50_000), [49_610, 49_220, 47_270, 50_000]);
+        assert_eq!(intervals(1), [1; 4]);
     }
 }

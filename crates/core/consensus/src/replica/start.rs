@@ -90,7 +90,7 @@ impl Replica {
         environment.spawn.log_writer(writer);
 
         let snapshots = Arc::new(Snapshots::open(disk.clone())?);
-        let config = options.raft_config()?;
+        let config = options.raft_config(node)?;
         let origin = Origin {
             cluster_id: identity.map(|identity| identity.cluster_id),
             replaced: recovery::replaced(&*disk)?,
