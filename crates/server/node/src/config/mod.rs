@@ -170,7 +170,7 @@ pub struct Raft {
     /// Round-trip time between the two nodes farthest apart. Required for the profile `wan`, and refused for
     /// the others. Default: none.
     pub round_trip: Span,
-    /// Log entries after which the node takes a snapshot. At least 1.
+    /// Most log entries between two snapshots of the node. At least 1.
     pub snapshot_entries: u64,
     /// Size of the log after which it takes one, or that of the last snapshot if larger. A restart reads as
     /// much log. At least 1 MiB.
