@@ -169,7 +169,7 @@ fn authorized(answer: &OrderAnswer) -> OrderId {
 
 #[tokio::test(start_paused = true)]
 async fn only_idempotent_reports_skip_deduplication() {
-    let mut cluster = Cluster::founded(3).await;
+    let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
     configure(&cluster, leader, draft(0)).await;
     let token = acquire(&cluster, leader).await;
