@@ -562,12 +562,15 @@ class ReadStateResponse(google.protobuf.message.Message):
     UNCLAIMED_ORDER_IDS_FIELD_NUMBER: builtins.int
     HAS_POSITION_FIELD_NUMBER: builtins.int
     TOKEN_MIN_FIELD_NUMBER: builtins.int
+    SIZE_BYTES_FIELD_NUMBER: builtins.int
     next_after: builtins.str
     """The `after` of the next page. Empty on the last page."""
     has_position: builtins.bool
     """A strategy of this lease has a position beyond dust."""
     token_min: builtins.int
     """A smaller token is from before the last restore or recovery of the cluster."""
+    size_bytes: builtins.int
+    """The size of all values of the lease, not only of this page. A value counts with its key, and for at least 2 KiB."""
     @property
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
     @property
@@ -587,9 +590,10 @@ class ReadStateResponse(google.protobuf.message.Message):
         unclaimed_order_ids: collections.abc.Iterable[builtins.int] | None = ...,
         has_position: builtins.bool = ...,
         token_min: builtins.int = ...,
+        size_bytes: builtins.int = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["has_position", b"has_position", "header", b"header", "next_after", b"next_after", "token_min", b"token_min", "unclaimed_order_ids", b"unclaimed_order_ids", "values", b"values"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["has_position", b"has_position", "header", b"header", "next_after", b"next_after", "size_bytes", b"size_bytes", "token_min", b"token_min", "unclaimed_order_ids", b"unclaimed_order_ids", "values", b"values"]) -> None: ...
 
 global___ReadStateResponse = ReadStateResponse
 
