@@ -2,9 +2,8 @@
 //!
 //! Only [`MarketExecutor`](super::market_executor::MarketExecutor) and the engine change it. Closed orders
 //! leave it at once; queries find them in the views. Closing an order that is not open is a bug, and panics.
-//! Beyond [`TRADES_KEPT`] the oldest trades are dropped.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
 use rust_decimal::Decimal;
 
@@ -14,10 +13,11 @@ use super::event::Trade;
 use super::list::OrderList;
 use super::order::{Order, Side, Terms, WorkingType};
 use super::position::Positions;
+use super::recent_trades::RecentTrades;
 use super::symbol::{Product, Symbol, SymbolStatus};
 use crate::amount::{Rounding, add, mul, sub};
 use crate::deviation::COARSE_PLACES;
-use crate::limits::{AVERAGE_MINUTES, TRADES_KEPT};
+use crate::limits::AVERAGE_MINUTES;
 
 /// A symbol with its open orders.
 ///
@@ -43,7 +43,7 @@ pub(crate) struct Market {
     /// Ids of open orders by account and client order id, which is unique among open orders.
     by_client_id: BTreeMap<(String, String), u64>,
     pub(crate) last_price: Decimal,
-    pub(crate) trades: VecDeque<Trade>,
+    pub(crate) trades: RecentTrades,
     /// Futures positions by account.
     pub(crate) positions: BTreeMap<String, Positions>,
     /// Algo orders by id, until their status is final.
@@ -73,7 +73,7 @@ impl Market {
             deadlines: BTreeSet::new(),
             by_client_id: BTreeMap::new(),
             last_price: symbol.opening_price,
-            trades: VecDeque::new(),
+            trades: RecentTrades::default(),
             positions: BTreeMap::new(),
             algos: BTreeMap::new(),
             pinned_mark: None,
@@ -168,28 +168,14 @@ impl Market {
     /// Stores a public trade, and makes its price the last price.
     pub(crate) fn record(&mut self, trade: Trade) {
         self.last_price = trade.price;
-        self.trades.push_back(trade);
-        if self.trades.len() > TRADES_KEPT {
-            self.trades.pop_front();
-        }
+        self.trades.push(trade);
     }
 
     /// Returns the volume-weighted average price of the last minutes, or the last price if there were no
     /// trades.
     pub(crate) fn average_price(&self, at_ms: i64) -> Decimal {
-        let since = at_ms - AVERAGE_MINUTES * 60_000;
-        let recent = self.trades.iter().rev().take_while(|trade| trade.at_ms >= since);
-        let mut quantity = Decimal::ZERO;
-        let mut quote = Decimal::ZERO;
-        for trade in recent {
-            quantity = add(quantity, trade.quantity);
-            quote = add(quote, trade.quote);
-        }
-
-        if quantity.is_zero() {
-            return self.last_price;
-        }
-        quote.checked_div(quantity).expect("the quantity is not zero")
+        let since_ms = at_ms - AVERAGE_MINUTES * 60_000;
+        self.trades.average_price(since_ms).unwrap_or(self.last_price)
     }
 
     /// Returns the total quantity at a price.

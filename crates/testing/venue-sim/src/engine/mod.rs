@@ -27,6 +27,7 @@ mod order;
 mod plan;
 mod position;
 mod queries;
+mod recent_trades;
 mod rejection;
 mod resume;
 mod rules;

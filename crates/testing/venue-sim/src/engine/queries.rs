@@ -128,7 +128,7 @@ impl Engine {
 
     /// Returns the latest trades, oldest first.
     pub fn trades(&self, symbol: &str) -> impl DoubleEndedIterator<Item = &Trade> {
-        self.markets.get(symbol).into_iter().flat_map(|market| &market.trades)
+        self.markets.get(symbol).into_iter().flat_map(|market| market.trades.iter())
     }
 
     pub fn depth(&self, symbol: &str, levels: usize) -> Option<Depth> {
