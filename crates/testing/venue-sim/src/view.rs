@@ -280,54 +280,65 @@ fn client_id_key(order: &Order) -> (String, String, String) {
 #[derive(Clone, Debug)]
 pub(crate) struct LaggingView {
     pub(crate) lag_ms: i64,
-    view: View,
+    /// `None` until an event is delayed. Queries read the current view until then, so an exchange without a
+    /// lag stores its history only once.
+    view: Option<View>,
     /// Events that are not visible yet, each with the time from which it is.
     pending: VecDeque<(i64, Arc<Event>)>,
 }
 
 impl LaggingView {
     pub(crate) fn new(lag_ms: i64) -> LaggingView {
-        LaggingView { lag_ms, view: View::new(), pending: VecDeque::new() }
+        LaggingView { lag_ms, view: None, pending: VecDeque::new() }
     }
 
-    /// Restores the state from before a restart, which is visible at once.
-    pub(crate) fn resume(&mut self, view: View) {
-        self.view = view;
-    }
+    /// Queues an event that happened at `at_ms`, and that the `current` view does not have yet. It becomes
+    /// visible after the lag, or earlier if the queue has more events than the view has room for rows.
+    pub(crate) fn enqueue(&mut self, at_ms: i64, event: &Arc<Event>, current: &View) {
+        if self.lag_ms == 0 && self.view.is_none() {
+            return;
+        }
 
-    /// Queues an event that happened at `at_ms`. It becomes visible after the lag, or earlier if the queue
-    /// has more events than the view has room for rows.
-    pub(crate) fn enqueue(&mut self, at_ms: i64, event: &Arc<Event>) {
+        let view = self.view.get_or_insert_with(|| current.clone());
         self.pending.push_back((at_ms + self.lag_ms, event.clone()));
-
-        // A view that no client queries must catch up too, or its queue would keep every event.
-        self.at(at_ms);
-        if self.pending.len() > self.view.rows_max
+        if self.pending.len() > view.rows_max
             && let Some((_, oldest)) = self.pending.pop_front()
         {
-            self.view.record(&oldest);
+            view.record(&oldest);
         }
+
+        // A view that no client queries must catch up too, or its queue would keep every event.
+        self.catch_up(at_ms);
     }
 
     /// Catches up with the engine, then removes all orders and fills of these symbols.
     pub(crate) fn wipe(&mut self, symbols: &BTreeSet<String>) {
-        self.at(i64::MAX);
-        self.view.wipe(symbols);
+        if let Some(view) = self.catch_up(i64::MAX) {
+            view.wipe(symbols);
+        }
     }
 
     /// Catches up with the engine, then makes all rows older.
     pub(crate) fn age(&mut self, ms: i64) {
-        self.at(i64::MAX);
-        self.view.age(ms);
+        if let Some(view) = self.catch_up(i64::MAX) {
+            view.age(ms);
+        }
     }
 
     /// Returns the state that is visible at `at_ms`.
-    pub(crate) fn at(&mut self, at_ms: i64) -> &View {
+    pub(crate) fn at<'a>(&'a mut self, at_ms: i64, current: &'a View) -> &'a View {
+        let Some(view) = self.catch_up(at_ms) else { return current };
+        view
+    }
+
+    /// Applies the events that are due at `at_ms`. Returns `None` if no event was ever delayed.
+    fn catch_up(&mut self, at_ms: i64) -> Option<&mut View> {
+        let view = self.view.as_mut()?;
         while self.pending.front().is_some_and(|(due_ms, _)| *due_ms <= at_ms) {
             let (_, event) = self.pending.pop_front().expect("the loop condition has found an event");
-            self.view.record(&event);
+            view.record(&event);
         }
-        &self.view
+        Some(view)
     }
 }
 
@@ -393,23 +404,45 @@ mod tests {
         assert_eq!(view.open_orders().count(), 0);
     }
 
+    fn leverage_event(at_ms: i64, leverage: u32) -> Arc<Event> {
+        Arc::new(Event::Leverage { account: "a".into(), at_ms, symbol: "BTCUSDT".into(), leverage })
+    }
+
+    #[test]
+    fn new_lag_delays_only_later_events() {
+        let leverage = |view: &View| view.holdings("a").unwrap().positions["BTCUSDT"].leverage;
+        let mut current = View::new();
+        let mut lagging = LaggingView::new(0);
+
+        lagging.enqueue(0, &leverage_event(0, 2), &current);
+        current.record(&leverage_event(0, 2));
+        assert!(lagging.view.is_none());
+        assert_eq!(leverage(lagging.at(0, &current)), 2);
+
+        lagging.lag_ms = 10;
+        lagging.enqueue(1, &leverage_event(1, 3), &current);
+        current.record(&leverage_event(1, 3));
+        assert_eq!(leverage(lagging.at(10, &current)), 2);
+        assert_eq!(leverage(lagging.at(11, &current)), 3);
+    }
+
     /// Queues one event each millisecond, ten in all, and returns the length of the queue.
-    fn queue_length(mut view: LaggingView) -> usize {
+    fn queue_length(lag_ms: i64, current: &View) -> usize {
+        let mut lagging = LaggingView::new(lag_ms);
         for at_ms in 0..10 {
-            let event = Event::Leverage { account: "a".into(), at_ms, symbol: "BTCUSDT".into(), leverage: 2 };
-            view.enqueue(at_ms, &Arc::new(event));
+            lagging.enqueue(at_ms, &leverage_event(at_ms, 2), current);
         }
-        view.pending.len()
+        lagging.pending.len()
     }
 
     #[test]
     fn unread_view_queues_only_its_lag() {
-        assert_eq!(queue_length(LaggingView::new(3)), 3);
+        assert_eq!(queue_length(3, &View::new()), 3);
     }
 
     #[test]
     fn long_lag_has_limited_queue() {
         let view = View { rows_max: 2, ..View::default() };
-        assert_eq!(queue_length(LaggingView { view, ..LaggingView::new(1000) }), 2);
+        assert_eq!(queue_length(1000, &view), 2);
     }
 }

@@ -346,14 +346,16 @@ impl Venue {
     /// engine by `memory_lag_ms`.
     pub(crate) fn memory(&mut self, product: Product) -> &View {
         let now_ms = self.now_ms;
-        self.segment_mut(product).memory.at(now_ms)
+        let Segment { memory, truth, .. } = self.segment_mut(product);
+        memory.at(now_ms, truth)
     }
 
     /// Returns the view that listings of past orders and trades read. It lags behind the engine by
     /// `database_lag_ms`.
     pub(crate) fn database(&mut self, product: Product) -> &View {
         let now_ms = self.now_ms;
-        self.segment_mut(product).database.at(now_ms)
+        let Segment { database, truth, .. } = self.segment_mut(product);
+        database.at(now_ms, truth)
     }
 
     pub(crate) fn candles(&self, product: Product) -> &Candles {

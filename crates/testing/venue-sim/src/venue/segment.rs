@@ -131,8 +131,6 @@ impl Segment {
         }
 
         self.truth = view.clone();
-        self.memory.resume(view.clone());
-        self.database.resume(view.clone());
         Ok(())
     }
 
@@ -198,13 +196,16 @@ impl Segment {
     fn publish_to_views(&mut self) {
         let is_shown = |event: &Event| !is_of_house(event) && !matches!(event, Event::Income(_));
         for event in self.engine.take_events().into_iter().filter(is_shown) {
-            let event = Arc::new(event);
-            self.truth.record(&event);
-
             // A time far in the past is due whatever the lag is.
-            self.memory.enqueue(i64::MIN / 2, &event);
-            self.database.enqueue(i64::MIN / 2, &event);
+            self.record_in_views(i64::MIN / 2, &Arc::new(event));
         }
+    }
+
+    /// The lagging views come first: one that begins to lag copies the state before the event.
+    fn record_in_views(&mut self, at_ms: i64, event: &Arc<Event>) {
+        self.memory.enqueue(at_ms, event, &self.truth);
+        self.database.enqueue(at_ms, event, &self.truth);
+        self.truth.record(event);
     }
 
     pub(crate) fn symbols(&self) -> Vec<Symbol> {
@@ -282,9 +283,7 @@ impl Segment {
             if let Some(recorder) = &mut self.recorder {
                 recorder.record(&event);
             }
-            self.truth.record(&event);
-            self.memory.enqueue(now_ms, &event);
-            self.database.enqueue(now_ms, &event);
+            self.record_in_views(now_ms, &event);
 
             let Segment { stream, engine, feed, .. } = self;
             match &mut audience {
