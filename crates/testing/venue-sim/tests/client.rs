@@ -77,7 +77,7 @@ impl Client {
     pub(crate) fn send(&mut self, call: &Call) -> (u16, Value) {
         let reply = self.reply(call);
         let Body::Json(body) = reply.body else { panic!("JSON is expected") };
-        (reply.status, body)
+        (reply.status, serde_json::from_str(&body).expect("valid JSON"))
     }
 
     pub(crate) fn reply(&mut self, call: &Call) -> Reply {

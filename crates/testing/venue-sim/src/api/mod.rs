@@ -36,17 +36,40 @@ pub(crate) type EngineStep = Box<dyn FnOnce(&mut Venue) -> Result<Value, Refusal
 
 /// The result of all checks before the engine.
 pub(crate) enum Handled {
-    Answered(Value),
+    Answered(Json),
     /// The request changes orders, and the engine has not seen it yet.
     ForEngine(EngineStep),
 }
 
+/// A successful answer.
+pub(crate) enum Json {
+    Tree(Value),
+    /// A page of trades. Its tree would hold up all other requests several times as long.
+    Text(String),
+}
+
+impl Json {
+    pub(crate) fn into_tree(self) -> Value {
+        match self {
+            Json::Tree(tree) => tree,
+            Json::Text(text) => serde_json::from_str(&text).expect("the exchange has written it"),
+        }
+    }
+
+    pub(crate) fn into_text(self) -> String {
+        match self {
+            Json::Tree(tree) => wire::text(&tree),
+            Json::Text(text) => text,
+        }
+    }
+}
+
 impl Handled {
     /// Runs the engine's part at once and returns the answer.
-    pub(crate) fn finish(self, venue: &mut Venue) -> Result<Value, Refusal> {
+    pub(crate) fn finish(self, venue: &mut Venue) -> Result<Json, Refusal> {
         match self {
-            Handled::Answered(value) => Ok(value),
-            Handled::ForEngine(step) => step(venue),
+            Handled::Answered(answer) => Ok(answer),
+            Handled::ForEngine(step) => step(venue).map(Json::Tree),
         }
     }
 }
@@ -86,7 +109,7 @@ pub(crate) fn run(
         Operation::QueryOrder => query::order(venue, request),
         Operation::OpenOrders => query::open_orders(venue, request, wire::order),
         Operation::AllOrders => query::all_orders(venue, request),
-        Operation::MyTrades => query::my_trades(venue, request),
+        Operation::MyTrades => return query::my_trades(venue, request).map(Handled::Answered),
         Operation::MyAllocations => query::my_allocations(venue, request),
         Operation::Account => account::status(venue, request),
         Operation::OrderCount => account::order_count(venue, request),
@@ -118,7 +141,7 @@ pub(crate) fn run(
         Operation::Unsubscribe => session::unsubscribe(venue, request),
         Operation::Futures(act) => return futures::run(venue, act, request),
     };
-    answer.map(Handled::Answered)
+    answer.map(Json::Tree).map(Handled::Answered)
 }
 
 /// Formats an order as a query returns it.

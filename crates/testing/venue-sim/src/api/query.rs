@@ -9,7 +9,7 @@
 use serde_json::Value;
 
 use super::trading::{symbol, which};
-use super::{lists, wire};
+use super::{Json, lists, wire};
 use crate::engine::{Order, OrderSelector, Product};
 use crate::limits::{LISTED_MS_MAX, ROWS_DEFAULT, ROWS_MAX};
 use crate::params::Params;
@@ -103,7 +103,7 @@ pub(crate) fn all_lists(venue: &mut Venue, request: &RequestContext<'_>) -> Resu
 
 /// Lists the account's fills on a symbol, except those by smart order routing. A time range cannot be
 /// combined with `fromId` or `orderId`.
-pub(crate) fn my_trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
+pub(crate) fn my_trades(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Json, Refusal> {
     let params = request.params;
     let symbol = symbol(venue, request)?;
     let span = Span::of(params, "fromId")?;
@@ -115,7 +115,7 @@ pub(crate) fn my_trades(venue: &mut Venue, request: &RequestContext<'_>) -> Resu
         let of_order = order_id.is_none_or(|id| id == fill.order_id);
         fill.account == request.account() && of_order && span.contains(fill.at_ms)
     });
-    Ok(span.rows(own).into_iter().map(wire::fill).collect())
+    Ok(Json::Text(wire::fills(&span.rows(own))))
 }
 
 /// Lists the fills by smart order routing (SOR), which `myTrades` leaves out.

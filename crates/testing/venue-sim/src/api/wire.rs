@@ -4,12 +4,18 @@
 //! Formatting cannot fail. Amounts are strings with eight decimal places. Fields that Binance sends only
 //! under a condition are missing otherwise.
 
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{extend, levels};
 use crate::amount::show;
 use crate::engine::{Depth, Event, ExpiryReason, Fill, Leg, Order, OrderList, Rejection, Report, Trade};
 use crate::venue::DepthChange;
+
+/// Returns the JSON text of a message. It takes less time than the `to_string` of a [`Value`].
+pub(crate) fn text(message: &impl Serialize) -> String {
+    serde_json::to_string(message).expect("all keys are strings")
+}
 
 /// Formats an order as a query returns it.
 pub(crate) fn order(order: &Order) -> Value {
@@ -196,25 +202,63 @@ fn fill_of_answer(fill: &Fill) -> Value {
 
 /// Formats a fill as a query returns it: as a trade, or as an allocation.
 pub(crate) fn fill(fill: &Fill) -> Value {
-    let mut value = json!({
-        "symbol": fill.symbol,
-        "orderId": fill.order_id,
-        "orderListId": list_id(fill.list_id),
-        "price": show(fill.price),
-        "qty": show(fill.quantity),
-        "quoteQty": show(fill.quote),
-        "commission": show(fill.commission),
-        "commissionAsset": commission_asset(fill),
-        "time": fill.at_ms,
-        "isBuyer": fill.is_buyer,
-        "isMaker": fill.is_maker,
-    });
-    let of_kind = match fill.allocation_id {
-        None => json!({"id": fill.trade_id, "isBestMatch": true}),
-        Some(id) => json!({"allocationId": id, "allocationType": "SOR", "isAllocator": false}),
-    };
-    extend(&mut value, of_kind);
-    value
+    json!(FillRow::of(fill))
+}
+
+/// Formats a list of such fills as text.
+pub(crate) fn fills(fills: &[&Fill]) -> String {
+    text(&Vec::from_iter(fills.iter().copied().map(FillRow::of)))
+}
+
+/// The fields are sorted, as those of every other answer are.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct FillRow<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    allocation_id: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    allocation_type: Option<&'a str>,
+    commission: String,
+    commission_asset: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    is_allocator: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    is_best_match: Option<bool>,
+    is_buyer: bool,
+    is_maker: bool,
+    order_id: u64,
+    order_list_id: Value,
+    price: String,
+    qty: String,
+    quote_qty: String,
+    symbol: &'a str,
+    time: i64,
+}
+
+impl<'a> FillRow<'a> {
+    fn of(fill: &'a Fill) -> FillRow<'a> {
+        let is_trade = fill.allocation_id.is_none();
+        FillRow {
+            allocation_id: fill.allocation_id,
+            allocation_type: (!is_trade).then_some("SOR"),
+            commission: show(fill.commission),
+            commission_asset: commission_asset(fill),
+            id: is_trade.then_some(fill.trade_id),
+            is_allocator: (!is_trade).then_some(false),
+            is_best_match: is_trade.then_some(true),
+            is_buyer: fill.is_buyer,
+            is_maker: fill.is_maker,
+            order_id: fill.order_id,
+            order_list_id: list_id(fill.list_id),
+            price: show(fill.price),
+            qty: show(fill.quantity),
+            quote_qty: show(fill.quote),
+            symbol: &fill.symbol,
+            time: fill.at_ms,
+        }
+    }
 }
 
 /// Formats an event of the user data stream; `None` for an event that it does not contain.
@@ -383,5 +427,23 @@ fn reject_reason(rejection: Rejection) -> &'static str {
         Rejection::WouldTriggerImmediately => "STOP_PRICE_WOULD_TRIGGER_IMMEDIATELY",
         Rejection::WouldMatchImmediately => "WOULD_MATCH_IMMEDIATELY",
         _ => "NONE",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_of_fills_equals_their_tree() {
+        let stored = json!({
+            "trade_id": 7, "order_id": 3, "account": "a", "symbol": "BTCUSDT", "price": "2", "quantity": "0.5",
+            "quote": "1", "commission": "0", "commission_asset": "", "realized": "0", "at_ms": 9,
+            "is_buyer": true, "is_maker": false,
+        });
+        let trade: Fill = serde_json::from_value(stored).unwrap();
+        let allocation = Fill { allocation_id: Some(0), list_id: Some(1), ..trade.clone() };
+
+        assert_eq!(fills(&[&trade, &allocation]), json!([fill(&trade), fill(&allocation)]).to_string());
     }
 }

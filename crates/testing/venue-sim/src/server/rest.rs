@@ -90,7 +90,7 @@ fn to_response(reply: Reply) -> Response {
 /// Returns the content type and the text of a body.
 fn encode_body(body: &Body) -> (&'static str, String) {
     match body {
-        Body::Json(value) => ("application/json;charset=UTF-8", value.to_string()),
+        Body::Json(text) => ("application/json;charset=UTF-8", text.clone()),
         Body::Html(text) => ("text/html", text.clone()),
     }
 }

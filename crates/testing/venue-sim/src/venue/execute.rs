@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::Venue;
 use super::call::{Call, RequestContext};
 use super::reply::{RawAnswer, Reply};
-use crate::api::{EngineStep, Handled, Security, is_path, run};
+use crate::api::{EngineStep, Handled, Json, Security, is_path, run};
 use crate::fault::{EngineDelay, RequestAct};
 use crate::limits::LATE_REQUESTS_MAX;
 use crate::refusal::Refusal;
@@ -102,11 +102,11 @@ impl Venue {
             }
             Some(RequestAct::EngineDelay(delay)) => self.delay_execution(arrival, call, delay),
             Some(RequestAct::Rewrite(rewrite)) => {
-                let mut result = self.charge_and_execute(arrival, call);
+                let mut result = self.charge_and_execute(arrival, call).map(Json::into_tree);
                 if let Ok(answer) = &mut result {
                     rewrite.apply(answer);
                 }
-                RawAnswer::Exchange(result)
+                RawAnswer::Exchange(result.map(Json::Tree))
             }
             // There is no fault, or one that the server applies to the connection.
             _ => RawAnswer::Exchange(self.charge_and_execute(arrival, call)),
@@ -115,7 +115,7 @@ impl Venue {
 
     /// Charges a request to the rate limits, checks it and executes it. Returns its real result, which the
     /// ledger also records.
-    fn charge_and_execute(&mut self, arrival: &Arrival, call: &Call) -> Result<Value, Refusal> {
+    fn charge_and_execute(&mut self, arrival: &Arrival, call: &Call) -> Result<Json, Refusal> {
         let result = self.charge(call).and_then(|()| {
             let result = self.check_request(arrival, call).and_then(|handled| handled.finish(self));
             self.charge_refused(call, result.is_err());
@@ -146,7 +146,7 @@ impl Venue {
                 self.late.waiting.insert(queue_key, LateRequest { step, number: arrival.number });
                 return self.forge(call, &delay.answer);
             }
-            Ok(Handled::Answered(value)) => Ok(value),
+            Ok(Handled::Answered(answer)) => Ok(answer),
             Err(refusal) => Err(refusal),
         };
         self.record_result(arrival.number, &result);
@@ -167,7 +167,7 @@ impl Venue {
     }
 
     /// Records the real result of a request in the ledger.
-    fn record_result(&mut self, number: Option<u64>, result: &Result<Value, Refusal>) {
+    fn record_result<T>(&mut self, number: Option<u64>, result: &Result<T, Refusal>) {
         let Some(number) = number else { return };
         let (status, code) = match result {
             Ok(_) => (200, None),

@@ -96,7 +96,8 @@ impl Venue {
         };
 
         let handled = run(self, operation, &request);
-        handled.and_then(|handled| handled.finish(self)).map_err(|refusal| refusal.msg)
+        let answer = handled.and_then(|handled| handled.finish(self)).map_err(|refusal| refusal.msg)?;
+        Ok(answer.into_tree())
     }
 
     /// Fills a resting order, with the market maker as the other side. Returns the order.

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::Venue;
 use super::call::Call;
+use crate::api::Json;
 use crate::engine::Product;
 use crate::fault::{Answer, Signal};
 use crate::limits::BAN_MS_MIN;
@@ -30,14 +31,14 @@ pub struct Reply {
 /// See [`Reply::body`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Body {
-    Json(Value),
+    Json(String),
     Html(String),
 }
 
 /// An answer before it is formatted for HTTP or the WebSocket API.
 pub(super) enum RawAnswer {
     /// An answer of the exchange.
-    Exchange(Result<Value, Refusal>),
+    Exchange(Result<Json, Refusal>),
     /// An answer of a proxy in front of the exchange.
     Proxy { status: u16, text: String, retry_at_ms: Option<i64> },
 }
@@ -114,11 +115,11 @@ impl Venue {
 
         let mut headers = self.headers(call);
         match result {
-            Ok(body) => Reply { status: 200, headers, body: Body::Json(body) },
+            Ok(body) => Reply { status: 200, headers, body: Body::Json(body.into_text()) },
             Err(refusal) => {
                 self.close_if_banned(refusal.status, call);
                 headers.extend(self.retry_after(call, refusal.retry_at_ms));
-                Reply { status: refusal.status, headers, body: Body::Json(refusal.body()) }
+                Reply { status: refusal.status, headers, body: Body::Json(refusal.body().to_string()) }
             }
         }
     }
@@ -135,7 +136,7 @@ impl Venue {
         };
 
         let mut envelope = match result {
-            Ok(result) => json!({"id": id, "status": 200, "result": result}),
+            Ok(result) => json!({"id": id, "status": 200, "result": result.into_tree()}),
             Err(refusal) => {
                 self.close_if_banned(refusal.status, call);
                 let mut error = refusal.body();

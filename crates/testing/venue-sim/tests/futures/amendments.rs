@@ -4,7 +4,7 @@
 //! In each test BTCUSDT starts at 60,000, with the market maker's best bid at 59,400 and its best ask just
 //! above 60,600.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use venue_sim::{Body, Venue};
 
 use super::RESTS;
@@ -96,6 +96,7 @@ fn engine_checks_the_window_again() {
         let Body::Json(answer) = trader.venue.execute(late_ms, &arrival, &call).body else {
             panic!("no JSON")
         };
+        let answer: Value = serde_json::from_str(&answer).expect("valid JSON");
         assert_eq!(answer["code"], code, "{method} {path}");
     }
 }

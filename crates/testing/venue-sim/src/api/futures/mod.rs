@@ -26,7 +26,7 @@ pub(crate) use wire::{fill, order};
 
 use serde_json::json;
 
-use super::{Handled, query};
+use super::{Handled, Json, query};
 use crate::params::Params;
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
@@ -231,5 +231,5 @@ pub(super) fn run(venue: &mut Venue, act: Act, request: &RequestContext<'_>) -> 
         Act::KeepStream => settings::keep_stream(venue, request),
         Act::EndStream => settings::end_stream(venue, request),
     };
-    answer.map(Handled::Answered)
+    answer.map(Json::Tree).map(Handled::Answered)
 }
