@@ -31,6 +31,10 @@ use crate::venue::{BANNED, Call, Frame};
 /// The path of the WebSocket API of futures.
 pub(super) const FUTURES_API: &str = "/ws-fapi/v1";
 
+/// Size of one read from a client. The buffer is zeroed before each attempt, which follows every message that
+/// is sent.
+const READ_BYTES: usize = 4 << 10;
+
 /// Serves the WebSocket API of spot or of futures.
 pub(super) async fn api(
     State(hub): State<Arc<Hub>>,
@@ -40,7 +44,7 @@ pub(super) async fn api(
 ) -> Response {
     let product = if uri.path() == FUTURES_API { Product::Futures } else { Product::Spot };
     let returns_rate_limits = !uri.query().unwrap_or_default().contains("returnRateLimits=false");
-    upgrade.max_message_size(BODY_BYTES_MAX).on_upgrade(move |socket| async move {
+    with_limits(upgrade).on_upgrade(move |socket| async move {
         let linked =
             hub.link(|venue, now_ms| venue.connect_to(product, now_ms, &address, returns_rate_limits));
         let Some((id, frames)) = linked else { return };
@@ -132,7 +136,7 @@ fn listen(
     wanted: Wanted,
     upgrade: WebSocketUpgrade,
 ) -> Response {
-    upgrade.max_message_size(BODY_BYTES_MAX).on_upgrade(move |socket| async move {
+    with_limits(upgrade).on_upgrade(move |socket| async move {
         let linked = hub.link(|venue, now_ms| match &wanted {
             Wanted::Streams(streams) => {
                 let names: Vec<&str> = streams.split('/').filter(|name| !name.is_empty()).collect();
@@ -153,6 +157,10 @@ fn listen(
         run_connection(&hub, &address, product, socket, frames, instruct).await;
         hub.unlink(id);
     })
+}
+
+fn with_limits(upgrade: WebSocketUpgrade) -> WebSocketUpgrade {
+    upgrade.max_message_size(BODY_BYTES_MAX).read_buffer_size(READ_BYTES)
 }
 
 /// A task that computes an answer.

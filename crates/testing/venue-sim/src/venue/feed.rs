@@ -79,6 +79,9 @@ impl Feed {
 
     /// Sends a trade to the trade streams of its symbol.
     pub(crate) fn send_trade(&mut self, trade: &Trade, now_ms: i64) {
+        if self.listeners.is_empty() {
+            return;
+        }
         let symbol = trade.symbol.to_lowercase();
         match self.product {
             Product::Spot => self.send(&format!("{symbol}@trade"), &wire::trade_message(trade, now_ms)),
@@ -123,7 +126,7 @@ impl Feed {
         for symbol in symbols {
             let changes = engine.take_depth_changes(&symbol).unwrap_or_default();
             let before = self.update_ids.insert(symbol.clone(), changes.update_id).unwrap_or(0);
-            if changes.bids.is_empty() && changes.asks.is_empty() {
+            if self.listeners.is_empty() || (changes.bids.is_empty() && changes.asks.is_empty()) {
                 continue;
             }
 

@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::stream::Listeners;
 use super::{RequestContext, Venue};
-use crate::api::EventFilter;
+use crate::api::{EventFilter, wire};
 use crate::engine::Product;
 use crate::limits::{CONNECTION_WEIGHT, FUTURES_CONNECTION_WEIGHT};
 use crate::refusal::Refusal;
@@ -52,6 +53,14 @@ pub(crate) struct Subscription {
     /// Whether the subscription ends when the session logs out.
     pub(crate) by_logon: bool,
     pub(crate) filter: EventFilter,
+}
+
+/// An event as one subscription receives it.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct EventMessage<'a> {
+    event: &'a Value,
+    subscription_id: u64,
 }
 
 /// All open sessions, and their outgoing messages.
@@ -100,7 +109,7 @@ impl Listeners for Sessions {
         for (id, session) in &self.open {
             for (subscription, wanted) in &session.subscriptions {
                 if wanted.account == account && wanted.filter.passes(event) {
-                    let text = json!({"subscriptionId": subscription, "event": event}).to_string();
+                    let text = wire::text(&EventMessage { event, subscription_id: *subscription });
                     self.frames.push((*id, Frame::Text(text)));
                 }
             }
@@ -180,7 +189,7 @@ impl Venue {
         let now_ms = self.now_ms;
         self.session_mut(request)?.subscriptions.remove(&id);
         let event = json!({"e": "eventStreamTerminated", "E": now_ms});
-        let text = json!({"subscriptionId": id, "event": event}).to_string();
+        let text = wire::text(&EventMessage { event: &event, subscription_id: id });
         self.sessions.frames.extend(request.session.map(|session| (session, Frame::Text(text))));
         Ok(())
     }
