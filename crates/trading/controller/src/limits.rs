@@ -104,9 +104,13 @@ pub const STREAM_DROPS_MAX: usize = 100;
 /// Maximum number of events in a batch. A batch has the events that arrived while the last one was recorded.
 pub const EVENTS_PER_BATCH_MAX: usize = 256;
 
-/// Maximum number of reports that are compared under one lock of the state, or proposed at once. Raft waits
-/// for each such step.
+/// Maximum number of reports that are looked up, compared or proposed in one step. Raft, or the account's
+/// events, wait for each such step.
 pub const REPORTS_PER_STEP_MAX: usize = 128;
+
+/// Maximum number of reports that are compared under one lock of the state. No entry is applied during that
+/// time, so every order waits. A report about an order that is not in the CPU's cache takes some 15 µs.
+pub const REPORTS_PER_LOCK_MAX: usize = 8;
 
 /// Maximum number of symbols of one account that are read at once.
 pub const SYMBOL_READS_MAX: usize = 8;

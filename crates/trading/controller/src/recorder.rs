@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::controller::Controller;
 use crate::duplicates::is_outdated;
-use crate::limits::{DUPLICATE_WAIT_MAX, PROPOSE_PAUSE, REPORTS_PER_STEP_MAX};
+use crate::limits::{DUPLICATE_WAIT_MAX, PROPOSE_PAUSE, REPORTS_PER_LOCK_MAX, REPORTS_PER_STEP_MAX};
 
 impl Controller {
     /// Proposes the reports that would change the state until the log has them, whichever node leads. Returns
@@ -86,13 +86,13 @@ impl Controller {
     }
 
     /// Returns the reports that would add facts to the state, as its feature level can hold them. It locks
-    /// the state for one batch at a time.
+    /// the state for a few reports at a time.
     pub(crate) fn new_reports(&self, reports: Vec<Report>) -> Vec<Report> {
         let mut remaining = reports.into_iter();
         let mut new_reports = Vec::new();
         while remaining.len() > 0 {
             let state = self.0.replica.local();
-            for mut report in remaining.by_ref().take(REPORTS_PER_STEP_MAX) {
+            for mut report in remaining.by_ref().take(REPORTS_PER_LOCK_MAX) {
                 report.fit_to(state.level());
                 if adds_facts(&state, &report) {
                     new_reports.push(report);

@@ -19,13 +19,14 @@ use domain::trading::futures::books::FuturesEntry;
 use domain::{Symbol, VenueOrderId, level};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use tokio::task::yield_now;
 use tokio::time::Instant;
 use venue::{LostTrades, OrderLookup, ReadError, ReadKind, Trade, Trades, TradesFrom};
 
 use super::symbols::{self, Listing};
 use super::{Reconciler, local_error};
 use crate::budget::{Priority, Reservation};
-use crate::limits::{SWEEP_PAUSE, SYMBOL_READS_MAX};
+use crate::limits::{REPORTS_PER_STEP_MAX, SWEEP_PAUSE, SYMBOL_READS_MAX};
 
 impl Reconciler<'_> {
     /// Reads the symbols that are due, and marks an idle one for the sweep at each interval. Never returns.
@@ -209,8 +210,24 @@ impl Reconciler<'_> {
             }
         }
 
+        let reports = self.drop_known_reports(reports).await;
         self.record(reports).await?;
         result
+    }
+
+    /// Returns the reports that the log lacks. A page of a busy symbol repeats a thousand fills that came as
+    /// events, and new events must not wait until all of them are compared.
+    async fn drop_known_reports(&self, reports: Vec<Report>) -> Vec<Report> {
+        let mut remaining = reports.into_iter();
+        let mut new_reports = Vec::new();
+        loop {
+            let step = remaining.by_ref().take(REPORTS_PER_STEP_MAX).collect();
+            new_reports.extend(self.controller.new_reports(step));
+            if remaining.as_slice().is_empty() {
+                return new_reports;
+            }
+            yield_now().await;
+        }
     }
 
     /// Queries and records the stops of a symbol that have left the list of open ones. One that has triggered
