@@ -29,6 +29,14 @@ struct Shared {
     orders: Mutex<Orders>,
 }
 
+/// One client's connection to the exchange.
+struct Connection {
+    shared: Arc<Shared>,
+    /// Whether its last request was a query. The answer can have a thousand trades, or old orders at a bot's
+    /// price, so it passes unread.
+    is_querying: AtomicBool,
+}
+
 /// The orders of each price in cents, the oldest first.
 type Orders = BTreeMap<usize, VecDeque<Order>>;
 
@@ -94,6 +102,23 @@ impl Drop for Tap {
     }
 }
 
+impl Connection {
+    fn note_request(&self, bytes: &[u8], at: SystemTime) {
+        // The event stream begins with a `GET` too, but of another path.
+        let is_query = bytes.starts_with(b"GET /api/");
+        self.is_querying.store(is_query, Ordering::SeqCst);
+        if !is_query {
+            self.shared.note_request(&String::from_utf8_lossy(bytes), at);
+        }
+    }
+
+    fn note_answer(&self, bytes: &[u8], at: SystemTime) {
+        if !self.is_querying.load(Ordering::SeqCst) {
+            self.shared.note_answer(&String::from_utf8_lossy(bytes), at);
+        }
+    }
+}
+
 impl Shared {
     fn note_request(&self, text: &str, at: SystemTime) {
         // The parameters can come after the head, in a read of their own.
@@ -138,17 +163,22 @@ fn relay(client: TcpStream, shared: &Arc<Shared>) -> io::Result<()> {
     client.set_nodelay(true)?;
     exchange.set_nodelay(true)?;
 
+    let connection = Arc::new(Connection { shared: shared.clone(), is_querying: AtomicBool::new(false) });
     let directions = [
-        (client.try_clone()?, exchange.try_clone()?, Shared::note_request as fn(&Shared, &str, SystemTime)),
-        (exchange, client, Shared::note_answer),
+        (
+            client.try_clone()?,
+            exchange.try_clone()?,
+            Connection::note_request as fn(&Connection, &[u8], SystemTime),
+        ),
+        (exchange, client, Connection::note_answer),
     ];
     for (mut from, mut to, note) in directions {
-        let shared = shared.clone();
+        let connection = connection.clone();
         spawn(move || {
             let mut chunk = vec![0; CHUNK_BYTES];
             while let Ok(length @ 1..) = from.read(&mut chunk) {
                 let at = SystemTime::now();
-                note(&shared, &String::from_utf8_lossy(&chunk[..length]), at);
+                note(&connection, &chunk[..length], at);
                 if to.write_all(&chunk[..length]).is_err() {
                     break;
                 }
@@ -183,5 +213,20 @@ mod tests {
         assert_eq!(times(9_510).unwrap(), [at(2), at(3)]);
         assert!(times(9_510).is_err());
         tap.check_empty().unwrap();
+    }
+
+    #[test]
+    fn answer_to_query_fills_no_order() {
+        let at = |ms| UNIX_EPOCH + Duration::from_millis(ms);
+        let tap = Tap::start().unwrap();
+        let connection = Connection { shared: tap.shared.clone(), is_querying: AtomicBool::new(false) };
+        let filled = br#"{"price":"105.07","status":"FILLED"}"#;
+
+        connection.note_request(b"POST /api/v3/order?price=105.07 HTTP/1.1", at(1));
+        connection.note_request(b"GET /api/v3/allOrders?symbol=A HTTP/1.1", at(2));
+        connection.note_answer(filled, at(3));
+        connection.note_request(b"GET /ws-api/v3 HTTP/1.1", at(4));
+        connection.note_answer(filled, at(5));
+        assert_eq!(tap.take(10_507).unwrap().filled, at(5));
     }
 }
