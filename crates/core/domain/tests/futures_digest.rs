@@ -96,8 +96,10 @@ fn each_order_field_counts() {
         };
         order.venue.fills.add(&FillKey { trade: name("1"), venue_order_id: name("1") }, &fill);
     }
-    fn external() -> External {
-        External::new(name("main"), name("BTCUSDT"))
+    fn make_external(order: &mut Order) -> &mut External {
+        order.origin = Origin::External(External::new(name("main"), name("BTCUSDT")).into());
+        let Origin::External(external) = &mut order.origin else { panic!("the order has an intent") };
+        external
     }
 
     assert_each_counts(
@@ -135,15 +137,11 @@ fn each_order_field_counts() {
             |order| describe(order, PositionSide::Long),
             |order| fill(order, None),
             |order| fill(order, Some(Decimal::ZERO)),
-            |order| order.origin = Origin::External(external()),
-            |order| order.origin = Origin::External(External { client_id: Some(name("x-1")), ..external() }),
-            |order| {
-                order.origin = Origin::External(External { adopted_at: Some(LogTime::ZERO), ..external() })
-            },
-            |order| order.origin = Origin::External(External { owner: Some(name("mm")), ..external() }),
-            |order| {
-                order.origin = Origin::External(External { forced: Some(ForcedCause::Adl), ..external() })
-            },
+            |order| _ = make_external(order),
+            |order| make_external(order).client_id = Some(name("x-1")),
+            |order| make_external(order).adopted_at = Some(LogTime::ZERO),
+            |order| make_external(order).owner = Some(name("mm")),
+            |order| make_external(order).forced = Some(ForcedCause::Adl),
         ],
     );
 }

@@ -39,9 +39,7 @@ impl Order {
     pub fn position_key(&self) -> PositionKey {
         let holder = match &self.origin {
             Origin::Intent(intent) => Holder::Strategy(intent.strategy.clone()),
-            Origin::External(External { owner: Some(owner), .. }) => Holder::Strategy(owner.clone()),
-            Origin::External(External { restored: Some(_), .. }) => Holder::Restored,
-            Origin::External(_) => Holder::ByHand,
+            Origin::External(external) => external.holder(),
         };
 
         let account = self.account().clone();
@@ -226,6 +224,15 @@ impl External {
             forced: None,
             client_id: None,
             adopted_at: None,
+        }
+    }
+
+    /// Returns the holder of the position for which the order counts.
+    fn holder(&self) -> Holder {
+        match self {
+            Self { owner: Some(owner), .. } => Holder::Strategy(owner.clone()),
+            Self { restored: Some(_), .. } => Holder::Restored,
+            _ => Holder::ByHand,
         }
     }
 

@@ -98,7 +98,7 @@ pub enum Origin {
     /// The intent, which all versions of the order share.
     Intent(Arc<Intent>),
     /// An external order: the venue showed it, and it was not submitted here.
-    External(External),
+    External(Box<External>),
 }
 
 /// Reason why an order was never authorised and never will be.
@@ -137,7 +137,7 @@ impl Order {
     /// Creates an external order from a venue's report. Returns `None` unless the report shows that the order
     /// exists or existed: one that was refused, or is not found, need not be remembered.
     pub fn external(id: OrderId, report: &Report, at: LogTime, level: FeatureLevel) -> Option<Self> {
-        let origin = Origin::External(External::new(report.account.clone(), report.symbol.clone()));
+        let origin = Origin::External(External::new(report.account.clone(), report.symbol.clone()).into());
         let mut order = Self { recorded_ms: report.venue_ms, ..Self::new(id, origin, at) };
 
         // The id of an order is the serial under which it is recorded.

@@ -156,8 +156,8 @@ mod tests {
 
     /// Returns an external order without any evidence.
     fn bare_order() -> Order {
-        let origin = Origin::External(External::new("a".parse().unwrap(), "BTCUSDT".parse().unwrap()));
-        Order::new(OrderId(Serial(1)), origin, LogTime::ZERO)
+        let external = External::new("a".parse().unwrap(), "BTCUSDT".parse().unwrap());
+        Order::new(OrderId(Serial(1)), Origin::External(external.into()), LogTime::ZERO)
     }
 
     fn rejection() -> Option<Rejection> {

@@ -352,8 +352,8 @@ mod tests {
         let fields = (0..3_u64, 0..2_u64, any_time(), any_time(), any::<bool>());
 
         fields.prop_map(|(id, revision, settled_at, held_until, is_canceled)| {
-            let origin = Origin::External(External::new("a".parse().unwrap(), "BTCUSDT".parse().unwrap()));
-            let mut order = Order::new(OrderId(Serial(id)), origin, LogTime::ZERO);
+            let external = External::new("a".parse().unwrap(), "BTCUSDT".parse().unwrap());
+            let mut order = Order::new(OrderId(Serial(id)), Origin::External(external.into()), LogTime::ZERO);
             order.venue.ends.canceled = is_canceled;
             Order { revision: Serial(revision), settled_at, held_until, ..order }
         })

@@ -68,7 +68,7 @@ impl From<&Order> for log::OrderRow {
         } = order;
         let origin = match origin {
             Origin::Intent(intent) => Kind::Intent((&**intent).into()),
-            Origin::External(external) => Kind::External(external.into()),
+            Origin::External(external) => Kind::External((&**external).into()),
         };
 
         // Spot is the default, so that orders from before futures keep their bytes.
@@ -142,7 +142,7 @@ impl TryFrom<log::OrderRow> for Order {
         } = row;
         let origin = match required_field("OrderRow.origin", origin)? {
             Kind::Intent(intent) => Origin::Intent(Arc::new(intent.try_into()?)),
-            Kind::External(external) => Origin::External(external.try_into()?),
+            Kind::External(external) => Origin::External(Box::new(external.try_into()?)),
         };
         let market = match enum_of("OrderRow.market", market)? {
             log::Market::Unspecified => Market::Spot,

@@ -227,7 +227,7 @@ fn answers() -> Vec<(&'static str, Answer)> {
 /// Returns an order that takes the other branches of the encoding than `desk::order()`: it is external and
 /// denied, and has only hints.
 fn denied_external_order(denial: Denial) -> Order {
-    let origin = Origin::External(External::new(desk::name("acc"), desk::name("BTC")));
+    let origin = Origin::External(External::new(desk::name("acc"), desk::name("BTC")).into());
     Order {
         id: OrderId(Serial(8)),
         origin,

@@ -423,7 +423,7 @@ pub(super) fn authorization() -> impl Strategy<Value = Authorization> {
 pub(crate) fn order() -> BoxedStrategy<Order> {
     let origin = prop_oneof![
         3 => intent().prop_map(|intent| Origin::Intent(Arc::new(intent))),
-        1 => external().prop_map(Origin::External),
+        1 => external().prop_map(|external| Origin::External(Box::new(external))),
     ];
     let denial = prop_oneof![
         Just(Denial::Withdrawn),
