@@ -11,16 +11,16 @@
 //! Evidence must never refuse a report, or decide between contradictory facts: it keeps them side by side.
 //! Ids and cancels beyond their limits are dropped, and too many fills quarantine the order.
 
-use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use crate::digest::Hasher;
 use crate::orders::cancel_map::CancelMap;
 use crate::orders::fills::{Fills, Layout};
-use crate::orders::join::{either, greatest, least, union};
+use crate::orders::join::{either, greatest, least};
 use crate::orders::report::{
-    CancelOutcome, Conditions, Fact, OrderName, Rejection, Report, Terms, Text, UnknownCause, VenueStatus,
+    CancelOutcome, Conditions, Fact, OrderName, Rejection, Report, Terms, Text, VenueStatus,
 };
+use crate::orders::unknown_causes::UnknownCauses;
 use crate::orders::venue_ids::VenueIds;
 use crate::{Decimal, Digest, FeatureLevel};
 
@@ -33,9 +33,9 @@ pub struct Evidence {
     /// of stops.
     pub venue_order_ids: VenueIds,
     /// The venue refused the submission. The least of its reasons.
-    pub refused: Option<Rejection>,
+    pub refused: Option<Box<Rejection>>,
     /// Reasons why the outcome of the submission is unknown.
-    pub unknown: BTreeSet<UnknownCause>,
+    pub unknown: UnknownCauses,
     /// It is proven that the venue never had the order.
     pub absent: bool,
     /// The sender reports that it never began to send the order.
@@ -65,7 +65,7 @@ pub struct Ends {
     /// Least of the reported reasons.
     pub expired: Option<Text>,
     /// Least of the reported reasons.
-    pub rejected: Option<Rejection>,
+    pub rejected: Option<Box<Rejection>>,
 }
 
 /// Evidence about one cancel.
@@ -73,7 +73,7 @@ pub struct Ends {
 pub struct CancelEvidence {
     pub unknown: bool,
     /// Least of the reported reasons.
-    pub refused: Option<Rejection>,
+    pub refused: Option<Box<Rejection>>,
     pub done: bool,
 }
 
@@ -118,8 +118,8 @@ impl Evidence {
                     self.venue_order_ids.insert(key.venue_order_id.clone());
                 }
             }
-            Fact::Refused(rejection) => self.refused = Some(rejection.clone()),
-            Fact::Unknown(cause) => self.unknown = BTreeSet::from([*cause]),
+            Fact::Refused(rejection) => self.refused = Some(Box::new(rejection.clone())),
+            Fact::Unknown(cause) => self.unknown = UnknownCauses::from(*cause),
             Fact::Absent => self.absent = true,
             Fact::NotSent => self.not_sent = true,
             Fact::Withheld(cause) => {
@@ -146,7 +146,7 @@ impl Evidence {
             VenueStatus::Filled => self.ends.filled = true,
             VenueStatus::Canceled => self.ends.canceled = true,
             VenueStatus::Expired(reason) => self.ends.expired = Some(reason.clone()),
-            VenueStatus::Rejected(rejection) => self.ends.rejected = Some(rejection.clone()),
+            VenueStatus::Rejected(rejection) => self.ends.rejected = Some(Box::new(rejection.clone())),
         }
 
         // The quantity in the report that closes the order shows how many fills to expect.
@@ -201,7 +201,7 @@ impl Evidence {
             either(&mut self.acknowledged, other.acknowledged),
             self.venue_order_ids.join(&other.venue_order_ids),
             least(&mut self.refused, &other.refused),
-            union(&mut self.unknown, &other.unknown, UnknownCause::ALL.len()),
+            self.unknown.join(other.unknown),
             either(&mut self.absent, other.absent),
             either(&mut self.not_sent, other.not_sent),
             least(&mut self.withheld, &other.withheld),
@@ -270,12 +270,12 @@ impl Evidence {
         }
 
         hasher.u64(self.unknown.len() as u64);
-        for cause in &self.unknown {
+        for cause in self.unknown.iter() {
             hasher.u64(*cause as u64);
         }
 
-        feed_rejection(hasher, &self.refused);
-        feed_rejection(hasher, &self.ends.rejected);
+        feed_rejection(hasher, self.refused.as_deref());
+        feed_rejection(hasher, self.ends.rejected.as_deref());
         hasher.u64(self.ends.expired.is_some().into());
         hasher.bytes(self.ends.expired.as_ref().map_or("", Text::as_str).as_bytes());
 
@@ -295,7 +295,7 @@ impl Evidence {
         hasher.u64(self.cancels.len() as u64);
         for (serial, CancelEvidence { unknown, refused, done }) in self.cancels.iter() {
             hasher.u64(serial.0).u64((*unknown).into()).u64((*done).into());
-            feed_rejection(hasher, refused);
+            feed_rejection(hasher, refused.as_deref());
         }
 
         // Evidence from before this field existed keeps its digest.
@@ -312,7 +312,7 @@ impl Evidence {
             bytes += rejection.text_bytes();
         }
         for (_, cancel) in self.cancels.iter() {
-            bytes += cancel.refused.as_ref().map_or(0, Rejection::text_bytes);
+            bytes += cancel.refused.as_deref().map_or(0, Rejection::text_bytes);
         }
         for id in self.venue_order_ids.iter() {
             bytes += id.as_str().len();
@@ -347,7 +347,7 @@ impl CancelEvidence {
         let mut evidence = Self::default();
         match outcome {
             CancelOutcome::Unknown => evidence.unknown = true,
-            CancelOutcome::Refused(rejection) => evidence.refused = Some(rejection.clone()),
+            CancelOutcome::Refused(rejection) => evidence.refused = Some(Box::new(rejection.clone())),
             CancelOutcome::Done => evidence.done = true,
         }
         evidence
@@ -401,7 +401,7 @@ impl Terms {
 }
 
 /// Adds to a digest whether there is a rejection, and then its texts.
-fn feed_rejection(hasher: &mut Hasher, rejection: &Option<Rejection>) {
+fn feed_rejection(hasher: &mut Hasher, rejection: Option<&Rejection>) {
     hasher.u64(rejection.is_some().into());
     if let Some(Rejection { code, message }) = rejection {
         hasher.bytes(code.as_str().as_bytes()).bytes(message.as_str().as_bytes());

@@ -4,8 +4,6 @@
 //! Reports come late, twice and in any order, and that must never change the result. So each function is
 //! commutative, associative and idempotent.
 
-use std::collections::BTreeSet;
-
 /// Joins two flags: true if either is.
 pub(super) fn either(mine: &mut bool, other: bool) -> bool {
     let changed = other && !*mine;
@@ -27,30 +25,6 @@ pub(super) fn least<T: Ord + Clone>(mine: &mut Option<T>, other: &Option<T>) -> 
     let changed = other.is_some() && (mine.is_none() || *other < *mine);
     if changed {
         mine.clone_from(other);
-    }
-    changed
-}
-
-/// Joins two sets, and keeps the `max` least members: unlike the first ones, they are the same in any order
-/// of arrival.
-pub(super) fn union<T: Ord + Clone>(mine: &mut BTreeSet<T>, other: &BTreeSet<T>, max: usize) -> bool {
-    let mut changed = false;
-    for member in other {
-        if mine.contains(member) {
-            continue;
-        }
-
-        // A member that would be dropped at once must not count as a change.
-        let is_full = mine.len() == max;
-        if is_full && mine.last().is_some_and(|last| last < member) {
-            continue;
-        }
-
-        mine.insert(member.clone());
-        if is_full {
-            mine.pop_last();
-        }
-        changed = true;
     }
     changed
 }
@@ -84,24 +58,5 @@ mod tests {
         assert!(!greatest(&mut high, &None));
         assert!(!greatest(&mut high, &Some(5)));
         assert_eq!(high, Some(6));
-    }
-
-    #[test]
-    fn union_keeps_least_in_any_order() {
-        const MEMBERS_MAX: usize = 3;
-        let all = [3, 1, 2, 5, 4];
-
-        let mut forward = BTreeSet::new();
-        let mut backward = BTreeSet::new();
-        for number in all {
-            union(&mut forward, &BTreeSet::from([number]), MEMBERS_MAX);
-        }
-        for number in all.into_iter().rev() {
-            union(&mut backward, &BTreeSet::from([number]), MEMBERS_MAX);
-        }
-
-        assert_eq!(forward, BTreeSet::from([1, 2, 3]));
-        assert_eq!(forward, backward);
-        assert!(!union(&mut forward, &BTreeSet::from(all), MEMBERS_MAX));
     }
 }

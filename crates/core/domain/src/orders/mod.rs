@@ -52,6 +52,7 @@ mod terms;
 mod text;
 pub mod tombstone;
 pub mod transition;
+pub mod unknown_causes;
 pub mod venue_ids;
 
 pub use contradiction::Contradiction;

@@ -160,8 +160,8 @@ mod tests {
         Order::new(OrderId(Serial(1)), Origin::External(external.into()), LogTime::ZERO)
     }
 
-    fn rejection() -> Option<Rejection> {
-        Some(Rejection { code: Text::new("1"), message: Text::new("no") })
+    fn rejection() -> Option<Box<Rejection>> {
+        Some(Box::new(Rejection { code: Text::new("1"), message: Text::new("no") }))
     }
 
     fn commission() -> Commission {
@@ -257,8 +257,8 @@ mod tests {
             |order| _ = order.venue.venue_order_ids.insert("v".parse().unwrap()),
             |order| order.venue.refused = rejection(),
             |order| order.venue.ends.rejected = rejection(),
-            |order| _ = order.venue.unknown.insert(UnknownCause::Timeout),
-            |order| _ = order.venue.unknown.insert(UnknownCause::Reset),
+            |order| order.venue.unknown = UnknownCause::Timeout.into(),
+            |order| order.venue.unknown = UnknownCause::Reset.into(),
             |order| order.venue.absent = true,
             |order| order.venue.not_sent = true,
             |order| order.venue.ends.filled = true,

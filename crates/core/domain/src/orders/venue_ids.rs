@@ -88,7 +88,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::orders::join::union;
 
     proptest! {
         #[test]
@@ -97,9 +96,13 @@ mod tests {
             let mut expected = BTreeSet::<VenueOrderId>::new();
             for number in numbers {
                 let id: VenueOrderId = number.to_string().parse().unwrap();
-                let is_new = union(&mut expected, &BTreeSet::from([id.clone()]), VENUE_ORDER_IDS_MAX);
+                let before = expected.clone();
+                expected.insert(id.clone());
+                if expected.len() > VENUE_ORDER_IDS_MAX {
+                    expected.pop_last();
+                }
 
-                prop_assert_eq!(ids.insert(id), is_new);
+                prop_assert_eq!(ids.insert(id), expected != before);
                 prop_assert!(ids.iter().eq(&expected));
                 prop_assert_eq!(&ids, &VenueIds::from(expected.clone()));
             }

@@ -17,7 +17,7 @@ use domain::orders::fills::JoinedFills;
 use domain::orders::hints::Hints;
 use domain::orders::oco::Oco;
 use domain::orders::order::{Authorization, Chain, Denial, Order, Origin};
-use domain::orders::report::{Terms, Text};
+use domain::orders::report::{Terms, Text, UnknownCause};
 use domain::orders::tombstone::{StrategyKey, Tombstone, Watermark};
 use domain::trading::venue::{Market, Valuation};
 use domain::{Digest, LogTime, Serial, StrategyId};
@@ -312,7 +312,7 @@ impl From<&Evidence> for log::Evidence {
         Self {
             acknowledged: *acknowledged,
             venue_order_ids: venue_order_ids.iter().map(ToLeanString::to_lean_string).collect(),
-            refused: refused.as_ref().map(Into::into),
+            refused: refused.as_deref().map(Into::into),
             unknown: unknown.iter().map(|cause| log::UnknownCause::from(*cause).into()).collect(),
             absent: *absent,
             not_sent: *not_sent,
@@ -320,7 +320,7 @@ impl From<&Evidence> for log::Evidence {
             filled: ends.filled,
             canceled: ends.canceled,
             expired: ends.expired.as_ref().map(ToLeanString::to_lean_string),
-            rejected: ends.rejected.as_ref().map(Into::into),
+            rejected: ends.rejected.as_deref().map(Into::into),
             cumulative: cumulative.as_ref().map(decimal_text),
             final_quantity: final_quantity.as_ref().map(decimal_text),
             terms: terms.as_ref().map(|(_, terms)| terms.into()),
@@ -341,7 +341,7 @@ impl TryFrom<log::Evidence> for Evidence {
         let unknown = row
             .unknown
             .into_iter()
-            .map(|cause| enum_of::<log::UnknownCause>("Evidence.unknown", cause)?.try_into());
+            .map(|cause| UnknownCause::try_from(enum_of::<log::UnknownCause>("Evidence.unknown", cause)?));
         let ids = row.venue_order_ids.iter().map(|id| parse_stored("Evidence.venue_order_ids", id));
 
         // The terms are kept together with the time of their report, so that time cannot be there without
@@ -354,8 +354,8 @@ impl TryFrom<log::Evidence> for Evidence {
         Ok(Self {
             acknowledged: row.acknowledged,
             venue_order_ids: ascending_set("Evidence.venue_order_ids", ids)?.into(),
-            refused: row.refused.map(Into::into),
-            unknown: ascending_set("Evidence.unknown", unknown)?,
+            refused: row.refused.map(Into::into).map(Box::new),
+            unknown: ascending_set("Evidence.unknown", unknown)?.into_iter().collect(),
             absent: row.absent,
             not_sent: row.not_sent,
             withheld: row.withheld.as_deref().map(Text::new),
@@ -363,7 +363,7 @@ impl TryFrom<log::Evidence> for Evidence {
                 filled: row.filled,
                 canceled: row.canceled,
                 expired: row.expired.as_deref().map(Text::new),
-                rejected: row.rejected.map(Into::into),
+                rejected: row.rejected.map(Into::into).map(Box::new),
             },
             cumulative: decimal_option_of("Evidence.cumulative", row.cumulative)?,
             final_quantity: decimal_option_of("Evidence.final_quantity", row.final_quantity)?,
@@ -381,13 +381,13 @@ fn cancel_row(
     cancel: Serial,
     CancelEvidence { unknown, refused, done }: &CancelEvidence,
 ) -> log::CancelEvidence {
-    let refused = refused.as_ref().map(Into::into);
+    let refused = refused.as_deref().map(Into::into);
     log::CancelEvidence { cancel: cancel.0, unknown: *unknown, refused, done: *done }
 }
 
 fn cancel_of(row: log::CancelEvidence) -> Result<(Serial, CancelEvidence), DecodeError> {
     let log::CancelEvidence { cancel, unknown, refused, done } = row;
-    Ok((Serial(cancel), CancelEvidence { unknown, refused: refused.map(Into::into), done }))
+    Ok((Serial(cancel), CancelEvidence { unknown, refused: refused.map(Into::into).map(Box::new), done }))
 }
 
 pub(crate) fn tombstone_row((strategy, key): &StrategyKey, tombstone: &Tombstone) -> log::TombstoneRow {

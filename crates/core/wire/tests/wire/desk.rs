@@ -115,14 +115,14 @@ pub(crate) fn trade() -> (FillKey, Fill) {
 
 /// Returns evidence in which every field of format 3 is set.
 pub(crate) fn evidence() -> Evidence {
-    let cancel = CancelEvidence { unknown: true, refused: Some(rejection()), done: true };
+    let cancel = CancelEvidence { unknown: true, refused: Some(Box::new(rejection())), done: true };
     let mut fills = Fills::from_iter([trade()]);
     fills.conflict = true;
     Evidence {
         acknowledged: true,
         venue_order_ids: BTreeSet::from([name("v1"), name("v2")]).into(),
-        refused: Some(rejection()),
-        unknown: [UnknownCause::Timeout, UnknownCause::SenderLost].into(),
+        refused: Some(Box::new(rejection())),
+        unknown: [UnknownCause::Timeout, UnknownCause::SenderLost].into_iter().collect(),
         absent: true,
         not_sent: true,
         withheld: None,
@@ -130,7 +130,7 @@ pub(crate) fn evidence() -> Evidence {
             filled: true,
             canceled: true,
             expired: Some(Text::new("GTD")),
-            rejected: Some(rejection()),
+            rejected: Some(Box::new(rejection())),
         },
         cumulative: Some(number("0.5")),
         final_quantity: Some(number("0.50")),

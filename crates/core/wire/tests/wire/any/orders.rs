@@ -350,11 +350,12 @@ fn resolution() -> BoxedStrategy<Box<Resolution>> {
 
 /// Generates the joined reports about an order.
 pub(crate) fn evidence() -> BoxedStrategy<Evidence> {
-    let ends = (any::<bool>(), any::<bool>(), option::of(text()), option::of(rejection()))
+    let kept_rejection = || option::of(rejection().prop_map(Box::new));
+    let ends = (any::<bool>(), any::<bool>(), option::of(text()), kept_rejection())
         .prop_map(|(filled, canceled, expired, rejected)| Ends { filled, canceled, expired, rejected });
-    let cancel = (any::<bool>(), option::of(rejection()), any::<bool>())
+    let cancel = (any::<bool>(), kept_rejection(), any::<bool>())
         .prop_map(|(unknown, refused, done)| CancelEvidence { unknown, refused, done });
-    let submission = (any::<[bool; 3]>(), option::of(rejection()), btree_set(unknown_cause(), 0..3));
+    let submission = (any::<[bool; 3]>(), kept_rejection(), btree_set(unknown_cause(), 0..3));
     let numbers = (option::of(decimal()), option::of(decimal()), option::of(any::<i64>()));
     let terms_with_time = option::of((option::of(any::<i64>()), terms()));
     let rows = (btree_set(name(), 0..3), fills(), btree_map(serial(), cancel, 0..3));
@@ -367,7 +368,7 @@ pub(crate) fn evidence() -> BoxedStrategy<Evidence> {
                 acknowledged,
                 venue_order_ids: VenueIds::from(venue_order_ids),
                 refused,
-                unknown,
+                unknown: unknown.into_iter().collect(),
                 absent,
                 not_sent,
                 withheld,
