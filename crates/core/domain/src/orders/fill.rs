@@ -39,6 +39,14 @@ pub struct Fill {
     pub venue_ms: Option<i64>,
 }
 
+/// Fill as an order keeps it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeptFill {
+    pub fill: Fill,
+    /// Whether it was reported with different values.
+    pub is_disputed: bool,
+}
+
 /// Commission of a trade. A negative amount is a rebate.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Commission {
@@ -117,6 +125,22 @@ impl Fill {
         if let Some(profit) = self.realized_profit {
             profit.feed(hasher.bytes(b"realized profit"));
         }
+    }
+}
+
+impl KeptFill {
+    /// Returns the hash of this fill and its key: its summand in the hash of all fills.
+    pub(super) fn hash(&self, key: &FillKey) -> u128 {
+        let mut hasher = Hasher::new("fill");
+        key.feed(&mut hasher);
+        self.fill.feed(&mut hasher);
+        hasher.u64(self.is_disputed.into()).finish()
+    }
+}
+
+impl From<Fill> for KeptFill {
+    fn from(fill: Fill) -> Self {
+        Self { fill, is_disputed: false }
     }
 }
 

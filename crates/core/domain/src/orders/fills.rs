@@ -11,9 +11,9 @@ use std::sync::{Arc, OnceLock};
 
 use crate::digest::Hasher;
 use crate::limits::{FILLS_PER_ORDER_MAX, FILLS_PER_ORDER_MAX_BEFORE};
+pub use crate::orders::fill::KeptFill;
 use crate::orders::fill::{Fill, FillKey};
 use crate::orders::fill_map::FillMap;
-pub use crate::orders::fill_map::KeptFill;
 use crate::orders::join::either;
 use crate::{Decimal, Digest, FeatureLevel, TradeId, level};
 

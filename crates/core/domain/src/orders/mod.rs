@@ -28,6 +28,7 @@ pub mod explanation;
 pub mod external;
 pub mod fill;
 mod fill_map;
+mod fill_tree;
 pub mod fills;
 pub mod filter;
 mod forced_cause;

@@ -337,6 +337,16 @@ mod tests {
         );
     }
 
+    /// A node keeps 100,000 closed orders, and each change of an order copies it. Box a field that few have.
+    #[test]
+    fn order_stays_within_size_class() {
+        // A row is an order behind two reference counts. mimalloc's next size class has 768 bytes.
+        const ROW_BYTES_MAX: usize = 640;
+
+        let row_bytes = size_of::<Order>() + 2 * size_of::<usize>();
+        assert!(row_bytes <= ROW_BYTES_MAX, "a row has {row_bytes} bytes, the limit is {ROW_BYTES_MAX}");
+    }
+
     #[test]
     fn fills_and_cancels_add_to_estimate() {
         let mut order = bare_order();
