@@ -36,6 +36,7 @@ pub mod hints;
 pub mod id;
 pub mod intent;
 mod join;
+mod name_index;
 pub mod oco;
 pub mod options;
 pub mod order;

@@ -21,10 +21,11 @@ use crate::change_tracker::ChangeTracker;
 use crate::digest::{Hasher, Sum};
 use crate::orders::by_account::{AccountOrders, SymbolOrders};
 use crate::orders::id::OrderId;
+use crate::orders::name_index::NameIndex;
 use crate::orders::order::Order;
 use crate::orders::status::{self, Status};
 use crate::orders::tombstone::{StrategyKey, Tombstone, Tombstones};
-use crate::{AccountId, Digest, LogTime, Serial, Symbol, VenueOrderId};
+use crate::{AccountId, Digest, LogTime, OrderKey, Serial, StrategyId, Symbol, VenueOrderId};
 
 /// Order in the table, shared with readers in the background.
 pub type Row = Arc<Order>;
@@ -60,8 +61,8 @@ struct Slot {
 #[derive(Clone, Debug, Default)]
 pub struct Orders {
     rows: BTreeMap<OrderId, Slot>,
-    by_key: BTreeMap<StrategyKey, OrderId>,
-    by_venue_order_id: BTreeSet<(VenueName, OrderId)>,
+    by_key: NameIndex<StrategyId, OrderKey>,
+    by_venue_order_id: NameIndex<(AccountId, Symbol), VenueOrderId>,
     /// All orders, by the serial of their last change.
     by_revision: BTreeSet<(Serial, OrderId)>,
     /// Settled orders, by the time since which they are settled.
@@ -185,8 +186,8 @@ impl Orders {
     }
 
     /// Returns an order in memory by its idempotency key.
-    pub fn by_key(&self, key: &StrategyKey) -> Option<&Row> {
-        self.get(*self.by_key.get(key)?)
+    pub fn by_key(&self, (strategy, key): &StrategyKey) -> Option<&Row> {
+        self.get(self.by_key.get(strategy, key).next()?)
     }
 
     /// Returns an order by its name at the venue. If two orders claim the same name, returns the older one:
@@ -198,10 +199,9 @@ impl Orders {
     /// Returns all orders with this name at the venue, the oldest first. A venue that was reset uses names
     /// again.
     pub fn claiming(&self, name: &VenueName) -> impl Iterator<Item = &Row> + use<'_> {
-        // The index is sorted by name and then by id, so this range has every id under the name.
-        let first = (name.clone(), OrderId(Serial(0)));
-        let last = (name.clone(), OrderId(Serial(u64::MAX)));
-        self.by_venue_order_id.range(first..=last).filter_map(|(_, id)| self.get(*id))
+        let (account, symbol, venue_id) = name;
+        let ids = self.by_venue_order_id.get(&(account.clone(), symbol.clone()), venue_id);
+        ids.filter_map(|id| self.get(id))
     }
 
     /// Returns the tombstone of an archived order by its key.
@@ -285,22 +285,22 @@ impl Orders {
         let old_key = before.and_then(Order::strategy_key);
         let new_key = after.and_then(Order::strategy_key);
         if old_key != new_key {
-            if let Some(key) = old_key {
-                self.by_key.remove(&key);
+            if let Some((strategy, key)) = old_key {
+                self.by_key.remove(&strategy, key, id);
             }
-            if let Some(key) = new_key {
-                let owner = self.by_key.insert(key, id);
-                assert!(owner.is_none(), "a key belongs to one order");
+            if let Some((strategy, key)) = new_key {
+                assert!(self.by_key.get(&strategy, &key).next().is_none(), "a key belongs to one order");
+                self.by_key.insert(strategy, key, id);
             }
         }
 
         let names = |order: Option<&'a Order>| order.into_iter().flat_map(venue_names);
         if names(before).ne(names(after)) {
-            for name in names(before) {
-                self.by_venue_order_id.remove(&(name, id));
+            for (account, symbol, venue_id) in names(before) {
+                self.by_venue_order_id.remove(&(account, symbol), venue_id, id);
             }
-            for name in names(after) {
-                self.by_venue_order_id.insert((name, id));
+            for (account, symbol, venue_id) in names(after) {
+                self.by_venue_order_id.insert((account, symbol), venue_id, id);
             }
         }
     }
