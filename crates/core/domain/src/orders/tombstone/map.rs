@@ -81,6 +81,19 @@ impl TombstoneMap {
     /// If the key has one already.
     pub(super) fn insert(&mut self, key: &StrategyKey, tombstone: &Tombstone) {
         let (strategy, order_key) = key;
+
+        // Keys arrive almost in order, so most change neither the bound of their page nor an index.
+        let below = self.pages.range_mut::<StrategyKey, _>(..=key).next_back();
+        if let Some(((strategy_of_page, _), page)) = below
+            && strategy_of_page == strategy
+            && page.absorbs(order_key, tombstone)
+        {
+            Arc::make_mut(page).insert(order_key, tombstone);
+            self.len += 1;
+            self.permanent_count += usize::from(tombstone.until.is_none());
+            return;
+        }
+
         let (bound, mut page) = match self.page_for(key).map(|(bound, _)| bound.clone()) {
             Some(bound) => {
                 let page = self.take_page(&bound);

@@ -90,6 +90,18 @@ impl Page {
         }
     }
 
+    /// Returns whether a further tombstone needs no split, and leaves the first expiry and the oldest
+    /// timestamp as they are.
+    pub(super) fn absorbs(&self, key: &OrderKey, tombstone: &Tombstone) -> bool {
+        let has_earlier = |until: LogTime| self.rows.iter().filter_map(Row::until).any(|kept| kept <= until);
+        let has_older =
+            |made_ms: i64| self.rows.iter().filter_map(Row::evictable_ms).any(|kept| kept <= made_ms);
+
+        self.len() < ROWS_MAX
+            && tombstone.until.is_none_or(has_earlier)
+            && evictable_ms(key, tombstone).is_none_or(has_older)
+    }
+
     /// Adds a tombstone. The caller must split a page that exceeds [`ROWS_MAX`].
     ///
     /// # Panics
@@ -154,8 +166,7 @@ impl Page {
     fn pack(&mut self, key: &OrderKey, tombstone: &Tombstone) -> Row {
         let Tombstone { payload, order, filled, fills, until } = *tombstone;
 
-        // A permanent tombstone is never evicted.
-        let made_ms = until.and(key.made_ms());
+        let made_ms = evictable_ms(key, tombstone);
         Row {
             key: self.push_key(key.as_str()),
             payload,
@@ -210,6 +221,11 @@ impl Row {
     fn key_range(&self) -> Range<usize> {
         usize::from(self.key.start)..usize::from(self.key.end)
     }
+}
+
+/// Returns the timestamp in the key; `None` for a permanent tombstone, which is never evicted.
+fn evictable_ms(key: &OrderKey, tombstone: &Tombstone) -> Option<i64> {
+    tombstone.until.and(key.made_ms())
 }
 
 #[cfg(test)]
