@@ -264,13 +264,16 @@ mod tests {
         (strategy.parse().unwrap(), key.parse().unwrap())
     }
 
-    /// Returns a tombstone whose expiry is independent of its key, as that in an image can be.
+    /// Returns a tombstone whose expiry is independent of its key, as that in an image can be. Every second
+    /// one is unfilled, with one of two digests.
     fn any_tombstone(step: u64) -> Tombstone {
+        let is_unfilled = draw(step, 7, 2) == 0;
+        let (filled, fills) = if is_unfilled { (0, draw(step, 8, 2)) } else { (step, step) };
         Tombstone {
             payload: u128::MAX - u128::from(step),
             order: OrderId(Serial(step)),
-            filled: Decimal::exact(&step.to_string()).unwrap(),
-            fills: Digest(u128::from(step) << 64),
+            filled: Decimal::from(filled),
+            fills: Digest(u128::from(fills) << 64),
             until: (draw(step, 5, 50) > 0).then(|| LogTime::from_ms(draw(step, 6, TIMES))),
         }
     }

@@ -1,4 +1,4 @@
-//! Page of tombstones: neighbouring keys of one strategy, packed into two allocations.
+//! Page of tombstones: neighbouring keys of one strategy, packed into three allocations.
 //!
 //! A node holds a million tombstones, so none has an allocation, a pointer or the name of its strategy. A
 //! page must return each tombstone exactly as it was inserted: digests and snapshots depend on that.
@@ -18,13 +18,23 @@ pub(super) const ROWS_MAX: usize = 128;
 const GROWTH_ROWS: usize = 8;
 
 const _: () = assert!((ROWS_MAX + 1) * NAME_BYTES_MAX <= u16::MAX as usize, "an offset of a key has 16 bits");
+const _: () = assert!(ROWS_MAX <= u8::MAX as usize, "an index of an execution has 8 bits");
 
 /// Tombstones of one strategy, sorted by key.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Page {
     /// Texts of all keys, without separators and in any order.
     keys: String,
+    /// Executions of all rows, in any order. Unfilled orders share theirs: a market maker cancels most.
+    executions: Vec<Execution>,
     rows: Vec<Row>,
+}
+
+/// Filled quantity of an order, and the digest of its fills.
+#[derive(Clone, Copy, Debug)]
+struct Execution {
+    filled: Decimal,
+    fills: Digest,
 }
 
 /// Packed tombstone. Its optional fields are a value and a flag, because an `Option` would double each.
@@ -34,8 +44,8 @@ pub(super) struct Row {
     key: Range<u16>,
     payload: u128,
     order: OrderId,
-    filled: Decimal,
-    fills: Digest,
+    /// Index in [`Page::executions`].
+    execution: u8,
     until: LogTime,
     expires: bool,
     /// Timestamp in its key.
@@ -60,6 +70,7 @@ impl Page {
             let row = page.pack(key, tombstone);
             page.rows.push(row);
         }
+        page.executions.shrink_to_fit();
         page
     }
 
@@ -69,7 +80,7 @@ impl Page {
 
     pub(super) fn get(&self, key: &OrderKey) -> Option<Tombstone> {
         let at = self.search(key).ok()?;
-        Some(self.rows[at].tombstone())
+        Some(self.tombstone_of(&self.rows[at]))
     }
 
     /// Returns the least key. Panics if the page is empty.
@@ -79,7 +90,7 @@ impl Page {
 
     /// Returns the tombstones in the order of their keys.
     pub(super) fn iter(&self) -> impl Iterator<Item = (OrderKey, Tombstone)> {
-        self.rows.iter().map(|row| (self.key_of(row), row.tombstone()))
+        self.rows.iter().map(|row| (self.key_of(row), self.tombstone_of(row)))
     }
 
     pub(super) fn summary(&self) -> Summary {
@@ -123,6 +134,8 @@ impl Page {
         let at = self.rows.iter().position(is_wanted).expect("the indexes name only pages with such a row");
         let removed = self.rows.remove(at);
         let key = self.key_of(&removed);
+        let tombstone = self.tombstone_of(&removed);
+        self.release_execution(removed.execution);
 
         // Close the gap that the key leaves in the text.
         self.keys.replace_range(removed.key_range(), "");
@@ -137,8 +150,9 @@ impl Page {
         if self.rows.len() < self.rows.capacity() / 2 {
             self.rows.shrink_to_fit();
             self.keys.shrink_to_fit();
+            self.executions.shrink_to_fit();
         }
-        (key, removed.tombstone())
+        (key, tombstone)
     }
 
     /// Returns the lower and the upper half, each without spare capacity.
@@ -153,16 +167,22 @@ impl Page {
         let mut page = Self::with_capacity(rows.len(), key_bytes);
         for row in rows {
             let key = page.push_key(self.text_of(row));
-            page.rows.push(Row { key, ..*row });
+            let execution = page.push_execution(self.execution_of(row));
+            page.rows.push(Row { key, execution, ..*row });
         }
+        page.executions.shrink_to_fit();
         page
     }
 
     fn with_capacity(rows: usize, key_bytes: usize) -> Self {
-        Self { keys: String::with_capacity(key_bytes), rows: Vec::with_capacity(rows) }
+        Self {
+            keys: String::with_capacity(key_bytes),
+            executions: Vec::with_capacity(rows),
+            rows: Vec::with_capacity(rows),
+        }
     }
 
-    /// Stores the text of a key, and returns the row that the caller must insert.
+    /// Stores the text of a key and the execution, and returns the row that the caller must insert.
     fn pack(&mut self, key: &OrderKey, tombstone: &Tombstone) -> Row {
         let Tombstone { payload, order, filled, fills, until } = *tombstone;
 
@@ -171,8 +191,7 @@ impl Page {
             key: self.push_key(key.as_str()),
             payload,
             order,
-            filled,
-            fills,
+            execution: self.push_execution(Execution { filled, fills }),
             until: until.unwrap_or_default(),
             expires: until.is_some(),
             made_ms: made_ms.unwrap_or_default(),
@@ -188,9 +207,49 @@ impl Page {
         start..offset(&self.keys)
     }
 
+    /// Appends an execution unless it can be shared, and returns its index.
+    fn push_execution(&mut self, execution: Execution) -> u8 {
+        let Execution { filled, fills } = execution;
+        let is_same = |kept: &Execution| kept.fills == fills && kept.filled.is_identical_to(filled);
+
+        // The fills of two orders always differ, so only an unfilled order searches.
+        let shared = if filled.is_zero() { self.executions.iter().position(is_same) } else { None };
+        let index = shared.unwrap_or(self.executions.len());
+        if shared.is_none() {
+            if self.executions.len() == self.executions.capacity() {
+                self.executions.reserve_exact(GROWTH_ROWS);
+            }
+            self.executions.push(execution);
+        }
+        u8::try_from(index).expect("a page is split in time")
+    }
+
+    /// Removes the execution of a removed row, unless another row shares it.
+    fn release_execution(&mut self, index: u8) {
+        if self.rows.iter().any(|row| row.execution == index) {
+            return;
+        }
+
+        self.executions.remove(usize::from(index));
+        for row in &mut self.rows {
+            if row.execution > index {
+                row.execution -= 1;
+            }
+        }
+    }
+
     /// Returns the index of a key's row, or as an error the index at which it belongs.
     fn search(&self, key: &OrderKey) -> Result<usize, usize> {
         self.rows.binary_search_by(|row| self.text_of(row).cmp(key.as_str()))
+    }
+
+    fn tombstone_of(&self, row: &Row) -> Tombstone {
+        let Execution { filled, fills } = self.execution_of(row);
+        Tombstone { payload: row.payload, order: row.order, filled, fills, until: row.until() }
+    }
+
+    fn execution_of(&self, row: &Row) -> Execution {
+        self.executions[usize::from(row.execution)]
     }
 
     fn key_of(&self, row: &Row) -> OrderKey {
@@ -213,11 +272,6 @@ impl Row {
         self.is_evictable.then_some(self.made_ms)
     }
 
-    fn tombstone(&self) -> Tombstone {
-        let Self { payload, order, filled, fills, .. } = *self;
-        Tombstone { payload, order, filled, fills, until: self.until() }
-    }
-
     fn key_range(&self) -> Range<usize> {
         usize::from(self.key.start)..usize::from(self.key.end)
     }
@@ -234,20 +288,37 @@ mod tests {
     use crate::Serial;
 
     fn bytes_of(page: &Page) -> usize {
-        page.keys.capacity() + page.rows.capacity() * size_of::<Row>()
+        let executions = page.executions.capacity() * size_of::<Execution>();
+        page.keys.capacity() + executions + page.rows.capacity() * size_of::<Row>()
+    }
+
+    fn unfilled(zero: &str) -> Tombstone {
+        let filled = zero.parse().unwrap();
+        Tombstone { payload: 1, order: OrderId(Serial(2)), filled, fills: Digest(3), until: None }
+    }
+
+    #[test]
+    fn unfilled_orders_share_identical_executions() {
+        let zeros = [("a", "0"), ("b", "0.00"), ("c", "0"), ("d", "0.00")];
+        let mut page = Page::default();
+        for (key, zero) in zeros {
+            page.insert(&key.parse().unwrap(), &unfilled(zero));
+        }
+        assert_eq!((page.executions.len(), size_of::<Row>()), (2, 48));
+
+        // Each execution stays until its last row is removed.
+        for ((_, zero), executions_left) in zeros.into_iter().zip([2, 2, 1, 0]) {
+            let (_, tombstone) = page.remove_first(|_| true);
+            assert_eq!(tombstone.filled.to_string(), zero);
+            assert_eq!(page.executions.len(), executions_left);
+        }
     }
 
     #[test]
     fn memory_follows_number_of_rows() {
         const KEY_BYTES: usize = 20;
         const ROW_BYTES: usize = 80 + KEY_BYTES;
-        let tombstone = Tombstone {
-            payload: 1,
-            order: OrderId(Serial(2)),
-            filled: Decimal::ONE,
-            fills: Digest(3),
-            until: None,
-        };
+        let tombstone = Tombstone { filled: Decimal::ONE, ..unfilled("0") };
 
         let mut page = Page::default();
         for number in 0..ROWS_MAX {
