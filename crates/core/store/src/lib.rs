@@ -12,7 +12,7 @@
 //! * `block_file`: files of checksummed blocks, for snapshots and backups;
 //! * `snapshot`, `history`, `identity`, `note`: files that are published atomically;
 //! * `state_store`, `sled_state`: [`StateStore`], a cache of the applied state that is checked before it is
-//!   used; `sled_cache` puts a marker file beside sled;
+//!   used; `sled_pages` packs its rows, and `sled_cache` puts a marker file beside sled;
 //! * `index`: [`HistoryIndex`], a cache too, which finds records in sealed history files;
 //! * [`limits`], `metrics`, `error`.
 //!
@@ -34,6 +34,7 @@ mod metrics;
 mod note;
 mod real_disk;
 mod sled_cache;
+mod sled_pages;
 mod sled_state;
 mod snapshot;
 mod state_store;

@@ -64,11 +64,18 @@ pub const HISTORY_FILE_BYTES_MAX: usize = 128 << 20;
 /// Keys per sled transaction; a larger one made databend run out of memory.
 pub const STATE_KEYS_PER_TRANSACTION_MAX: usize = 1_000;
 
-/// Largest value in sled. Above a quarter of its segment (128 KiB) sled writes blob files that it never
+/// Size of a page of the state store; a larger row has a page of its own. A leaf of sled holds about 16
+/// pages, and so stays below the 128 KiB at which it would become a blob file.
+pub const STATE_PAGE_BYTES_MAX: usize = 4 << 10;
+
+/// Rows in a page of the state store. More would save little, and the change of one row rewrites them all.
+pub const STATE_PAGE_ROWS_MAX: usize = 16;
+
+/// Largest value of a row. Above a quarter of its segment (128 KiB) sled writes blob files that it never
 /// syncs. This size still holds a value of 64 KiB with its name and the encoding around them.
 pub const STATE_VALUE_BYTES_MAX: usize = 68 << 10;
 
-/// Largest key in sled.
+/// Largest key of a row.
 pub const STATE_KEY_BYTES_MAX: usize = 4 << 10;
 
 /// Numbers of history files at which segments of the index are merged, each a multiple of the one before. The

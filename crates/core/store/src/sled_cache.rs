@@ -16,14 +16,15 @@
 
 use crate::error::{Error, IoErrorContext};
 use crate::state_store::{Change, META};
+use sled::IVec;
 use sled::transaction::{ConflictableTransactionError, TransactionError, Transactional};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Limit of sled's cache, in encoded bytes; it takes two to three times as much memory. Only a start reads
-/// rows.
+/// Limit of sled's cache, in encoded bytes; it takes up to three times as much memory. After the start, only
+/// the pages that change are read.
 const CACHE_BYTES: u64 = 16 << 20;
 
 /// Flush interval. The changes that a crash loses are rebuilt from the log.
@@ -103,11 +104,22 @@ impl SledCache {
 
     /// Calls `each` with every key and value of a tree in the order of keys.
     pub(crate) fn scan(&self, tree: &str, each: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), Error> {
-        for pair in self.tree(tree)?.iter() {
+        let tree = self.tree(tree)?;
+        for pair in tree.iter() {
             let (key, value) = self.mark_on_error("reading", pair)?;
             each(&key, &value);
+
+            // Each of the 256 shards of sled's cache evicts only after 64 accesses, and the iterator accesses
+            // a leaf once. Without this lookup, up to 16,384 leaves would stay in memory.
+            self.mark_on_error("reading", tree.contains_key(&key))?;
         }
         Ok(())
+    }
+
+    /// Returns the first key of a tree that is not less than `key`, with its value.
+    pub(crate) fn first_from(&self, tree: &str, key: &[u8]) -> Result<Option<(IVec, IVec)>, Error> {
+        let first = self.tree(tree)?.range(key..).next();
+        self.mark_on_error("reading", first.transpose())
     }
 
     /// Writes the marker again if sled has returned an error, so that the next start begins empty.

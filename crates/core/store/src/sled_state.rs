@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::limits::STATE_KEYS_PER_TRANSACTION_MAX;
 use crate::log::LogId;
 use crate::sled_cache::SledCache;
+use crate::sled_pages;
 use crate::state_store::{Changes, META, StateStore, StoredVersion};
 use std::path::Path;
 
@@ -17,8 +18,9 @@ const DIGEST: &[u8] = b"digest";
 const SCHEMA: &[u8] = b"schema";
 /// Key that exists between the transactions of a write that needs several.
 const UNFINISHED: &[u8] = b"unfinished";
-/// Version of the tree layout. Another version is not read but rebuilt.
-const SCHEMA_VERSION: &[u8] = &[1];
+/// Version of the tree layout. Another version is not read but rebuilt. Version 1 has a value for each row,
+/// and version 2 has pages (`sled_pages`).
+const SCHEMA_VERSION: &[u8] = &[2];
 
 /// State store on sled, in a directory of its own.
 pub struct SledState {
@@ -43,10 +45,14 @@ impl StateStore for SledState {
         let meta = self.sled.tree(META)?;
         let get = |key| self.sled.mark_on_error("reading", meta.get(key));
 
-        // Another layout cannot be read, and an unfinished write has left a mixture of two states.
         let schema = get(SCHEMA)?;
-        let unfinished = get(UNFINISHED)?;
-        if schema.as_deref() != Some(SCHEMA_VERSION) || unfinished.is_some() {
+        if schema.as_deref().is_some_and(|schema| schema != SCHEMA_VERSION) {
+            tracing::info!("the state store has the layout of another version; using snapshot and log");
+            return Ok(None);
+        }
+
+        // An unfinished write has left a mixture of two states.
+        if get(UNFINISHED)?.is_some() {
             return Ok(None);
         }
 
@@ -62,6 +68,7 @@ impl StateStore for SledState {
 
     fn write(&mut self, changes: &Changes, stored: StoredVersion) -> Result<(), Error> {
         changes.check()?;
+        let pages = sled_pages::changed_pages(&self.sled, changes)?;
 
         let id = stored.last_applied;
         let final_meta = [
@@ -73,7 +80,7 @@ impl StateStore for SledState {
 
         // A large write takes several transactions. All but the last mark the content as unfinished, so that
         // a start after a crash in between does not load it. The last one runs even without changes.
-        let all = changes.list();
+        let all = pages.list();
         let mut chunks = all.chunks(STATE_KEYS_PER_TRANSACTION_MAX);
         let last_chunk = chunks.next_back().unwrap_or_default();
         for chunk in chunks {
@@ -83,7 +90,11 @@ impl StateStore for SledState {
     }
 
     fn scan(&self, tree: &str, each: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), Error> {
-        self.sled.scan(tree, each)
+        self.sled.scan(tree, &mut |_, page| {
+            for (key, value) in sled_pages::rows(page) {
+                each(key, value);
+            }
+        })
     }
 
     fn rebuild(&mut self) -> Result<(), Error> {
@@ -107,7 +118,7 @@ fn decode_version(last_applied: &[u8], digest: &[u8]) -> Option<StoredVersion> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::limits::STATE_VALUE_BYTES_MAX;
+    use crate::limits::{STATE_PAGE_ROWS_MAX, STATE_VALUE_BYTES_MAX};
     use crate::state_store::MemoryState;
     use std::fs;
 
@@ -119,6 +130,15 @@ mod tests {
         changes.put("leases", b"b".as_slice(), b"2".as_slice());
         changes.put("orders", b"c".as_slice(), b"3".as_slice());
         changes.delete("leases", b"a".as_slice());
+        changes
+    }
+
+    /// Returns changes that need three transactions.
+    fn many_changes() -> Changes {
+        let mut changes = Changes::default();
+        for key in 0..=2 * STATE_KEYS_PER_TRANSACTION_MAX * STATE_PAGE_ROWS_MAX {
+            changes.put("keys", key.to_be_bytes(), b"v".as_slice());
+        }
         changes
     }
 
@@ -209,13 +229,19 @@ mod tests {
     }
 
     #[test]
+    fn earlier_layout_is_not_loaded() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut store = SledState::open(directory.path().join("sled")).unwrap();
+        store.write(&some_changes(), AT_9).unwrap();
+        store.sled.transact(&[], &[(SCHEMA, Some(vec![1]))]).unwrap();
+        assert_eq!(store.load().unwrap(), None);
+    }
+
+    #[test]
     fn partial_write_is_not_loaded() {
         let directory = tempfile::tempdir().unwrap();
         let mut store = SledState::open(directory.path().join("sled")).unwrap();
-        let mut changes = Changes::default();
-        for key in 0..2 * STATE_KEYS_PER_TRANSACTION_MAX as u32 + 1 {
-            changes.put("keys", key.to_be_bytes(), b"v".as_slice());
-        }
+        let changes = many_changes();
         store.write(&changes, AT_9).unwrap();
         assert_eq!(store.load().unwrap(), Some(AT_9));
         assert_eq!(scan(&store, "keys").len(), changes.len());
