@@ -86,7 +86,14 @@ impl StateStore for SledState {
         for chunk in chunks {
             self.sled.transact(chunk, &[(UNFINISHED, Some(Vec::new()))])?;
         }
-        self.sled.transact(last_chunk, &final_meta)
+        self.sled.transact(last_chunk, &final_meta)?;
+
+        // sled writes its buffer when the next transaction begins, or within a second. Until then a kill
+        // would leave the mark in the file.
+        if all.len() > STATE_KEYS_PER_TRANSACTION_MAX {
+            self.sled.flush()?;
+        }
+        Ok(())
     }
 
     fn scan(&self, tree: &str, each: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), Error> {
@@ -235,6 +242,28 @@ mod tests {
         store.write(&some_changes(), AT_9).unwrap();
         store.sled.transact(&[], &[(SCHEMA, Some(vec![1]))]).unwrap();
         assert_eq!(store.load().unwrap(), None);
+    }
+
+    #[test]
+    fn large_write_survives_a_kill() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("sled");
+        let mut store = SledState::open(&path).unwrap();
+
+        // Two transactions, which are too small for sled to reuse a segment while its file is copied.
+        let mut changes = Changes::default();
+        for key in 0..=STATE_KEYS_PER_TRANSACTION_MAX * STATE_PAGE_ROWS_MAX {
+            changes.put("keys", u16::try_from(key).unwrap().to_be_bytes(), Vec::new());
+        }
+        store.write(&changes, AT_9).unwrap();
+
+        // The files of the open store are all that a kill would leave.
+        let copy = directory.path().join("copy");
+        fs::create_dir(&copy).unwrap();
+        for name in ["conf", "db"] {
+            fs::copy(path.join(name), copy.join(name)).unwrap();
+        }
+        assert_eq!(SledState::open(&copy).unwrap().load().unwrap(), Some(AT_9));
     }
 
     #[test]
