@@ -41,8 +41,9 @@ impl Bot {
         endpoints.swap(0, desk.leader().await?);
 
         let (account, _) = desk.orders().next_pair();
+        // A lost lease would end the port, and with it a long run. So its TTL outlasts any stall.
         let flags = format!(
-            "lease exec bench --exchange-port 0 --strategy bench --account {account} --exchange-url http://{market}"
+            "lease exec bench --ttl 1h --exchange-port 0 --strategy bench --account {account} --exchange-url http://{market}"
         );
 
         // The program prints what `lease exec` gives a bot. `cat` then keeps it, and so the port, running.
