@@ -1,15 +1,19 @@
 //! Writes figures into the manual. A benchmark replaces only the text between its two markers.
 
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use ::tests::suite;
 use anyhow::{Context, Result, ensure};
+
+use crate::machine::Machine;
+use crate::program;
 
 /// Environment variable with the profile of the measured program, and whatever else its version does not
 /// show.
 const BUILD: &str = "TENURE_BUILD";
 
-/// The page with the main figures, and the one with the full tables of all loads.
+/// The page with the main figures, and the one with the full tables.
 pub(crate) const MAIN: &str = "docs/benchmarks.md";
 pub(crate) const LOADS: &str = "docs/benchmarks-loads.md";
 
@@ -21,6 +25,27 @@ pub(crate) fn build(is_for_page: bool) -> Result<String> {
         "--page must name the build in TENURE_BIN; set {BUILD} to its profile"
     );
     Ok(build.unwrap_or_else(|| suite::binary().display().to_string()))
+}
+
+/// Returns the line that names the date, the builds and the machine of a run. `other_build` describes the
+/// program `other`. Call it before the run, because it fails if the page could not take the figures.
+pub(crate) fn run_line(
+    is_for_page: bool,
+    other: Option<&Path>,
+    other_build: &str,
+    data: &Path,
+) -> Result<String> {
+    let version = program::version(&suite::binary(), "Tenure", suite::BINARY)?;
+    let mut line = format!("Run of {}. Tenure: {version}, {}.", today(), build(is_for_page)?);
+    if let Some(other) = other {
+        line += &format!(" Other build: {}, {other_build}.", program::version(other, "Tenure", "--other")?);
+    }
+    Ok(format!("{line} Machine: {}.", Machine::describe(data)?))
+}
+
+pub(crate) fn today() -> String {
+    let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
+    now.split('T').next().unwrap_or_default().into()
 }
 
 pub(crate) fn path(page: &str) -> PathBuf {
@@ -55,8 +80,9 @@ mod tests {
 
     #[test]
     fn pages_have_every_section() {
-        let main = ["summary", "order", "steady", "take-over"].map(|section| (MAIN, section));
-        for (page, section) in main.into_iter().chain([(LOADS, "loads")]) {
+        let main = ["summary", "order", "steady", "take-over", "volume"].map(|section| (MAIN, section));
+        let full = ["loads", "order", "steady", "take-over"].map(|section| (LOADS, section));
+        for (page, section) in main.into_iter().chain(full) {
             let text = std::fs::read_to_string(path(page)).unwrap();
             replace(&text, section, "").unwrap();
         }

@@ -24,7 +24,6 @@ mod tenure;
 mod turns;
 
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
 use anyhow::{Result, ensure};
 use clap::{Parser, value_parser};
@@ -132,13 +131,14 @@ async fn compare(settings: &Settings) -> Result<()> {
         programs.rotate_left(1);
     }
 
-    let summary = report::summary(&notes, &scenarios, &results);
+    let summary = report::summary(&notes, &report::headlines(&scenarios, &results));
     let loads = report::loads(&scenarios, &results);
     println!("\n{summary}\n{loads}");
     if settings.page {
         std::fs::write(page::path(page::MAIN).with_extension("svg"), plot::draw(&scenarios, &results))?;
-        page::write(page::MAIN, "summary", &format!("![Tenure beside etcd](benchmarks.svg)\n\n{summary}"))?;
-        page::write(page::LOADS, "loads", &loads)?;
+        let short = report::summary(&notes, &report::first_headlines(&scenarios, &results));
+        page::write(page::MAIN, "summary", &format!("![Tenure beside etcd](benchmarks.svg)\n\n{short}"))?;
+        page::write(page::LOADS, "loads", &format!("{summary}\n{loads}"))?;
     }
 
     ensure!(failures == 0, "{failures} of the measurements failed; see the errors above");
@@ -149,8 +149,7 @@ async fn compare(settings: &Settings) -> Result<()> {
 fn notes(settings: &Settings, programs: &[Program]) -> Result<Vec<(&'static str, String)>> {
     let Settings { rounds, seconds, kills, plant_delay, data, .. } = settings;
     scratch::prepare(data)?;
-    let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
-    let date = now.split('T').next().unwrap_or_default();
+    let date = page::today();
     let mut notes = vec![
         ("run", format!("{date}: `--rounds {rounds} --seconds {seconds} --kills {kills}`")),
         ("machine", format!("{}; {}", Machine::describe(data)?, raw::costs(data)?)),

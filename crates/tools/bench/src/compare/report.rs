@@ -1,6 +1,7 @@
 //! The figures of a run as Markdown tables, for the terminal and for the page.
 
 use std::collections::BTreeSet;
+use std::slice;
 
 use super::results::{Results, Row, number};
 use super::scenario::{Metric, Scenario};
@@ -18,10 +19,10 @@ pub(super) struct Line<'a> {
     pub(super) row: Row<'a>,
 }
 
-/// Returns the table of the main figures, and that of the `notes` on the run.
-pub(super) fn summary(notes: &[(&str, String)], scenarios: &[Scenario], results: &Results) -> String {
+/// Returns the table of these lines, and that of the `notes` on the run.
+pub(super) fn summary(notes: &[(&str, String)], lines: &[Line<'_>]) -> String {
     let notes: String = notes.iter().map(|(name, note)| format!("| {name} | {note} |\n")).collect();
-    format!("{}| | |\n|---|---|\n{notes}", table("", &headlines(scenarios, results)))
+    format!("{}| | |\n|---|---|\n{notes}", table("", lines))
 }
 
 /// Returns a table of all loads for each metric.
@@ -45,6 +46,12 @@ pub(super) fn headlines<'a>(scenarios: &[Scenario], results: &'a Results) -> Vec
         }
     }
     lines
+}
+
+/// Returns the first of them for each scenario.
+pub(super) fn first_headlines<'a>(scenarios: &[Scenario], results: &'a Results) -> Vec<Line<'a>> {
+    let first = |scenario: &Scenario| headlines(slice::from_ref(scenario), results).into_iter().next();
+    scenarios.iter().filter_map(first).collect()
 }
 
 /// Returns a table with the columns that have a figure in any line.

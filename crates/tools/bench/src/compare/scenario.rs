@@ -11,7 +11,7 @@ pub(super) struct Scenario {
     pub(super) name: String,
     pub(super) label: String,
     pub(super) kind: Kind,
-    /// Figures of the first table and of the plot.
+    /// Figures of the first table and of the plot. The main page has only the first.
     pub(super) headlines: Vec<Metric>,
 }
 
@@ -106,7 +106,7 @@ fn all() -> Vec<Scenario> {
     vec![
         scenario("kill", "`kill -9`", Kind::Kill, &[Failover, FailoverWorst]),
         scenario("freeze", "frozen leader", Kind::Freeze, &[Failover]),
-        scenario("order", "`kill -9` at a desk", Kind::Order, &[Failover, Order, OrderDelay]),
+        scenario("order", "`kill -9` at a desk", Kind::Order, &[Order, Failover, OrderDelay]),
         load(Write, 1, 1, Leader, &[Median, Cpu]),
         // A well-written client uses few connections; many small programs use many.
         load(Write, 64, 4, Leader, &[PerSecond]),

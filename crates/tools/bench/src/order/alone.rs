@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::Settings;
 use super::bots::Bots;
-use super::report::{Lane, Times, Turns};
+use super::report::{Lane, Tables, Times, Turns};
 use super::schedule::Schedule;
 use crate::ratio::shuffle;
 use crate::scratch;
@@ -31,7 +31,7 @@ const TURNS_MIN: usize = 12;
 
 /// Runs turns until the medians on the way to the exchange are narrow, or until the time is over. Returns the
 /// tables.
-pub(super) async fn measure(settings: &Settings) -> Result<String> {
+pub(super) async fn measure(settings: &Settings) -> Result<Tables> {
     let deadline = Instant::now() + Duration::from_secs(settings.seconds);
     let mut turns = Turns::default();
     for count in 1.. {
@@ -42,7 +42,7 @@ pub(super) async fn measure(settings: &Settings) -> Result<String> {
             break;
         }
     }
-    Ok(turns.tables("alone"))
+    Ok(Tables { headlines: turns.headlines("alone"), full: turns.tables("alone") })
 }
 
 /// Adds one turn of every lane. It has new servers, because two desks of one build can differ by 5 % for as

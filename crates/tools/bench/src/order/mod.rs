@@ -22,11 +22,10 @@ use ::tests::suite;
 use anyhow::{Result, ensure};
 use clap::{Parser, ValueEnum, value_parser};
 
-use self::report::{Build, Lane};
+use self::report::{Build, Lane, Tables};
 use self::route::Route;
 use self::stage::Stage;
 use crate::compare::etcd::Etcd;
-use crate::machine::Machine;
 use crate::{page, program, scratch};
 
 /// Time orders from the bot to the exchange, and fills back, through Tenure and without it.
@@ -57,7 +56,10 @@ pub(crate) struct Settings {
     /// Another build of Tenure to compare with.
     #[arg(long, value_name = "PROGRAM")]
     other: Option<PathBuf>,
-    /// Write the figures into docs/benchmarks.md.
+    /// Profile of that build, for the report.
+    #[arg(long, value_name = "TEXT", default_value = "another build", requires = "other")]
+    other_build: String,
+    /// Write the main figures into docs/benchmarks.md, and the full tables beside it.
     #[arg(long, conflicts_with = "routes")]
     page: bool,
     /// The program of etcd.
@@ -75,20 +77,25 @@ pub(crate) struct Settings {
 pub(crate) async fn run(settings: Settings) -> Result<()> {
     settings.check()?;
     scratch::prepare(&settings.data)?;
-    println!("{}", Machine::describe(&settings.data)?);
-
     suite::unless_stopped(measure(&settings)).await
 }
 
 async fn measure(settings: &Settings) -> Result<()> {
-    let (section, tables) = if settings.steady {
+    let run = settings.run_line()?;
+    println!("{run}");
+
+    let (section, Tables { headlines, full }) = if settings.steady {
         ("steady", scratch::within(&settings.data, async |data| steady::measure(settings, data).await).await?)
     } else {
         ("order", alone::measure(settings).await?)
     };
 
-    println!("{tables}");
-    if settings.page { page::write(page::MAIN, section, &tables) } else { Ok(()) }
+    println!("{full}");
+    if settings.page {
+        page::write(page::MAIN, section, &format!("{run}\n{headlines}"))?;
+        page::write(page::LOADS, section, &format!("{run}\n{full}"))?;
+    }
+    Ok(())
 }
 
 impl Settings {
@@ -102,6 +109,11 @@ impl Settings {
         let is_used = self.lanes().iter().any(|(build, _)| *build == Build::Other);
         ensure!(is_used, "--other needs a route through Tenure; add grpc, python or port to --routes");
         Ok(())
+    }
+
+    fn run_line(&self) -> Result<String> {
+        let run = page::run_line(self.page, self.other.as_deref(), &self.other_build, &self.data)?;
+        Ok(format!("{run} The baselines use etcd {}.", program::version(&self.etcd, "etcd", "--etcd")?))
     }
 
     /// Starts the servers of each build in `data`.

@@ -29,6 +29,12 @@ pub(super) enum Build {
 /// A route of one build.
 pub(super) type Lane = (Build, Route);
 
+/// The text of a run for each page.
+pub(super) struct Tables {
+    pub(super) headlines: String,
+    pub(super) full: String,
+}
+
 /// The times of one route's orders in one turn.
 #[derive(Default)]
 pub(super) struct Times {
@@ -88,19 +94,48 @@ impl Turns {
         self.routes(Build::This).flat_map(ratios).flatten().all(|ratio| ratio.is_within(NARROW))
     }
 
+    /// Returns the table of the times to the exchange, for the routes through Tenure.
+    pub(super) fn headlines(&self, title: &str) -> String {
+        let has_other = self.routes(Build::Other).next().is_some();
+        let figures = TO_EXCHANGE.map(|(figure, _)| figure);
+
+        let mut head = Vec::from(figures.map(|figure| FIGURES[figure]));
+        head.extend(TO_EXCHANGE.map(|(_, name)| name));
+        if has_other {
+            head.extend(["median ÷ other build", "p99 ÷ other build"]);
+        }
+
+        let mut rows = Vec::new();
+        for route in self.routes(Build::This).filter(|route| route.baseline().is_some()) {
+            let mut cells = Vec::from(figures.map(|figure| self.time_cell(route, figure)));
+            cells.extend(figures.map(|figure| cell(self.to_etcd(route, figure))));
+            if has_other {
+                cells.extend(figures.map(|figure| cell(self.to_other(route, figure))));
+            }
+            rows.push((route, cells));
+        }
+        table(&self.title_of_times(title), &head, rows)
+    }
+
     pub(super) fn tables(&self, title: &str) -> String {
+        self.times(&self.title_of_times(title)) + &self.beside_other(&format!("{title}; ÷ other build"))
+    }
+
+    fn title_of_times(&self, title: &str) -> String {
         let count = self.0.values().map(Vec::len).max().unwrap_or_default();
-        self.times(&format!("{title}, {count} turns; µs"))
-            + &self.beside_other(&format!("{title}; ÷ other build"))
+        format!("{title}, {count} turns; µs")
+    }
+
+    /// Returns the median of all turns of this build.
+    fn time_cell(&self, route: Route, figure: usize) -> String {
+        let turns = &self.0[&(Build::This, route)];
+        format!("{:.0}", median(&Vec::from_iter(turns.iter().map(|turn| turn[figure]))))
     }
 
     /// Returns the table of this build's medians of all turns.
     fn times(&self, title: &str) -> String {
         let row = |route: Route| {
-            let turns = &self.0[&(Build::This, route)];
-            let time = |figure: usize| median(&Vec::from_iter(turns.iter().map(|turn| turn[figure])));
-
-            let times = (0..FIGURES.len()).map(|figure| format!("{:.0}", time(figure)));
+            let times = (0..FIGURES.len()).map(|figure| self.time_cell(route, figure));
             let ratios = TO_EXCHANGE.map(|(figure, _)| cell(self.to_etcd(route, figure)));
             (route, times.chain(ratios).collect())
         };
@@ -204,6 +239,19 @@ mod tests {
         let compared = turns.tables("alone");
         assert!(compared.contains("| exchange port | 2.00 (too few turns) | 1.00 "), "{compared}");
         assert!(!turns.are_narrow());
+    }
+
+    #[test]
+    fn headlines_have_only_routes_through_tenure() {
+        let mut turns = Turns::default();
+        turns.add((Build::This, Route::Etcd), [200.0, 400.0, 1.0, 1.0]);
+        turns.add((Build::This, Route::Grpc), [100.0, 300.0, 10.0, 20.0]);
+        let row = "|---|\n| gRPC | 100 | 300 | 0.50 (too few turns) | 0.75 (too few turns) |";
+        assert!(turns.headlines("alone").ends_with(&format!("{row}\n")));
+
+        turns.add((Build::Other, Route::Grpc), [400.0, 100.0, 1.0, 1.0]);
+        let text = turns.headlines("alone");
+        assert!(text.ends_with(&format!("{row} 0.25 (too few turns) | 3.00 (too few turns) |\n")), "{text}");
     }
 
     #[test]

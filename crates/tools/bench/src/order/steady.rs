@@ -12,7 +12,7 @@ use anyhow::Result;
 
 use super::Settings;
 use super::bots::{Bots, Journey};
-use super::report::{Build, HighestRates, Lane, Times, Turns};
+use super::report::{Build, HighestRates, Lane, Tables, Times, Turns};
 use super::schedule::{STEADY_BOTS, Schedule};
 use super::stage::Stage;
 use crate::cpu;
@@ -46,7 +46,7 @@ struct Run {
 }
 
 /// Runs all turns with servers in `data`, and returns the tables.
-pub(super) async fn measure(settings: &Settings, data: &Path) -> Result<String> {
+pub(super) async fn measure(settings: &Settings, data: &Path) -> Result<Tables> {
     let stages = settings.start_stages(settings.earlier_orders, data).await?;
     let run = Run { stages, seconds: settings.turn_seconds };
 
@@ -65,14 +65,25 @@ pub(super) async fn measure(settings: &Settings, data: &Path) -> Result<String> 
             let first = highest.last(lane).unwrap_or(COMPARED_RATE);
             highest.add(lane, search(first, async |rate| run.carries(lane, rate).await).await?);
         }
-    }
 
+        // A later failure must not cost the figures so far.
+        eprintln!("{}", tables(settings, &turns, &highest).full);
+    }
+    Ok(tables(settings, &turns, &highest))
+}
+
+fn tables(settings: &Settings, turns: &Turns, highest: &HighestRates) -> Tables {
     let Settings { earlier_orders, turn_seconds, .. } = settings;
-    Ok(format!(
-        "\nEach load lasts {turn_seconds} s, on a desk with at least {earlier_orders} earlier orders.\n{}{}",
-        turns.tables(&format!("{COMPARED_RATE} orders a second")),
-        highest.table(&format!("highest rate with a p99 under {P99_MS_MAX} ms; orders a second")),
-    ))
+    let method = format!(
+        "\nEach load lasts {turn_seconds} s, on a desk with at least {earlier_orders} earlier orders.\n"
+    );
+    let title = format!("{COMPARED_RATE} orders a second");
+    let rates = highest.table(&format!("highest rate with a p99 under {P99_MS_MAX} ms; orders a second"));
+
+    Tables {
+        headlines: format!("{method}{}{rates}", turns.headlines(&title)),
+        full: format!("{method}{}{rates}", turns.tables(&title)),
+    }
 }
 
 /// Returns the highest of [`RATES`] that a route carries, or 0 for none. From `first`, the rate rises until

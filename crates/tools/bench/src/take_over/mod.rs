@@ -18,8 +18,7 @@ use futures_util::future::join_all;
 use tests::desk::{Setup, Size};
 use tests::suite;
 
-use crate::machine::Machine;
-use crate::{page, program, scratch};
+use crate::{page, scratch};
 use figure::Figure;
 
 /// Scenarios of one stage run at the same time. One of each pair mostly waits.
@@ -43,7 +42,7 @@ pub(crate) struct Settings {
     /// Use a tenth of the orders and trades, to test the benchmark itself.
     #[arg(long)]
     trial: bool,
-    /// Write the figures into docs/benchmarks.md.
+    /// Write the figures of `busy` into docs/benchmarks.md, and the full table beside it.
     #[arg(long, conflicts_with_all = ["scenarios", "trial"])]
     page: bool,
     /// Directory for the data and the logs of the nodes. Those of a failed scenario are kept.
@@ -79,21 +78,19 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 
 async fn run_stages(settings: Settings) -> Result<()> {
     scratch::prepare(&settings.data)?;
-    let machine = Machine::describe(&settings.data)?;
-    let build = page::build(settings.page)?;
-    let version = program::version(&suite::binary(), "Tenure", suite::BINARY)?;
-    let run = format!("Tenure: {version}, {build}. Machine: {machine}.");
+    let run = page::run_line(settings.page, None, "", &settings.data)?;
     println!("{run}\n\n{}", figure::HEAD);
 
     let mut table = format!("{run}\n\n{}\n", figure::PAGE_HEAD);
+    let mut headlines = table.clone();
     let mut failures = 0;
     for stage in STAGES {
         let wanted = stage
             .iter()
             .filter(|scenario| settings.scenarios.is_empty() || settings.scenarios.contains(scenario));
-        let results = join_all(wanted.map(|scenario| scenario.report(&settings))).await;
+        let results = join_all(wanted.clone().map(|scenario| scenario.report(&settings))).await;
 
-        for result in &results {
+        for (scenario, result) in wanted.zip(&results) {
             let Some(figures) = result else {
                 failures += 1;
                 continue;
@@ -101,12 +98,17 @@ async fn run_stages(settings: Settings) -> Result<()> {
             if !figures.iter().all(Figure::is_met) {
                 failures += 1;
             }
+
             table.extend(figures.iter().map(Figure::page_row));
+            if *scenario == Scenario::Busy {
+                headlines.extend(figures.iter().map(Figure::page_row));
+            }
         }
     }
 
     if settings.page {
-        page::write(page::MAIN, "take-over", &table)?;
+        page::write(page::MAIN, "take-over", &headlines)?;
+        page::write(page::LOADS, "take-over", &table)?;
     }
     ensure!(failures == 0, "{failures} of the scenarios failed or missed a goal");
     println!("\nIn each scenario the log equals the ledger, and no order was sent twice.");

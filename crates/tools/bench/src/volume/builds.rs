@@ -26,15 +26,20 @@ const RESTARTS: usize = 7;
 
 /// A desk of one build, with its figures so far.
 struct Build {
+    name: &'static str,
     desk: Desk,
     load: Load,
     memory_mib: Vec<f64>,
     restart_s: Vec<f64>,
 }
 
-/// Sends `orders` to a desk of this build and to one of `other`, and prints their figures with the ratios.
-pub(super) async fn compare(other: PathBuf, orders: u64, data: &Path) -> Result<()> {
-    let mut builds = [Build::start(suite::binary(), data).await?, Build::start(other, data).await?];
+/// Sends `orders` to a desk of this build and to one of `other`. Returns the table of their figures with the
+/// ratios. Prints each figure at once, so that a later failure does not cost it.
+pub(super) async fn compare(other: PathBuf, orders: u64, data: &Path) -> Result<String> {
+    let mut builds = [
+        Build::start("this build", suite::binary(), data).await?,
+        Build::start("other build", other, data).await?,
+    ];
 
     for part in 1..=PARTS {
         for build in &mut builds {
@@ -44,9 +49,12 @@ pub(super) async fn compare(other: PathBuf, orders: u64, data: &Path) -> Result<
             }
         }
     }
-    for build in &builds {
-        build.load.check_complete(&build.desk, orders).await?;
-    }
+
+    let memory = row("memory of a node, MiB", 0, &builds[0].memory_mib, &builds[1].memory_mib)?;
+    let mut table = format!(
+        "| after {orders} orders | this build | other build | ÷ other build |\n|---|---|---|---|\n{memory}\n"
+    );
+    println!("{table}");
 
     sleep(OUTCOMES_EXPIRE).await;
     for index in (0..builds.len()).cycle().take(builds.len() * RESTARTS) {
@@ -56,20 +64,21 @@ pub(super) async fn compare(other: PathBuf, orders: u64, data: &Path) -> Result<
         builds[index].restart_follower().await?;
     }
 
-    let [own, other] = builds;
-    println!("| after {orders} orders | this build | other build | ÷ other build |\n|---|---|---|---|");
-    println!("{}", row("memory of a node, MiB", 0, &own.memory_mib, &other.memory_mib)?);
-    println!("{}", row("restart, s", 2, &own.restart_s, &other.restart_s)?);
+    table += &row("restart, s", 2, &builds[0].restart_s, &builds[1].restart_s)?;
+    println!("{table}");
 
-    own.desk.discard().await?;
-    other.desk.discard().await
+    for Build { name, desk, load, .. } in builds {
+        load.check_complete(&desk, orders).await.context(name)?;
+        desk.discard().await?;
+    }
+    Ok(table)
 }
 
 impl Build {
-    async fn start(program: PathBuf, data: &Path) -> Result<Self> {
+    async fn start(name: &'static str, program: PathBuf, data: &Path) -> Result<Self> {
         let desk = super::start(program, data).await?;
         let load = Load::new(&desk, Fate::Canceled);
-        Ok(Self { desk, load, memory_mib: Vec::new(), restart_s: Vec::new() })
+        Ok(Self { name, desk, load, memory_mib: Vec::new(), restart_s: Vec::new() })
     }
 
     /// Notes the mean resident memory of the nodes.
@@ -78,7 +87,10 @@ impl Build {
         for node in &self.desk.nodes {
             bytes += process::resident_bytes(node.pid()?)?;
         }
-        self.memory_mib.push(bytes as f64 / MIB / self.desk.nodes.len() as f64);
+
+        let mib = bytes as f64 / MIB / self.desk.nodes.len() as f64;
+        eprintln!("{}, {} orders: {mib:.0} MiB a node", self.name, self.load.authorised());
+        self.memory_mib.push(mib);
         Ok(())
     }
 
@@ -88,6 +100,7 @@ impl Build {
 
         let (node, seconds) = follower::timed_start(file).await?;
         self.desk.nodes.insert(index, node);
+        eprintln!("{}: restart in {seconds:.2} s", self.name);
         self.restart_s.push(seconds);
         Ok(())
     }

@@ -24,8 +24,7 @@ use tests::{grpc, process, suite};
 use wire::v1::{self, access_service_client::AccessServiceClient};
 
 use crate::cpu;
-use crate::machine::Machine;
-use crate::{program, scratch};
+use crate::{page, scratch};
 use follower::Costs;
 use load::{Fate, Load};
 use report::{Disk, Stage};
@@ -51,6 +50,12 @@ pub(crate) struct Settings {
     /// Another build of Tenure. Compares only the memory and the restart time of both after these orders.
     #[arg(long, value_name = "PROGRAM")]
     other: Option<PathBuf>,
+    /// Profile of that build, for the report.
+    #[arg(long, value_name = "TEXT", default_value = "another build", requires = "other")]
+    other_build: String,
+    /// Write the figures of both builds into docs/benchmarks.md.
+    #[arg(long, requires = "other")]
+    page: bool,
     /// Directory for the data and the logs of the nodes. Those of a failed run are kept.
     #[arg(long, env = "TENURE_BENCH_DATA")]
     data: PathBuf,
@@ -58,14 +63,18 @@ pub(crate) struct Settings {
 
 /// Runs the benchmark and prints its figures. Fails if a figure misses its goal.
 #[tokio::main(flavor = "current_thread")]
-pub(crate) async fn run(Settings { orders, other, data }: Settings) -> Result<()> {
+pub(crate) async fn run(settings: Settings) -> Result<()> {
+    let Settings { orders, other, other_build, page: is_for_page, data } = settings;
     scratch::prepare(&data)?;
-    let Machine { processor, cores, file_system, .. } = Machine::describe(&data)?;
-    println!("{processor}, {cores} cores, {file_system}\n");
+    let run = page::run_line(is_for_page, other.as_deref(), &other_build, &data)?;
+    println!("{run}\n");
 
     let Some(other) = other else { return suite::unless_stopped(measure(orders, &data)).await };
-    program::version(&other, "Tenure", "--other")?;
-    suite::unless_stopped(builds::compare(other, orders, &data)).await
+    suite::unless_stopped(async {
+        let table = builds::compare(other, orders, &data).await?;
+        if is_for_page { page::write(page::MAIN, "volume", &format!("{run}\n\n{table}")) } else { Ok(()) }
+    })
+    .await
 }
 
 async fn measure(orders: u64, data: &Path) -> Result<()> {
