@@ -46,14 +46,16 @@ enum Handle {
 impl DirectIo {
     /// Writes bytes durably and returns how many. Returns 0 if the file does not support direct I/O, or if
     /// the last block extends beyond its end. The caller then writes the rest.
-    pub(crate) fn write(&self, file: &File, bytes: &[u8], offset: u64) -> io::Result<usize> {
+    ///
+    /// The file must have only zeros from the end of `bytes` up to `zeros_end`.
+    pub(crate) fn write(&self, file: &File, bytes: &[u8], offset: u64, zeros_end: u64) -> io::Result<usize> {
         let mut handle = self.0.lock();
         if matches!(*handle, Handle::Unopened) {
             *handle = Blocks::open(file).map_or(Handle::Unsupported, Handle::Open);
         }
         let Handle::Open(blocks) = &mut *handle else { return Ok(0) };
 
-        match blocks.write(file, bytes, offset) {
+        match blocks.write(file, bytes, offset, zeros_end) {
             // These errors mean that this kind of write is not supported, not that the disk has failed.
             Err(errno @ (Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP)) => {
                 log_unsupported_once(errno);
@@ -98,7 +100,7 @@ impl Blocks {
     /// Durably writes the whole blocks that contain `bytes`, and returns how many of `bytes` were written.
     /// The bytes around them are read through `file`, the ordinary handle. If that read fails, nothing is
     /// written and the result is 0.
-    fn write(&mut self, file: &File, bytes: &[u8], offset: u64) -> Result<usize, Errno> {
+    fn write(&mut self, file: &File, bytes: &[u8], offset: u64, zeros_end: u64) -> Result<usize, Errno> {
         let covered = self.cover(bytes.len(), offset);
         let length = (covered.end - covered.start) as usize;
 
@@ -107,8 +109,10 @@ impl Blocks {
         let aligned_at = buffer.as_ptr().align_offset(self.block_bytes);
         let blocks = &mut buffer[aligned_at..][..length];
 
+        // If zeros fill the last block, the buffer has them already. A read would wait for the disk.
         let bytes_before = (offset - covered.start) as usize;
-        let surrounded = self.surround(file, blocks, covered.start, bytes_before..bytes_before + bytes.len());
+        let known_end = if zeros_end >= covered.end { length } else { bytes_before + bytes.len() };
+        let surrounded = self.surround(file, blocks, covered.start, bytes_before..known_end);
         // The cached block can become stale now, whether this write or the caller's fallback changes it.
         self.last = None;
         if surrounded.is_err() {
@@ -142,10 +146,10 @@ impl Blocks {
         start..end
     }
 
-    /// Fills the first and the last block from the file if the new bytes do not cover them completely.
-    /// `start` is the offset of `blocks` in the file, and `new` the range of the new bytes in `blocks`.
-    fn surround(&self, file: &File, blocks: &mut [u8], start: u64, new: Range<usize>) -> io::Result<()> {
-        let reads_first = new.start > 0;
+    /// Fills the first and the last block from the file if the known bytes do not cover them completely.
+    /// `start` is the offset of `blocks` in the file, and `known` the range in `blocks` that needs no read.
+    fn surround(&self, file: &File, blocks: &mut [u8], start: u64, known: Range<usize>) -> io::Result<()> {
+        let reads_first = known.start > 0;
         if reads_first {
             self.read(file, &mut blocks[..self.block_bytes], start)?;
         }
@@ -153,7 +157,7 @@ impl Blocks {
         // A single block is both the first and the last, and is read only once.
         let last_at = blocks.len().saturating_sub(self.block_bytes);
         let is_last_read = reads_first && last_at == 0;
-        if new.end < blocks.len() && !is_last_read {
+        if known.end < blocks.len() && !is_last_read {
             self.read(file, &mut blocks[last_at..], start + last_at as u64)?;
         }
         Ok(())
@@ -241,7 +245,7 @@ mod tests {
             (32_256, 512),
         ] {
             byte += 1;
-            let written = direct.write(&file, &vec![byte; length], offset as u64).unwrap();
+            let written = direct.write(&file, &vec![byte; length], offset as u64, 0).unwrap();
             assert_eq!(
                 written,
                 if has_supported_file_system(&file) { length } else { 0 },
@@ -255,16 +259,39 @@ mod tests {
     }
 
     #[test]
+    fn appends_read_nothing_from_the_file() {
+        const FILE_BYTES: usize = BLOCK_BYTES_MAX;
+
+        let file = tempfile::tempfile().unwrap();
+        file.write_all_at(&vec![0; FILE_BYTES], 0).unwrap();
+        let Some(mut blocks) = Blocks::open(&file) else { return };
+
+        // Any read from this file fails, and the write then returns 0.
+        let empty = tempfile::tempfile().unwrap();
+        let mut expected = Vec::new();
+        for (byte, length) in (1_u8..).zip([512, 1024, 3072, 3584, 9216, 512]) {
+            let offset = expected.len() as u64;
+            assert_eq!(blocks.write(&empty, &vec![byte; length], offset, FILE_BYTES as u64), Ok(length));
+            expected.resize(expected.len() + length, byte);
+        }
+
+        expected.resize(FILE_BYTES, 0);
+        let mut found = vec![1; FILE_BYTES];
+        file.read_exact_at(&mut found, 0).unwrap();
+        assert!(found == expected, "the file differs from the appended bytes");
+    }
+
+    #[test]
     fn changes_survive_after_forget() {
         let file = tempfile::tempfile().unwrap();
         file.write_all_at(&[1; 4096], 0).unwrap();
         let direct = DirectIo::default();
-        direct.write(&file, &[2; 512], 0).unwrap();
+        direct.write(&file, &[2; 512], 0, 0).unwrap();
 
         // This write changes the block that `direct` has cached. The next direct write must not undo it.
         file.write_all_at(&[3; 512], 1024).unwrap();
         direct.forget();
-        direct.write(&file, &[4; 512], 512).unwrap();
+        direct.write(&file, &[4; 512], 512, 0).unwrap();
 
         let mut found = [0; 512];
         file.read_exact_at(&mut found, 1024).unwrap();
@@ -275,7 +302,7 @@ mod tests {
     fn block_beyond_end_uses_page_cache() {
         let file = tempfile::tempfile().unwrap();
         file.set_len(512).unwrap();
-        assert_eq!(DirectIo::default().write(&file, &[1; 512], 0).unwrap(), 0);
+        assert_eq!(DirectIo::default().write(&file, &[1; 256], 0, 512).unwrap(), 0);
         assert_eq!(file.metadata().unwrap().len(), 512);
     }
 
@@ -283,6 +310,6 @@ mod tests {
     fn unsupported_file_is_not_retried() {
         let file = tempfile::tempfile().unwrap();
         let direct = DirectIo(Mutex::new(Handle::Unsupported));
-        assert_eq!(direct.write(&file, &[1; 512], 0).unwrap(), 0);
+        assert_eq!(direct.write(&file, &[1; 512], 0, 0).unwrap(), 0);
     }
 }

@@ -44,6 +44,11 @@ pub trait DiskFile: Send + Sync {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
     /// Writes all of `bytes` at `offset`, durable on return. A single system call where the system has one.
     fn write_durable_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
+    /// Does the same where the file has only zeros from the end of `bytes` up to `zeros_end`. A disk that
+    /// writes whole blocks then need not read them.
+    fn append_durable_at(&self, bytes: &[u8], offset: u64, _zeros_end: u64) -> io::Result<()> {
+        self.write_durable_at(bytes, offset)
+    }
     /// Makes everything written durable. After an error the content of the file is unknown: never sync it
     /// again.
     fn sync(&self) -> io::Result<()>;

@@ -215,7 +215,12 @@ impl DiskFile for RealFile {
     /// 172 µs instead of 287; with a single one, 232 instead of 262.
     #[cfg(target_os = "linux")]
     fn write_durable_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let written = self.direct.write(&self.file, bytes, offset)?;
+        self.append_durable_at(bytes, offset, offset + bytes.len() as u64)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn append_durable_at(&self, bytes: &[u8], offset: u64, zeros_end: u64) -> io::Result<()> {
+        let written = self.direct.write(&self.file, bytes, offset, zeros_end)?;
         // Any bytes that direct I/O did not write go through the page cache.
         write_dsync(&self.file, &bytes[written..], offset + written as u64)
     }

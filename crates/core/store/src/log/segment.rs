@@ -166,9 +166,11 @@ impl Segments {
     pub(crate) fn write(&mut self, sectors: &[u8]) -> Result<(), Error> {
         let count = (sectors.len() / SECTOR_BYTES) as u64;
         assert!(count <= self.room(), "a write stays within its segment");
+
+        // The rest of the segment was zeroed before its use, or verified by recovery.
         self.active
             .file
-            .write_durable_at(sectors, self.used * SECTOR_BYTES as u64)
+            .append_durable_at(sectors, self.used * SECTOR_BYTES as u64, self.active.bytes())
             .context(|| format!("writing {}", self.directory.locate(self.active.number)))?;
         self.used += count;
         Ok(())
