@@ -253,7 +253,7 @@ mod tests {
         // Two transactions, which are too small for sled to reuse a segment while its file is copied.
         let mut changes = Changes::default();
         for key in 0..=STATE_KEYS_PER_TRANSACTION_MAX * STATE_PAGE_ROWS_MAX {
-            changes.put("keys", u16::try_from(key).unwrap().to_be_bytes(), Vec::new());
+            changes.put("keys", u16::try_from(key).unwrap().to_be_bytes(), b"".as_slice());
         }
         store.write(&changes, AT_9).unwrap();
 
