@@ -70,6 +70,9 @@ pub struct Entry {
     pub expires_at: Option<LogTime>,
     /// Last TTL, in milliseconds.
     pub ttl_ms: Option<u64>,
+    /// Whether a client has acquired or renewed this value as a lease. Never set below
+    /// [`level::BLOCKED_KEYS_STAY`](crate::level::BLOCKED_KEYS_STAY).
+    pub is_acquired: bool,
 }
 
 impl Entry {
@@ -151,6 +154,8 @@ pub(crate) struct Change {
     pub(crate) epoch: Epoch,
     pub(crate) serial: Serial,
     pub(crate) level: FeatureLevel,
+    /// Whether the action acquires or renews a lease, at a level that records this.
+    pub(crate) acquires: bool,
 }
 
 // Reads, and `insert` and `remove`, which keep the fields consistent.
@@ -430,7 +435,8 @@ impl Keyspace {
         }
         self.events.note(&to, if moves { KeyEvent::RenameTo } else { KeyEvent::CopyTo });
         let Change { epoch, serial, .. } = change;
-        self.insert(to, Entry { token: Token::new(epoch, serial), revision: serial, ..entry });
+        let token = Token::new(epoch, serial);
+        self.insert(to, Entry { token, revision: serial, is_acquired: false, ..entry });
         Ok(Answer::Changed(true))
     }
 
@@ -461,17 +467,24 @@ impl Keyspace {
         expiry: Expiry,
         what: KeyEvent,
     ) -> Result<(), Refusal> {
-        let Change { now, epoch, serial, .. } = change;
+        let Change { now, epoch, serial, acquires, .. } = change;
         let entry = match self.entries.get(&key) {
             Some(entry) => {
                 // `TokenKept` is a planted bug for the checkers, and never active in the product.
                 let keeps_token = entry.value == value || planted::is_active(Bug::TokenKept);
                 let token = if keeps_token { entry.token } else { Token::new(epoch, serial) };
-                Entry { value, token, ..*entry }
+                Entry { value, token, is_acquired: entry.is_acquired && keeps_token, ..*entry }
             }
             None => {
                 let token = Token::new(epoch, serial);
-                Entry { value, token, revision: serial, expires_at: None, ttl_ms: None }
+                Entry {
+                    value,
+                    token,
+                    revision: serial,
+                    expires_at: None,
+                    ttl_ms: None,
+                    is_acquired: acquires,
+                }
             }
         };
         let entry = entry.with_expiry(change, expiry)?;
@@ -517,5 +530,9 @@ fn row(key: &Key, entry: &Entry) -> u128 {
     entry.value.feed(&mut hasher);
     hasher.u64(entry.token.as_u64()).u64(entry.revision.0);
     hasher.option(entry.expires_at.map(LogTime::as_ns)).option(entry.ttl_ms);
+    // Any other key keeps its digest from before this field existed.
+    if entry.is_acquired {
+        hasher.bytes(b"acquired");
+    }
     hasher.finish()
 }

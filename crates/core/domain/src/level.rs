@@ -205,8 +205,8 @@ pub const ADOPTION: FeatureLevel = FeatureLevel(7);
 /// From this level on, a recovery skips the serials that the lost nodes may have used.
 pub const RECOVERY_SKIPS_SERIALS: FeatureLevel = FeatureLevel(7);
 
-/// From this level on, only a flush changes a lock that a recovery has blocked, and only a recovery blocks a
-/// key.
+/// From this level on, a key records that it was acquired as a lease, only a flush changes a lock that a
+/// recovery has blocked, and only a recovery blocks a key.
 pub const BLOCKED_KEYS_STAY: FeatureLevel = FeatureLevel(7);
 
 /// From this level on, dropped records of outages, stops and gaps leave totals, and the state has a copy of

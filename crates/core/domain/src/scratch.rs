@@ -22,9 +22,7 @@ impl Scratch {
 
     /// Copies a key from `state`, if it exists there.
     pub fn copy(&mut self, key: &Key, state: &State) {
-        if let Some(entry) = state.get(key) {
-            self.0.put(key.clone(), entry.clone());
-        }
+        self.0.copy_key(key, state);
     }
 
     /// Runs an action like `State::apply`.

@@ -67,7 +67,7 @@ use crate::activity::Activity;
 use crate::checkpoint::Checkpoint;
 use crate::deduplication::{DeduplicationTable, StoredOutcome};
 use crate::history::{History, HistoryRecord};
-use crate::keyspace::{Change, Entry, Keyspace};
+use crate::keyspace::{Change, Keyspace};
 use crate::lease_state::LeaseStates;
 use crate::limits::{CHANNEL_BYTES_MAX, DATABASES, KEYS_PER_COMMAND_MAX, MESSAGE_BYTES_MAX};
 use crate::orders::Tag;
@@ -269,7 +269,8 @@ impl State {
     fn try_run(&mut self, at: Position, action: Action) -> Result<Answer, Refusal> {
         // The log index takes the serial's place only in a planted bug, which the checkers must find.
         let serial = if planted::is_active(Bug::TokenFromIndex) { Serial(at.index) } else { self.serial };
-        let change = Change { now: self.now, epoch: self.epoch, serial, level: self.level };
+        let acquires = self.level >= level::BLOCKED_KEYS_STAY && action.acquires_lease();
+        let change = Change { now: self.now, epoch: self.epoch, serial, level: self.level, acquires };
         self.keys.check_blocks(change, &action)?;
 
         Ok(match action {
@@ -534,7 +535,12 @@ impl State {
         }
     }
 
-    pub(crate) fn put(&mut self, key: Key, entry: Entry) {
-        self.keys.insert(key, entry);
+    /// Copies a key from `state`, if it exists there.
+    pub(crate) fn copy_key(&mut self, key: &Key, state: &Self) {
+        let Some(mut entry) = state.get(key).cloned() else { return };
+
+        // The copy has no desk, and must block the desk's leases all the same.
+        entry.is_acquired |= state.keys.is_desk_lease(key);
+        self.keys.insert(key.clone(), entry);
     }
 }

@@ -3,19 +3,25 @@
 
 use std::collections::BTreeMap;
 
-use domain::limits::LOCK_TTL_MS_MAX;
+use domain::limits::{LOCK_TTL_MS_MAX, TTL_MS_MAX};
+use domain::orders::Tag;
+use domain::trading::command::TradingAction;
 use domain::{
     Action, Alteration, Answer, Audit, Command, Entry, Epoch, EpochShare, ExpireCondition, Expiry,
-    FeatureLevel, HashChange, Key, ListChange, Position, Refusal, Score, ScoreCondition, SetChange,
+    FeatureLevel, HashChange, Key, ListChange, Position, Refusal, Score, ScoreCondition, Scratch, SetChange,
     SetCondition, Side, SortedSetChange, Stamp, State, level,
 };
 use proptest::collection::vec;
 use proptest::prelude::*;
+use proptest::sample::select;
 
+use crate::desk::{lease_name, standard_draft};
+use crate::desk_properties::trading;
 use crate::log::action;
 use crate::words::{parse_key, text};
 
 const TTL_MS: u64 = 10_000;
+const LONG_TTL_MS: u64 = LOCK_TTL_MS_MAX + 1;
 const EXPIRY: Expiry = Expiry::InMs(TTL_MS as i64);
 const BLOCKED: Answer = Answer::Refused(Refusal::Blocked);
 
@@ -75,7 +81,22 @@ fn copy(from: &str, to: &str, if_absent: bool, moves: bool) -> Action {
 }
 
 fn expire(key: &str) -> Action {
-    Action::Expire { key: parse_key(key), expiry: EXPIRY, condition: ExpireCondition::Always, holder: None }
+    expire_in(key, TTL_MS)
+}
+
+fn expire_in(key: &str, ttl_ms: u64) -> Action {
+    let expiry = Expiry::InMs(ttl_ms as i64);
+    Action::Expire { key: parse_key(key), expiry, condition: ExpireCondition::Always, holder: None }
+}
+
+fn acquire(key: &str, ttl_ms: u64) -> Action {
+    Action::Acquire { key: parse_key(key), holder: text("5"), ttl_ms, take_over: false }
+}
+
+fn desk_with_lease(lease: &str) -> Action {
+    let mut draft = standard_draft();
+    draft.strategies[0].lease = lease_name(lease);
+    trading(TradingAction::Configure { draft, expected: None, tag: Tag::of(0), audit: audit() })
 }
 
 /// Logs of level 6 must replay as they first ran, so there each of these commands still ends the block.
@@ -105,10 +126,43 @@ fn write_of_blocked_key_is_refused() {
 #[test]
 fn key_that_outlives_locks_can_be_written() {
     let written = Answer::Set { written: true, previous: None };
-    for (ttl_ms, answer) in [(LOCK_TTL_MS_MAX, BLOCKED), (LOCK_TTL_MS_MAX + 1, written)] {
+    for (ttl_ms, answer) in [(LOCK_TTL_MS_MAX, BLOCKED), (LONG_TTL_MS, written)] {
         let expiry = Expiry::InMs(ttl_ms as i64);
         let mut log = Log::recovered(level::BLOCKED_KEYS_STAY, [set("cache", "a", expiry)]);
         assert_eq!(log.apply(0, set("cache", "b", expiry)), answer);
+    }
+}
+
+/// A counter that `SET NX` has created is data from its first change on, and so is the copy of a lease.
+#[test]
+fn only_the_acquired_value_is_a_lease() {
+    let increment = Action::Increment { key: parse_key("k"), by: 1 };
+    for creation in [
+        [set_if("k", "0", Expiry::InMs(LONG_TTL_MS as i64), SetCondition::IfAbsent), increment],
+        [acquire("l", LONG_TTL_MS), copy("l", "k", false, false)],
+    ] {
+        let mut log = Log::recovered(level::BLOCKED_KEYS_STAY, creation);
+        assert_eq!(log.apply(0, set("k", "b", EXPIRY)), Answer::Set { written: true, previous: None });
+    }
+}
+
+/// The record is a part of the digest, which a node of an older build must compute too.
+#[test]
+fn level_6_records_no_acquisition() {
+    for creation in known_leases(LONG_TTL_MS) {
+        let log = Log::recovered(FeatureLevel(6), creation);
+        assert!(log.0.keys().all(|(_, entry)| !entry.is_acquired));
+    }
+}
+
+/// The client of a script gets the replies of the scratch copy.
+#[test]
+fn scratch_copy_blocks_every_known_lease() {
+    for creation in known_leases(LONG_TTL_MS) {
+        let log = Log::recovered(level::BLOCKED_KEYS_STAY, creation.clone());
+        let mut scratch = Scratch::new(&log.0, log.0.now());
+        scratch.copy(&parse_key("k"), &log.0);
+        assert_eq!(scratch.run(set("k", "b", EXPIRY)), BLOCKED, "{creation:?}");
     }
 }
 
@@ -163,9 +217,9 @@ fn first_expiry_blocks_no_old_key() {
     }
 }
 
-/// Returns a recovered state for each type of value. The generator of actions uses the names `k` and `l` in
-/// two databases: `k` has that type and is blocked in both, `l` has it without an expiry in the first.
-fn recovered_with_each_type() -> Vec<Log> {
+/// Returns actions for each type of value that give the key `k` that type and this TTL, in two databases. The
+/// generator of actions uses the names `k` and `l`: `l` gets the same type, without an expiry.
+fn keys_of_each_type(ttl_ms: u64) -> Vec<Vec<Action>> {
     let score = Score::new(1.0).expect("a number");
     let collections = [
         Alteration::Hash(HashChange::Set { fields: vec![(text("a"), text("5"))], if_absent: false }),
@@ -179,11 +233,24 @@ fn recovered_with_each_type() -> Vec<Log> {
     ];
     let creations = collections.map(|alteration| Action::Alter { key: parse_key("l"), alteration });
 
-    let recovered = |creation: Action| {
-        let actions = [creation, copy("l", "k", false, false), expire("k"), copy("k", "1/k", false, false)];
-        Log::recovered(level::BLOCKED_KEYS_STAY, actions)
+    let with_copies = |creation: Action| {
+        vec![creation, copy("l", "k", false, false), expire_in("k", ttl_ms), copy("k", "1/k", false, false)]
     };
-    creations.into_iter().chain([set("l", "5", Expiry::Never)]).map(recovered).collect()
+    creations.into_iter().chain([set("l", "5", Expiry::Never)]).map(with_copies).collect()
+}
+
+/// Returns actions for each way in which the key `k` becomes known as a lease with this TTL.
+fn known_leases(ttl_ms: u64) -> Vec<Vec<Action>> {
+    let expiry = Expiry::InMs(ttl_ms as i64);
+    let renew = Action::Renew { key: parse_key("k"), holder: text("5"), token: None, ttl_ms: None };
+    vec![
+        vec![acquire("k", ttl_ms)],
+        vec![acquire("k", TTL_MS), set("k", "5", expiry)],
+        vec![set("k", "5", expiry), renew],
+        vec![set_if("k", "5", expiry, SetCondition::IfAbsent)],
+        vec![set_if("k", "5", Expiry::Never, SetCondition::IfAbsent), expire_in("k", ttl_ms)],
+        vec![set("k", "5", expiry), desk_with_lease("k")],
+    ]
 }
 
 /// Whether the action may change the blocked keys: a flush ends blocks, and a recovery begins them.
@@ -197,14 +264,23 @@ fn is_exempt(action: &Action) -> bool {
 proptest! {
     /// Applies random commands of every kind, alone and in transactions, while no time passes.
     #[test]
-    fn no_command_changes_the_blocked_keys(actions in vec(action(), 1..40)) {
-        for mut log in recovered_with_each_type() {
+    fn no_command_changes_a_blocked_lock(
+        ttl_ms in select(vec![1, TTL_MS, LOCK_TTL_MS_MAX, LONG_TTL_MS, TTL_MS_MAX as u64]),
+        actions in vec(action(), 1..40),
+    ) {
+        let mut locks = known_leases(ttl_ms);
+        if ttl_ms <= LOCK_TTL_MS_MAX {
+            locks.extend(keys_of_each_type(ttl_ms));
+        }
+
+        for creation in locks {
+            let mut log = Log::recovered(level::BLOCKED_KEYS_STAY, creation.clone());
             let blocked = log.blocked();
-            prop_assert_eq!(blocked.len(), 2);
+            prop_assert!(blocked.contains_key(&parse_key("k")), "{:?}", creation);
 
             for action in actions.iter().filter(|action| !is_exempt(action)) {
                 log.apply(0, action.clone());
-                prop_assert_eq!(&log.blocked(), &blocked, "{:?}", action);
+                prop_assert_eq!(&log.blocked(), &blocked, "{:?} after {:?}", action, creation);
             }
         }
     }

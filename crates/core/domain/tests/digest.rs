@@ -57,7 +57,7 @@ fn sorted_set(members: &[(f64, &[u8])]) -> Value {
 /// Returns a key in database 3 with this value, and without an expiry.
 fn holding(name: &[u8], value: Value) -> (Key, Entry) {
     let (token, revision) = (Token::from_u64(26).expect("small"), Serial(27));
-    (Key::new(3, name), Entry { value, token, revision, expires_at: None, ttl_ms: None })
+    (Key::new(3, name), Entry { value, token, revision, expires_at: None, ttl_ms: None, is_acquired: false })
 }
 
 /// Returns an image with every kind of record, in which all numbers differ.
@@ -139,6 +139,7 @@ fn image_without_trading() -> Image {
                     revision: Serial(22),
                     expires_at: Some(LogTime::from_ms(60)),
                     ttl_ms: Some(23),
+                    is_acquired: false,
                 },
             ),
             (
@@ -149,6 +150,7 @@ fn image_without_trading() -> Image {
                     revision: Serial(25),
                     expires_at: None,
                     ttl_ms: None,
+                    is_acquired: false,
                 },
             ),
             holding(b"hash", hash(&[(b"f", b"v"), (b"g", b"w")])),
@@ -231,6 +233,7 @@ const CHANGES: &[Change] = &[
     ("key.ttl", |image| image.keys[0].1.ttl_ms = Some(24)),
     ("key.ttl, none", |image| image.keys[0].1.ttl_ms = None),
     ("key.ttl, zero instead of none", |image| image.keys[1].1.ttl_ms = Some(0)),
+    ("key.acquired", |image| image.keys[0].1.is_acquired = true),
     ("the values of two keys, exchanged", |image| {
         let value = image.keys[0].1.value.clone();
         image.keys[0].1.value = std::mem::replace(&mut image.keys[1].1.value, value);
@@ -542,9 +545,9 @@ fn no_field_is_forgotten(image: Image) {
     for User { rights: Rights { role: _, leases: _, accounts: _ }, password: _, added: _ } in users.values() {
     }
     for AccessToken { id: _, user: _, issued_ms: _, expires_ms: _, issuer: _ } in tokens.values() {}
-    for (Key { database: _, name: _ }, Entry { value: _, token: _, revision: _, expires_at: _, ttl_ms: _ }) in
-        keys
-    {}
+    for (Key { database: _, name: _ }, entry) in keys {
+        let Entry { value: _, token: _, revision: _, expires_at: _, ttl_ms: _, is_acquired: _ } = entry;
+    }
     if let Some(TermClock { term: _, wall_zero: _ }) = term_clock {}
     if let Some(Traces { since: _, removals: _, databases: _ }) = traces {}
     for (

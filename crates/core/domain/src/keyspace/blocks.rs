@@ -4,22 +4,28 @@
 //! Redis clients build locks from every type of value. So each key with an expiry is *blocked*: until it
 //! expires it has no holder, and cannot be acquired, renewed or deleted.
 //!
-//! If its TTL is that of a lock, every other write is refused too. Only a flush removes it earlier, which is
-//! an operator's audited command to release every lease.
+//! A blocked *lock* refuses every other write too. Only a flush removes it earlier, which is an operator's
+//! audited command to release every lease. A key counts as a lock if it was acquired as a lease, if the desk
+//! names it, or if its TTL is short. Any other key is rather a bot's data, which must stay writable.
 
 use super::{Change, Entry, Keyspace};
 use crate::limits::LOCK_TTL_MS_MAX;
-use crate::{Action, Epoch, Key, Refusal, level};
+use crate::{Action, Epoch, Key, Refusal, SetCondition, level};
 
 impl Entry {
     /// Whether the key is blocked: it expires, and its token is from before a recovery of the cluster.
     pub(crate) fn is_blocked(&self, epoch: Epoch) -> bool {
         self.expires_at.is_some() && self.token.epoch() < epoch
     }
+}
 
-    /// Whether the key is blocked, and has the TTL of a lock.
-    fn is_blocked_lock(&self, epoch: Epoch) -> bool {
-        self.is_blocked(epoch) && self.ttl_ms.is_some_and(|ttl_ms| ttl_ms <= LOCK_TTL_MS_MAX)
+impl Action {
+    /// Whether the action acquires or renews a lease. Redis clients acquire one with `SET NX`.
+    pub(crate) fn acquires_lease(&self) -> bool {
+        matches!(
+            self,
+            Self::Acquire { .. } | Self::Renew { .. } | Self::Set { condition: SetCondition::IfAbsent, .. }
+        )
     }
 }
 
@@ -42,7 +48,7 @@ impl Keyspace {
             return Ok(());
         }
 
-        let is_blocked = |key: &Key| self.get(key).is_some_and(|entry| entry.is_blocked_lock(change.epoch));
+        let is_blocked = |key: &Key| self.is_blocked_lock(key, change.epoch);
         let changes_blocked_lock = match action {
             // These skip a blocked key by themselves, and answer as for a lease of another holder.
             Action::Acquire { .. }
@@ -61,5 +67,12 @@ impl Keyspace {
             _ => action.changed_keys().any(is_blocked),
         };
         if changes_blocked_lock { Err(Refusal::Blocked) } else { Ok(()) }
+    }
+
+    fn is_blocked_lock(&self, key: &Key, epoch: Epoch) -> bool {
+        let Some(entry) = self.get(key).filter(|entry| entry.is_blocked(epoch)) else { return false };
+
+        let has_short_ttl = entry.ttl_ms.is_some_and(|ttl_ms| ttl_ms <= LOCK_TTL_MS_MAX);
+        entry.is_acquired || self.is_desk_lease(key) || has_short_ttl
     }
 }

@@ -70,7 +70,7 @@ impl Keyspace {
             // A Redis client can set a lease without an expiry, which then has no TTL.
             None => Expiry::Keep,
         };
-        let entry = entry.clone().with_expiry(change, expiry)?;
+        let entry = Entry { is_acquired: change.acquires, ..entry.clone() }.with_expiry(change, expiry)?;
         let lease = entry.lease(change.now)?;
 
         // Only a planted bug, which the checkers must find, skips the write.

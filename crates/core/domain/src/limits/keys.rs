@@ -65,6 +65,7 @@ pub const SCRIPTS_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Maximum TTL: about 34 years, far below the range of `LogTime` (584 years).
 pub const TTL_MS_MAX: i64 = 1 << 40;
 
-/// Longest TTL with which a key counts as a lock after a recovery, and refuses all writes until it expires.
-/// A key that lives longer is rather a bot's data, which must not be read-only for hours.
+/// Longest TTL with which any key counts as a lock after a recovery, and refuses all writes until it expires.
+/// A key that lives longer does so only if it is known as a lease: a bot's data must not be read-only for
+/// hours.
 pub const LOCK_TTL_MS_MAX: u64 = 10 * 60 * 1000;
