@@ -16,6 +16,7 @@ mod activity;
 mod adoption;
 mod adoption_plan;
 mod advice;
+mod allowance;
 mod amend;
 mod bot_gaps;
 mod bots;

@@ -460,6 +460,7 @@ pub(crate) const CHANGES: &[Change] = &[
     ("watch, side", |image| watch(image).side = Side::Buy),
     ("watch, uncovered", |image| watch(image).uncovered_since = Some(LogTime::ZERO)),
     ("watch, acknowledged", |image| watch(image).acknowledged = Some(Serial(0))),
+    ("watch, reserved successors", |image| watch(image).reserved_successors = 1),
     ("ended stop", |image| _ = ended_stop(image)),
     ("ended stop, end", |image| ended_stop(image).end = StopEnd::AtExchange),
     ("ended stop, covered", |image| ended_stop(image).covered = Decimal::ONE.into()),

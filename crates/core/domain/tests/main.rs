@@ -22,6 +22,7 @@ macro_rules! scripts {
 }
 
 mod access;
+mod allowance;
 mod blocked_keys;
 mod bots_digest;
 mod decisions;

@@ -10,7 +10,7 @@
 //! have taken from the account's other coins.
 
 use super::State;
-use crate::limits::{ADMITTED_STOP_DISTANCE_BPS_MIN, EXIT_ALLOWANCE_ORDERS, EXIT_ALLOWANCE_WINDOW_MS};
+use crate::limits::ADMITTED_STOP_DISTANCE_BPS_MIN;
 use crate::orders::id::OrderId;
 use crate::orders::intent::{Intent, PositionSide, Side, TimeInForce};
 use crate::orders::order::{Order, TermAndTime};
@@ -18,14 +18,10 @@ use crate::orders::status::Status;
 use crate::trading::account::AccountMode;
 use crate::trading::check::Checked;
 use crate::trading::exit::{closed_by, excess_max};
-use crate::trading::limits::MessageRate;
 use crate::trading::protection::StopEnd;
 use crate::trading::strategy::Strategy;
 use crate::trading::{CheckContext, Holder, Market, Overlap, PositionKey, Total, Waivers};
-use crate::{AccountId, StrategyId, level};
-
-const EXIT_ALLOWANCE: MessageRate =
-    MessageRate { count: EXIT_ALLOWANCE_ORDERS, per_ms: EXIT_ALLOWANCE_WINDOW_MS };
+use crate::{AccountId, level};
 
 // Scope.
 impl State {
@@ -92,16 +88,18 @@ impl State {
         }
 
         let present = TermAndTime { term: request.term, now: request.now };
+        let is_reserved = self.reservation_for(intent).is_some();
         Waivers {
             switches: self.is_resting_stop(intent, request.wall_ms)
                 && self.fits_uncovered_part(&key, intent, id),
             // A strategy sends one exit at a time to a failing venue. An authorised one has had its turn.
             failed_breaker: id.is_some() || !self.has_exit_in_flight(intent, present),
-            message_rate: self.allowance_wait_ms(&intent.strategy) == 0,
+            message_rate: is_reserved || self.allowance_wait_ms(&intent.strategy) == 0,
             // The check itself waives the collar only for a price that is better than the market's.
             better_price: true,
             // After a restore the bot may have canceled a restored stop, whose position is not its own yet.
-            is_successor: self.lacks_successor(&key, intent.side)
+            is_successor: is_reserved
+                || self.lacks_successor(&key, intent.side)
                 || self.lacks_successor(&key.held_by(Holder::Restored), intent.side),
         }
     }
@@ -174,24 +172,6 @@ impl State {
                 && order.status(present) == Status::Submitting
                 && self.is_exit(order)
         })
-    }
-
-    /// Returns the time until a strategy's allowance has room for one more exit.
-    pub(super) fn allowance_wait_ms(&self, strategy: &StrategyId) -> u64 {
-        let clock = self.trading.protection.exit_clocks.get(strategy).copied().unwrap_or_default();
-        EXIT_ALLOWANCE.wait_ms(clock, 1, self.now)
-    }
-
-    /// Counts an order that is about to be authorised against its strategy's allowance, if no message rate
-    /// has room for it.
-    pub(super) fn use_allowance(&mut self, order: &Order) {
-        let Some(intent) = order.intent().filter(|_| !order.is_closing) else { return };
-        if self.protects(&order.position_key())
-            && !self.desk().check_message_rate(intent, 1, self.now).is_empty()
-        {
-            let clock = self.trading.protection.exit_clocks.entry(intent.strategy.clone()).or_default();
-            *clock = EXIT_ALLOWANCE.count(*clock, 1, self.now);
-        }
     }
 
     /// Returns whether an order closes a one-way futures position or a part of it, and only lacks

@@ -149,6 +149,11 @@ impl State {
             Authority::Operator(_) => StopEnd::ByOperator,
             Authority::Cluster => StopEnd::ByCluster,
         };
+
+        // Once it has its cancel, a stop no longer shows whether it gave cover.
+        if end == StopEnd::ByBot {
+            self.reserve_successor(&order);
+        }
         let is_withdrawn = self.cancel_with_other_leg(at, (*order).clone(), end);
         if is_withdrawn {
             return Ok(Answer::Order(Box::new(OrderAnswer::Withdrawn { order: id })));

@@ -82,7 +82,7 @@ impl State {
         }
 
         if is_protected && let Some(intent) = self.intent_of(stop) {
-            reasons.extend(self.rates_against_successor(&intent));
+            reasons.extend(self.rates_against_cancel(&intent));
         }
 
         // A stop that adds no cover can go, whatever the obstacles.
@@ -140,9 +140,9 @@ impl State {
         (sellable < stop.open_quantity().unwrap_or_default().into()).then_some(sellable)
     }
 
-    /// Returns the message rates that could refuse the successor of a stop: all of them while the allowance
-    /// for exits has no room. Room in a rate promises nothing, because another strategy can use it up first.
-    fn rates_against_successor(&self, stop: &Intent) -> Vec<Reason> {
+    /// Returns all message rates of a stop while the allowance for exits has no room. Its successor would
+    /// pass them in any case, so only the refusal of the cancel can slow down a bot.
+    fn rates_against_cancel(&self, stop: &Intent) -> Vec<Reason> {
         let retry_ms = self.allowance_wait_ms(&stop.strategy);
         if retry_ms == 0 {
             return Vec::new();
@@ -160,8 +160,13 @@ impl State {
     /// Returns whether the cancel of an order would take cover from a position. For a list, either leg stands
     /// for the stop.
     pub fn gives_needed_cover(&self, order: &Order) -> bool {
-        let Some(stop) = self.orders.get(self.orders.stop_leg_of(order)) else { return false };
-        self.position_behind(stop).is_some_and(|key| self.is_needed(&key, stop))
+        self.position_needing(order).is_some()
+    }
+
+    /// Returns the position for which [`State::gives_needed_cover`] holds.
+    pub(super) fn position_needing(&self, order: &Order) -> Option<PositionKey> {
+        let stop = self.orders.get(self.orders.stop_leg_of(order))?;
+        self.position_behind(stop).filter(|key| self.is_needed(key, stop))
     }
 
     /// Returns whether a position would have less cover without a stop, once that is confirmed.

@@ -19,7 +19,7 @@ use crate::{LogTime, Serial, StrategyId};
 pub struct Protection {
     /// Only open positions have a watch, and never an empty one.
     pub watches: BTreeMap<PositionKey, Watch>,
-    /// Clock of each strategy's allowance for exits, as that of a message rate.
+    /// Clock of each strategy's allowance for exits, as that of a message rate. It can be in debt.
     pub exit_clocks: BTreeMap<StrategyId, LogTime>,
     /// Fees in the base asset that a position's exits have taken from the holdings. Never zero.
     pub old_fees: BTreeMap<PositionKey, Total>,
@@ -38,6 +38,9 @@ pub struct Watch {
     /// Serial at which an operator has accepted that the position lacks cover.
     pub acknowledged: Option<Serial>,
     pub failed_exits: Option<FailedExits>,
+    /// Stops that the bot has canceled, and for which it has not placed another stop or an exit yet. As many
+    /// orders pass every message rate.
+    pub reserved_successors: u32,
 }
 
 /// Stop that has ended unfilled or is being canceled, and whose cover no stop of its holder has replaced yet.
@@ -105,13 +108,21 @@ impl Protection {
 impl Watch {
     /// Returns the watch of a position to which nothing has happened yet. `side` closes that position.
     pub fn empty(side: Side) -> Self {
-        Self { side, ended_stop: None, uncovered_since: None, acknowledged: None, failed_exits: None }
+        Self {
+            side,
+            ended_stop: None,
+            uncovered_since: None,
+            acknowledged: None,
+            failed_exits: None,
+            reserved_successors: 0,
+        }
     }
 
     fn feed(&self, hasher: &mut Hasher) {
-        let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits } = self;
+        let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits, reserved_successors } =
+            self;
         hasher.u64(*side as u64).option(uncovered_since.map(LogTime::as_ns));
-        hasher.option(acknowledged.map(|serial| serial.0));
+        hasher.option(acknowledged.map(|serial| serial.0)).u64((*reserved_successors).into());
 
         if let Some(EndedStop { order, end, covered, uncovered }) = ended_stop {
             covered.feed(hasher.bytes(b"ended stop").u64(order.0.0).u64(*end as u64));

@@ -28,15 +28,29 @@ impl MessageRate {
     /// Returns the milliseconds, rounded up, until `messages` more can be sent at once. 0: they can be sent
     /// now.
     pub fn wait_ms(self, clock: LogTime, messages: u64, now: LogTime) -> u64 {
-        let needed = self.clock_after(clock, messages, now);
-        let allowed = self.clock_max(now);
-        needed.as_ns().saturating_sub(allowed.as_ns()).div_ceil(NS_PER_MS)
+        self.excess_ms(self.clock_after(clock, messages, now), now)
     }
 
     /// Returns the clock after `messages` more. Rejected messages move it no further than a full burst: a
     /// client that retries is not locked out for longer.
     pub fn count(self, clock: LogTime, messages: u64, now: LogTime) -> LogTime {
         self.clock_after(clock, messages, now).min(self.clock_max(now))
+    }
+
+    /// Returns the clock after one more message. Unlike in [`Self::count`], one beyond the burst is a debt,
+    /// which delays the later ones.
+    pub(crate) fn count_with_debt(self, clock: LogTime, now: LogTime) -> LogTime {
+        clock.max(now).plus_ns(self.interval_ns())
+    }
+
+    /// Returns the milliseconds, rounded up, until any debt is paid off and one more message can be sent.
+    pub(crate) fn wait_ms_with_debt(self, clock: LogTime, now: LogTime) -> u64 {
+        self.excess_ms(self.count_with_debt(clock, now), now)
+    }
+
+    /// Returns the milliseconds, rounded up, by which a clock is later than the rate allows.
+    fn excess_ms(self, clock: LogTime, now: LogTime) -> u64 {
+        clock.as_ns().saturating_sub(self.clock_max(now).as_ns()).div_ceil(NS_PER_MS)
     }
 
     /// Returns the clock after `messages` more, even if they exceed the rate.
