@@ -53,5 +53,6 @@ mod refusals;
 mod reliability;
 mod reliability_digest;
 mod scripts;
+mod skipped_sums;
 mod trading;
 mod words;

@@ -273,6 +273,25 @@ proptest! {
         prop_assert!(!forth.join(&back), "joining known evidence changes nothing");
     }
 
+    /// Without hints, the venue's evidence alone decides.
+    #[test]
+    fn settled_means_closed_with_all_fills(reports in vec(report(&[ReportSource::Venue]), 0..=REPORTS_MAX)) {
+        let order = order_after(&reports);
+        let flags = order.flags();
+        let is_complete = order.status(PRESENT).is_terminal() && !flags.fills_pending && !flags.quarantined;
+        prop_assert_eq!(order.is_settled(), is_complete);
+    }
+
+    /// The status holds whatever its quantity is, and whatever other end is reported.
+    #[test]
+    fn reported_fill_status_outranks_all_reports(reports in vec(report(ANYONE), 0..=REPORTS_MAX)) {
+        let mut order = order_after(&reports);
+        let fact = Fact::Status { status: VenueStatus::Filled, cumulative: Decimal::ONE };
+        let report = Report::of(&order, ReportSource::Venue, fact);
+        order.report(&report, Weight::Hint, Serial(20), NOW, LEVEL);
+        prop_assert_eq!(order.status(PRESENT), Status::Filled);
+    }
+
     /// An order that was open at the venue never becomes rejected or never placed, and a settled order has no
     /// open quantity.
     #[test]
