@@ -163,7 +163,7 @@ fn row_counts(counts: RowCounts) -> log::RowCounts {
 
 /// Encodes a key with its value and its expiry.
 pub(crate) fn key_row(key: &Key, entry: &Entry) -> log::KeyRow {
-    let Entry { value, token, revision, expires_at, ttl_ms } = entry;
+    let Entry { value, token, revision, expires_at, ttl_ms, is_acquired } = entry;
     let (value, collection) = value_parts(value);
     log::KeyRow {
         key: Some(key.into()),
@@ -173,6 +173,7 @@ pub(crate) fn key_row(key: &Key, entry: &Entry) -> log::KeyRow {
         end_ns: expires_at.map(LogTime::as_ns),
         ttl_ms: *ttl_ms,
         collection,
+        acquired: *is_acquired,
     }
 }
 
@@ -418,13 +419,14 @@ fn node_set_of(what: &'static str, ids: Vec<u64>) -> Result<BTreeSet<NodeId>, De
 }
 
 fn key_row_of(row: log::KeyRow) -> Result<(Key, Entry), DecodeError> {
-    let log::KeyRow { key, value, token, revision, end_ns, ttl_ms, collection } = row;
+    let log::KeyRow { key, value, token, revision, end_ns, ttl_ms, collection, acquired } = row;
     let entry = Entry {
         value: value_from(&value, collection)?,
         token: token_of("KeyRow.token", token)?,
         revision: Serial(revision),
         expires_at: end_ns.map(LogTime::from_ns),
         ttl_ms,
+        is_acquired: acquired,
     };
     Ok((key_of("KeyRow.key", key)?, entry))
 }

@@ -99,7 +99,8 @@ fn entered_of(row: row::Entered) -> Result<(SymbolSide, Total), DecodeError> {
 }
 
 fn watch_row((key, watch): (&PositionKey, &Watch)) -> row::Watch {
-    let Watch { side, ended_stop, uncovered_since, acknowledged, failed_exits } = watch.clone();
+    let Watch { side, ended_stop, uncovered_since, acknowledged, failed_exits, reserved_successors } =
+        watch.clone();
     row::Watch {
         key: Some(key_row(key)),
         side: log::OrderSide::from(side).into(),
@@ -119,11 +120,20 @@ fn watch_row((key, watch): (&PositionKey, &Watch)) -> row::Watch {
                 cause: cause.to_lean_string(),
             }
         }),
+        reserved_successors,
     }
 }
 
 fn watch_of(row: row::Watch) -> Result<(PositionKey, Watch), DecodeError> {
-    let row::Watch { key, side, ended_stop, uncovered_since_ns, acknowledged, failed_exits } = row;
+    let row::Watch {
+        key,
+        side,
+        ended_stop,
+        uncovered_since_ns,
+        acknowledged,
+        failed_exits,
+        reserved_successors,
+    } = row;
     let watch = Watch {
         side: enum_of::<log::OrderSide>("Watch.side", side)?.try_into()?,
         ended_stop: ended_stop.map(ended_stop_of).transpose()?,
@@ -137,6 +147,7 @@ fn watch_of(row: row::Watch) -> Result<(PositionKey, Watch), DecodeError> {
                 cause: Text::new(&cause),
             }
         }),
+        reserved_successors,
     };
     Ok((key_of(&required_field("Watch.key", key)?)?, watch))
 }

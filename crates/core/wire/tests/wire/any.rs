@@ -399,15 +399,15 @@ pub(crate) fn payload() -> impl Strategy<Value = Payload> {
 }
 
 fn entry() -> impl Strategy<Value = Entry> {
-    (key_value(), token(), any::<u64>(), option::of(time()), option::of(any::<u64>())).prop_map(
-        |(value, token, revision, expires_at, ttl_ms)| Entry {
+    (key_value(), token(), any::<u64>(), option::of(time()), option::of(any::<u64>()), any::<bool>())
+        .prop_map(|(value, token, revision, expires_at, ttl_ms, is_acquired)| Entry {
             value,
             token,
             revision: Serial(revision),
             expires_at,
             ttl_ms,
-        },
-    )
+            is_acquired,
+        })
 }
 
 fn members() -> impl Strategy<Value = Members> {

@@ -126,6 +126,7 @@ fn image() -> Image {
         revision: Serial(10),
         expires_at: Some(LogTime::from_ms(3)),
         ttl_ms: Some(2),
+        is_acquired: false,
     };
     let made = Made { serial: Serial(9), index: 5, term: 2 };
     let lease = entry.lease(LogTime::from_ms(1)).expect("it is a string");
@@ -301,7 +302,10 @@ fn encoding_of_collections_is_stable() {
     let sorted_set: domain::SortedSet = members.clone().into_iter().collect();
     let row = |name: &[u8], value: Value| {
         let (token, revision) = (Token::from_u64(9).expect("small"), Serial(10));
-        (Key::new(1, name), Entry { value, token, revision, expires_at: None, ttl_ms: None })
+        (
+            Key::new(1, name),
+            Entry { value, token, revision, expires_at: None, ttl_ms: None, is_acquired: false },
+        )
     };
     let stored_outcome = |sequence, answer| {
         let made = Made { serial: Serial(9), index: 5, term: 2 };

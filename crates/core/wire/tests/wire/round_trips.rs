@@ -142,6 +142,7 @@ fn large_state_fills_its_blocks() {
             revision: domain::Serial(number.into()),
             expires_at: None,
             ttl_ms: None,
+            is_acquired: false,
         };
         (Key::new(0, number.to_be_bytes()), entry)
     });

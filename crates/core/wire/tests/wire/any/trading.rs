@@ -666,15 +666,24 @@ fn protection() -> BoxedStrategy<Protection> {
         (time(), time(), any::<bool>(), ".{0,9}").prop_map(|(first_at, last_at, are_stops, cause)| {
             FailedExits { first_at, last_at, are_stops, cause: Text::new(&cause) }
         });
-    let watch =
-        (select(&Side::ALL), option::of(ended), option::of(time()), option::of(serial()), option::of(failed))
-            .prop_map(|(side, ended_stop, uncovered_since, acknowledged, failed_exits)| Watch {
+    let watch = (
+        select(&Side::ALL),
+        option::of(ended),
+        option::of(time()),
+        option::of(serial()),
+        option::of(failed),
+        any::<u32>(),
+    )
+        .prop_map(
+            |(side, ended_stop, uncovered_since, acknowledged, failed_exits, reserved_successors)| Watch {
                 side,
                 ended_stop,
                 uncovered_since,
                 acknowledged,
                 failed_exits,
-            });
+                reserved_successors,
+            },
+        );
 
     (
         btree_map(position_key(), watch, 0..3),
