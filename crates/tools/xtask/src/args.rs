@@ -206,6 +206,9 @@ pub(crate) enum Task {
         /// Boot the empty machines of the test, for commands by hand, and keep them until Ctrl-C; needs root
         #[arg(long, conflicts_with_all = ["test", "binary"])]
         machines: bool,
+        /// Count what the program does under load, and write the counts for later builds into deploy/training
+        #[arg(long, conflicts_with_all = ["test", "binary", "machines"])]
+        train: bool,
     },
     /// Send requests that schemathesis derives from the OpenAPI document, and compare each answer with the
     /// document

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 
 use crate::run::{cargo, existing, root, succeeds, target};
-use crate::{libraries, profile, test, test_tools, tools};
+use crate::{dist, libraries, profile, test, test_tools, tools};
 
 /// Environment variable with a program to measure in place of a new build.
 const PROGRAM: &str = "TENURE_BIN";
@@ -71,9 +71,17 @@ pub(crate) fn goals() -> Result<bool> {
     test::with_program(&program()?, &WITH_GOALS, vec![("TENURE_GOALS", "1".into())])
 }
 
+/// Returns a command of the program `bench` on a given build of Tenure, with all that a benchmark may need.
+pub(crate) fn with_servers(bench: &Path, program: &Path) -> Result<Command> {
+    let mut bench = Command::new(bench);
+    bench.env(PROGRAM, program).env("TENURE_BENCH_DATA", target().join("bench"));
+    bench.envs(tools::compared()?).env(tools::PYTHON, libraries::python(&target().join("tools"))?);
+    Ok(bench)
+}
+
 /// Builds Tenure and the benchmarks, and returns the command that starts one of them.
 fn benchmark(name: &str) -> Result<Command> {
-    let mut bench = Command::new(build("bench")?);
+    let mut bench = Command::new(build()?);
     // The data is on a disk, which a temporary directory may not be.
     bench.arg(name).env(PROGRAM, program()?).env("TENURE_BENCH_DATA", target().join("bench"));
     if std::env::var_os(PROGRAM).is_none() {
@@ -82,18 +90,17 @@ fn benchmark(name: &str) -> Result<Command> {
     Ok(bench)
 }
 
-/// Returns the program to measure: that of the variable, or a new build.
+/// Returns the program to measure: that of the variable, or a new build of the program of the packages.
 pub(crate) fn program() -> Result<PathBuf> {
-    std::env::var_os(PROGRAM).map_or_else(|| build("tenure"), |program| existing(program.as_ref()))
+    std::env::var_os(PROGRAM).map_or_else(dist::build, |program| existing(program.as_ref()))
 }
 
-/// Builds one package in the profile `dist`. Built with another, Tenure would get the library features that
-/// the other needs.
-fn build(package: &str) -> Result<PathBuf> {
+/// Builds the benchmarks in the profile `dist`.
+fn build() -> Result<PathBuf> {
     // In the usual build directory, the profile would write into the directory of the packages.
     let directory = target().join("dist-build");
     let mut build = cargo();
-    build.args(["build", "--profile", "dist", "--package", package]).env("CARGO_TARGET_DIR", &directory);
+    build.args(["build", "--profile", "dist", "--package", "bench"]).env("CARGO_TARGET_DIR", &directory);
     ensure!(succeeds(&mut build)?, "the build failed; see the errors above");
-    Ok(directory.join("dist").join(package))
+    Ok(directory.join("dist/bench"))
 }

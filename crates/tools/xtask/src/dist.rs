@@ -1,8 +1,9 @@
 //! `cargo xtask dist`: builds what users install, into `target/dist`: a Debian package, an archive for other
 //! systems, the debug information, an SBOM and checksums.
 //!
-//! The same commit gives the same bytes: all times are that of the commit, and no path of this machine is in
-//! the program. `cargo xtask dist --test` then installs the results on simulated machines ([`trial`]).
+//! The same commit gives the same bytes: all times are that of the commit, no path of this machine is in
+//! the program, and the counts that guide the compiler are in the repository ([`training`]).
+//! `cargo xtask dist --test` then installs the results on simulated machines ([`trial`]).
 
 mod ansible;
 mod by_hand;
@@ -17,6 +18,7 @@ mod operations;
 mod program;
 mod site;
 mod ten_commands;
+mod training;
 mod trial;
 
 use std::path::{Path, PathBuf};
@@ -28,6 +30,8 @@ use crate::run::{existing, output, quietly, root, succeeds, target};
 use crate::timing::Timing;
 use crate::tools;
 
+pub(crate) use program::build;
+pub(crate) use training::train;
 pub(crate) use trial::{Part, machines, test};
 
 /// Subject of a build: the version of the workspace, and the commit.
@@ -75,7 +79,7 @@ pub(crate) fn dist(binary: Option<&Path>) -> Result<bool> {
     }
     parts.end("rules for dependencies");
 
-    let binary = binary.map_or_else(program::build, existing)?;
+    let binary = binary.map_or_else(build, existing)?;
     parts.end("build of the program");
 
     let results = results();

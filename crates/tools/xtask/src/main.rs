@@ -120,6 +120,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Upgrade { released } => on_request::upgrade(released.as_deref()),
         Task::Dist { test: true, only, .. } => dist::test(&only),
         Task::Dist { machines: true, .. } => dist::machines(),
+        Task::Dist { train: true, .. } => dist::train(),
         Task::Dist { binary, .. } => dist::dist(binary.as_deref()),
         Task::Openapi { program } => openapi::check(&program.map_or_else(|| Profile::Ci.program(), Ok)?),
         Task::Installed => on_request::installed(),

@@ -1,5 +1,6 @@
 //! Runs other programs, and knows the directories of the repository.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
@@ -57,7 +58,12 @@ pub(crate) fn repository_files() -> Result<Vec<(String, String)>> {
 
 /// Returns a command for the cargo that runs this program.
 pub(crate) fn cargo() -> Command {
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    in_root(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+}
+
+/// Returns a command for cargo or one of its plugins, in the root of the repository.
+pub(crate) fn in_root(program: impl AsRef<OsStr>) -> Command {
+    let mut cargo = Command::new(program);
     cargo.current_dir(root());
     // `cargo run` sets these for this program. The build script of ring watches them, and would run again.
     let is_own = |name: &String| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");

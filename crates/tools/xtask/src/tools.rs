@@ -13,7 +13,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::libraries;
-use crate::run::{cargo, output, quietly, target};
+use crate::run::{cargo, output, quietly, root, target};
 use crate::runner::Environment;
 
 /// Environment variables with the path of each tool.
@@ -131,11 +131,15 @@ fn etcd(tools: &Path) -> Result<PathBuf> {
 
 /// Returns the path of conda-forge's etcd. A channel that has only versions as old as Debian's is an error.
 fn current_etcd(tools: &Path) -> Result<PathBuf> {
-    let (prefix, package) = (tools.join("etcd"), "etcd>=3.5");
-    let program = prefix.join("bin/etcd");
+    conda_forge(&tools.join("etcd"), "etcd>=3.5", "etcd")
+}
+
+/// Returns the path of a program from conda-forge. Its package is installed into `prefix` if it is missing.
+fn conda_forge(prefix: &Path, package: &str, program: &str) -> Result<PathBuf> {
+    let program = prefix.join("bin").join(program);
     if !program.is_file() {
         let create = ["create", "--yes", "--quiet", "--channel", "conda-forge", package, "--prefix"];
-        quietly(Command::new("micromamba").args(create).arg(&prefix))
+        quietly(Command::new("micromamba").args(create).arg(prefix))
             .with_context(|| format!("micromamba cannot install {package} from conda-forge"))?;
     }
     Ok(program)
@@ -212,6 +216,15 @@ const PACKAGING: [(&str, &str); 6] = [
     ("objcopy", "binutils"),
     ("zstd", "zstd"),
 ];
+
+/// Returns the path of llvm-profdata. It must belong to the LLVM of rustc, whose formats change between
+/// versions.
+pub(crate) fn llvm_profdata() -> Result<PathBuf> {
+    let rustc = output(Command::new("rustc").current_dir(root()).arg("-vV"))?;
+    let version = rustc.lines().find_map(|line| line.strip_prefix("LLVM version: "));
+    let package = format!("llvm-tools={}", version.context("rustc does not name its LLVM")?);
+    conda_forge(&target().join("tools").join(package.replace('=', "-")), &package, "llvm-profdata")
+}
 
 /// Name and version of a subcommand of cargo. The results for a commit must not change with the version.
 pub(crate) type Plugin = (&'static str, &'static str);

@@ -11,8 +11,8 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use super::{Release, results};
-use crate::run::{cargo, output, quietly, root, succeeds, target};
+use super::{Release, results, training};
+use crate::run::{in_root, output, quietly, root, succeeds, target};
 use crate::{libraries, tools};
 
 #[cfg(target_arch = "x86_64")]
@@ -25,8 +25,15 @@ const GLIBC: &str = "2.17";
 /// Name of the repository's directory in the debug information and in the SBOM.
 pub(super) const SOURCES: &str = "/usr/src/tenure";
 
-/// Builds the program with its debug information.
-pub(super) fn build() -> Result<PathBuf> {
+/// Builds the program with its debug information, optimised by the counts of the last [`training`].
+pub(crate) fn build() -> Result<PathBuf> {
+    // In the usual build directory, the profile would write into the directory of the results.
+    let directory = target().join("dist-build");
+    build_in(&directory, &training::flags_for_use(&directory)?, &[])
+}
+
+/// Builds the program with more flags of rustc: some for every crate, and some for the last alone.
+pub(super) fn build_in(directory: &Path, flags: &[String], last_flags: &[String]) -> Result<PathBuf> {
     let python = libraries::environment(
         &target().join("tools/zigbuild"),
         &root().join("deploy/build-requirements.txt"),
@@ -36,17 +43,16 @@ pub(super) fn build() -> Result<PathBuf> {
     let paths = source_paths()?;
     let remap = |flag| paths.iter().map(move |(path, name)| format!("{flag}={path}={name}"));
     // Debuggers find the debug information by the build id.
-    let rust_flags: Vec<_> =
-        remap("--remap-path-prefix").chain(["-Clink-arg=-Wl,--build-id=sha1".into()]).collect();
+    let mut rust_flags = vec!["-Clink-arg=-Wl,--build-id=sha1".to_owned()];
+    rust_flags.extend(remap("--remap-path-prefix"));
+    rust_flags.extend_from_slice(flags);
     let c_flags: Vec<_> = remap("-ffile-prefix-map").collect();
 
-    let mut build = cargo();
-    build.args(["zigbuild", "--locked", "--profile", "dist", "--package", "tenure"]);
-    build.args(["--target", &format!("{TARGET}.{GLIBC}")]);
+    let mut build = in_root(programs.join("cargo-zigbuild"));
+    build.args(["rustc", "--locked", "--profile", "dist", "--package", "tenure", "--bin", "tenure"]);
+    build.args(["--target", &format!("{TARGET}.{GLIBC}"), "--"]).args(last_flags);
 
-    // In the usual build directory, the profile would write into the directory of the results.
-    let directory = target().join("dist-build");
-    build.envs([tools::search_path("PATH", &[programs])?]).env("CARGO_TARGET_DIR", &directory);
+    build.envs([tools::search_path("PATH", &[programs])?]).env("CARGO_TARGET_DIR", directory);
     build.env("CARGO_INCREMENTAL", "0").env("CARGO_ENCODED_RUSTFLAGS", rust_flags.join("\u{1f}"));
     build.env("CFLAGS", c_flags.join(" ")).env("CXXFLAGS", c_flags.join(" "));
 
