@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from tenure import Denial, NotExecuted, OutcomeUnknown, Refused
 from tenure._errors import Closed
-from tenure._plan import Signal
+from tenure._plan import Signal, Wait
 from tenure._session import Session
 from tenure.v1 import access_pb2, cluster_pb2
 
@@ -63,13 +63,15 @@ class Sent:
     name: str
     request: object
     is_canceled: bool = False
-    is_parked: bool = False
+    receive: object = None
 
     def __post_init__(self):
         self.arrived = Signal()
         self.items = []
 
     def deliver(self, item):
+        if self.receive:
+            self.receive(copy.copy(item))
         self.items.append(copy.copy(item))
         self.arrived.set()
 
@@ -80,13 +82,6 @@ class Sent:
     def take(self):
         self.arrived.is_set = False
         return self.items.pop(0) if self.items else None
-
-    def park(self):
-        self.is_parked = True
-
-    def unpark(self):
-        self.is_parked = False
-        return not self.is_canceled
 
     def cancel(self):
         self.is_canceled = True
@@ -107,6 +102,7 @@ class Cluster:
         self.first = 0
         self.nodes = []
         self.sent = []
+        self.wakeups = 0
         self.session = Session(self, self, self, TIMEOUT)
         self._events = []
         self._numbers = itertools.count()
@@ -119,14 +115,26 @@ class Cluster:
         heapq.heappush(self._events, (time, next(self._numbers), action))
 
     def run(self, plan):
-        try:
-            for _ in range(100_000):
-                wait = next(plan)
-                while self.now < wait.until and not any(signal.is_set for signal in wait.signals):
-                    self._advance(wait.until)
-        except StopIteration as end:
-            return end.value
-        raise AssertionError("busy loop")
+        return self.run_together([plan])[0]
+
+    def run_together(self, plans):
+        """Runs plans as threads would, and returns their results. Counts in `wakeups` how often one of them goes on."""
+        waits = dict.fromkeys(range(len(plans)), Wait(0))
+        results = {}
+        while waits:
+            ready = [index for index, wait in waits.items() if self.now >= wait.until or any(signal.is_set for signal in wait.signals)]
+            if not ready:
+                self._advance(min(wait.until for wait in waits.values()))
+
+            for index in ready:
+                self.wakeups += 1
+                assert self.wakeups < 100_000, "busy loop"
+                try:
+                    waits[index] = next(plans[index])
+                except StopIteration as end:
+                    results[index] = end.value
+                    del waits[index]
+        return [results[index] for index in range(len(plans))]
 
     def require_owner(self):
         pass
@@ -144,6 +152,11 @@ class Cluster:
         sent, items = self._record(node, name, request)
         for item in () if items is SILENCE else items if isinstance(items, tuple) else (items,):
             self.at(self.now + LATENCY, lambda item=item: sent.deliver(item))
+        return sent
+
+    def subscribe(self, node, name, request, receive):
+        sent = self.watch(node, name, request)
+        sent.receive = receive
         return sent
 
     def _record(self, node, name, request):

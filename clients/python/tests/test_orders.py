@@ -131,7 +131,7 @@ def test_denied_order_is_no_success(cluster):
 
 
 def test_replace_waits_for_acknowledgement(cluster):
-    opened = order_pb2.WatchOrdersResponse(order=order_pb2.Order(order_id=9, status=order_pb2.ORDER_STATUS_OPEN))
+    opened = order_pb2.WatchOrdersResponse(order=order_pb2.Order(order_id=9, serial=1, status=order_pb2.ORDER_STATUS_OPEN))
     replaced = order_pb2.ReplaceResponse(order=order_pb2.Order(order_id=10))
     cluster.nodes = [healthy([denied("ORDER_STATE"), order_pb2.GetOrderResponse(order=AUTHORIZED.order), opened, replaced])] * 3
 
@@ -149,7 +149,7 @@ def test_wait_needs_all_fills(cluster):
     read = order_pb2.GetOrderResponse(header=common_pb2.ReplyHeader(serial=20), order=AUTHORIZED.order)
     cluster.nodes = [healthy([read, (filled(8, 21), filled(9, 22, "fills_pending"), filled(9, 23))])] * 3
     assert cluster.run(Order(cluster.session, AUTHORIZED.order)._wait(None)).serial == 23
-    assert cluster.sent[1].request.after_serial == 20 and cluster.sent[1].is_parked
+    assert cluster.sent[1].request.after_serial == 20 and not cluster.sent[1].is_canceled
 
 
 def test_wait_times_out_in_outage(cluster):

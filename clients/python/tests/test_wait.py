@@ -2,17 +2,14 @@
 
 import math
 import os
-import queue
 import random
 
 import pytest
 from fakes import BROKEN, down, frozen, healthy
 
 from tenure import Order, Refused, Strategy
-from tenure._limits import FIRST_READ_AFTER, HEDGE_AFTER, PARKED_MESSAGES_MAX, RESPONSE_AGE_MAX
-from tenure._plan import Wait, run
-from tenure._transport import Stream
-from tenure._watch import OrderCursor
+from tenure._limits import FIRST_READ_AFTER, HEDGE_AFTER, IDLE_MESSAGES_MAX, RECENT_ORDERS_MAX, RESPONSE_AGE_MAX, RETRY_PAUSE
+from tenure._plan import Wait
 from tenure.v1 import order_pb2
 
 
@@ -109,33 +106,30 @@ def test_wait_outlasts_frozen_node(desk, cluster):
     order, began = desk.buy(), cluster.now
     cluster.nodes[0] = frozen
 
-    assert desk.wait(order).status == "FILLED" and desk.streams()[0].is_canceled
+    assert desk.wait(order).status == "FILLED"
     assert cluster.now - began < FIRST_READ_AFTER + HEDGE_AFTER + 0.1
 
+    desk.wait(desk.buy())
+    assert [(stream.node, stream.is_canceled) for stream in desk.streams()] == [(0, True), (1, False)]
 
-def test_failover_replaces_parked_watch(desk, cluster):
+
+def test_failover_replaces_shared_watch(desk, cluster):
     desk.wait(desk.buy())
     cluster.nodes[0] = down
     desk.wait(desk.buy())
     assert [(stream.node, stream.is_canceled) for stream in desk.streams()] == [(0, True), (1, False)]
 
 
-def test_ended_watch_is_replaced(desk):
-    desk.wait(desk.buy())
-    desk.streams()[0].cancel()
-    desk.wait(desk.buy())
-    assert desk.methods() == ["Submit", "Watch", "Submit", "Watch"]
-
-
-def test_broken_watch_resumes_after_response(desk):
+def test_broken_idle_watch_is_replaced(desk):
     desk.wait(desk.buy())
     order = desk.buy()
     desk.streams()[0].deliver(BROKEN)
     assert desk.wait(order).status == "FILLED" and desk.streams()[1].request.after_serial == order.serial
+    assert desk.methods() == ["Submit", "Watch", "Submit", "Watch"]
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
-def test_fork_ends_parked_watch(desk):
+def test_fork_ends_shared_watch(desk):
     desk.wait(desk.buy())
     if (child := os.fork()) == 0:
         os._exit(0)
@@ -150,7 +144,7 @@ def test_refused_watch_falls_back(desk, cluster):
     assert desk.wait(desk.buy()).status == "FILLED"
 
 
-def test_parked_watch_shows_no_older_state(desk):
+def test_shared_watch_shows_no_older_state(desk):
     desk.wait(desk.buy())
     desk.change(99, "OPEN")
     order = Order(desk.cluster.session, desk.change(99, "PENDING_CANCEL"))
@@ -158,64 +152,67 @@ def test_parked_watch_shows_no_older_state(desk):
     assert desk.wait(order, until="open").status == "CANCELED" and len(desk.streams()) == 1
 
 
-def test_watch_past_start_is_replaced(desk, cluster):
+def test_dropped_client_ends_watch(desk, cluster):
     desk.wait(desk.buy())
-    cluster.session.take_watch("main", "mm", desk.serial - 1)
-    assert [stream.request.after_serial for stream in desk.streams()] == [11, 11]
+    del cluster.session.shared_watches
+    assert desk.streams()[0].is_canceled
+
+
+def test_ending_streams_cause_no_busy_loop(desk, cluster):
+    desk.fill_after = 1
+    cluster.nodes = [healthy(lambda name, request: BROKEN if "Watch" in name else desk.answer(name, request))] * 3
+    assert desk.wait(desk.buy()).status == "FILLED" and len(desk.streams()) <= 1 / RETRY_PAUSE + 1
+
+
+@pytest.mark.parametrize("messages", [IDLE_MESSAGES_MAX - 1, IDLE_MESSAGES_MAX])
+def test_idle_watch_ends_at_limit(desk, messages):
+    desk.wait(desk.buy())
+    for _ in range(messages):
+        desk.streams()[0].deliver(order_pb2.WatchOrdersResponse())
+    assert desk.streams()[0].is_canceled == (messages == IDLE_MESSAGES_MAX)
+
+
+@pytest.mark.parametrize(("later_orders", "reads"), [(RECENT_ORDERS_MAX - 1, 0), (RECENT_ORDERS_MAX, 1)])
+def test_fill_before_wait_is_kept_up_to_limit(desk, cluster, later_orders, reads):
+    desk.fill_after = None
+    resting = desk.buy()._wait(None)
+    next(resting)
+
+    order = desk.buy()
+    for order_id in [order.order_id, *range(1000, 1000 + later_orders)]:
+        desk.streams()[0].deliver(change_of(desk.change(order_id, "FILLED")))
+
+    began = cluster.now
+    assert desk.wait(order).status == "FILLED" and desk.methods().count("Get") == reads
+    assert cluster.now - began < FIRST_READ_AFTER
+
+
+def trade(desk, start, fill_after):
+    """Buys at a time, and waits. Returns how long after the fill the wait has ended."""
+    yield Wait(start)
+    order = yield from desk.strategy._buy("BTCUSDT", "1")
+    filled_at = desk.cluster.now + fill_after
+    desk.cluster.at(filled_at, lambda: desk.change(order.order_id, "FILLED"))
+
+    closed = yield from order._wait(None)
+    assert (closed.order_id, closed.status) == (order.order_id, "FILLED")
+    return desk.cluster.now - filled_at
+
+
+def test_work_of_waits_grows_with_orders(desk, cluster):
+    desk.fill_after = None
+    cluster.run_together([trade(desk, number / 10_000, 0.05) for number in range(100)])
+    assert len(desk.streams()) == 1 and cluster.wakeups <= 5 * 100
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_cursor_knows_passed_changes(seed):
-    serials = sorted(random.Random(seed).choices(range(2, 9), k=10))
-    cursor = OrderCursor("", "", 1, lambda order: order)
-    for index, serial in enumerate(serials):
-        is_last_of_serial = serial not in serials[index + 1 :]
-        order = order_pb2.Order(order_id=index, serial=serial)
-        cursor.advance(order_pb2.WatchOrdersResponse(order=order, resume_after=serial if is_last_of_serial else serial - 1))
-        assert cursor.has_passed(serial - 1) and not cursor.has_passed(serial)
+def test_no_wait_misses_its_fill(desk, cluster, seed):
+    chance = random.Random(seed)
+    desk.fill_after = None
+    for _ in range(3):
+        cluster.at(chance.uniform(0.5, 3), lambda: desk.streams()[-1].deliver(BROKEN))
+    cluster.at(chance.uniform(0.5, 3), lambda: setattr(cluster, "first", 2))
 
-
-class Call:
-    """A streaming call that has `count` messages, and more only after `add`. Its reader reports each wait for one in `drained`."""
-
-    def __init__(self, count):
-        self.batches = queue.SimpleQueue()
-        self.drained = queue.SimpleQueue()
-        self.add(count)
-
-    def add(self, count):
-        self.batches.put(count)
-
-    def cancel(self):
-        self.batches.put(None)
-
-    def __iter__(self):
-        for count in iter(self.batches.get, None):
-            yield from [order_pb2.WatchOrdersResponse()] * count
-            self.drained.put(None)
-
-
-@pytest.mark.parametrize("unread", [PARKED_MESSAGES_MAX - 1, PARKED_MESSAGES_MAX])
-@pytest.mark.parametrize("arrive_early", [True, False])
-def test_parked_stream_ends_at_limit(unread, arrive_early):
-    call = Call(unread if arrive_early else 0)
-    stream = Stream(call, "one:1")
-    call.drained.get()
-
-    stream.park()
-    if not arrive_early:
-        call.add(unread)
-        call.drained.get()
-
-    assert stream.unpark() == (unread < PARKED_MESSAGES_MAX)
-    call.cancel()
-
-
-def test_broken_stream_cannot_be_unparked():
-    call = Call(0)
-    stream = Stream(call, "one:1")
-    stream.park()
-    call.cancel()
-
-    run(wait for wait in [Wait(math.inf, [stream.arrived])])
-    assert not stream.unpark()
+    delays = cluster.run_together([trade(desk, number * 0.02, chance.uniform(0, 3)) for number in range(50)])
+    assert max(delays) < 2 * RETRY_PAUSE
+    assert sum(not stream.is_canceled for stream in desk.streams()) == 1

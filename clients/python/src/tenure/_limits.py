@@ -78,12 +78,15 @@ WATCH_SILENCE_MAX = 15.0
 # Messages that a watch reads ahead. Beyond them, backpressure stops the node.
 WATCH_BUFFER = 64
 
-# A watch that is parked between two calls of `Order.wait` ends at this many unread messages: more would cost more than a new watch.
-# A node reports progress every 5 s, so an idle watch ends after 40 s.
-PARKED_MESSAGES_MAX = 8
+# The watch of `Order.wait` ends after this many messages without a wait: more would cost more than a new watch. A node reports progress every
+# 5 s, so an idle watch ends after 40 s.
+IDLE_MESSAGES_MAX = 8
 
-# Longest delay of a fork by the end of a parked watch. It needs no answer from a node.
-PARKED_END_TIMEOUT = 1.0
+# That watch keeps the last change of this many orders for waits that have not begun. The wait for an older one reads it.
+RECENT_ORDERS_MAX = 256
+
+# Longest delay of a fork by the end of that watch. It needs no answer from a node.
+WATCH_END_TIMEOUT = 1.0
 
 # Largest page of a list of orders.
 PAGE_SIZE_MAX = 1000

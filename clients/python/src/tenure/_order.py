@@ -11,8 +11,8 @@ from tenure import _clock
 from tenure._arguments import require_text, require_type
 from tenure._errors import Error, is_final
 from tenure._lease import BaseLease
-from tenure._limits import FIRST_READ_AFTER, HEDGE_AFTER, ORDER_READ_INTERVAL, PAGE_SIZE_MAX
-from tenure._plan import Plan, checked
+from tenure._limits import FIRST_READ_AFTER, HEDGE_AFTER, ORDER_READ_INTERVAL, PAGE_SIZE_MAX, RETRY_PAUSE
+from tenure._plan import Plan, Wait, checked
 from tenure._session import OrderResponse, Session
 from tenure._state import entries
 from tenure._values import (
@@ -195,25 +195,33 @@ class BaseOrder(OrderValue):
                 return order
 
     def _follow(self: OrderT, start: OrderResponse, condition: Callable[[OrderValue], bool], until: float) -> Plan[OrderT]:
-        """Follows the order from a response until it meets the condition or the time is over. Returns its last state."""
+        """Follows the order from a response until it meets the condition, the time is over, or it must be read again. Returns its last state."""
         order = type(self)(self._session, start.order, self.existing)
         if condition(order):
             return order
 
-        watch = self._session.take_watch(self.account, self.strategy, start.header.serial)
-        is_met = False
+        follower = self._session.shared_watches.follow(start.order, start.header.serial, self._session.calls.first)
+        if follower is None:
+            return order
+
+        watch = follower.watch
         try:
-            while not is_met and (remaining := until - _clock.now()) > 0:
-                changed = yield from watch._next(remaining)
-                if changed is not None and changed.order_id == self.order_id and changed.serial >= order.serial:
-                    order = type(self)(self._session, changed, self.existing)
-                    is_met = condition(order)
+            while True:
+                follower.changed.is_set = False
+                order = type(self)(self._session, follower.order, self.existing)
+                if condition(order) or _clock.now() >= until:
+                    return order
+                if watch.has_ended:
+                    break
+                yield Wait(until, [follower.changed])
         finally:
-            # Only a watch that has just delivered is known to work.
-            if is_met:
-                self._session.park_watch(self.account, self.strategy, watch)
-            else:
-                watch.close()
+            watch.remove(follower)
+
+        if watch.error:
+            if is_final(watch.error):
+                raise watch.error
+            # A node that ends every stream at once must not cause a busy loop.
+            yield Wait(min(until, watch.opened_at + RETRY_PAUSE))
         return order
 
 

@@ -1,8 +1,5 @@
 """The state that a client shares with its leases, strategies and orders: connections, timeout and the cluster's feature level."""
 
-import os
-import sys
-import weakref
 from collections.abc import Sequence
 from typing import Any, TypeAlias
 
@@ -11,7 +8,7 @@ from tenure._errors import Refused
 from tenure._limits import QUORUM_WAIT_MS, RESPONSE_AGE_MAX
 from tenure._plan import Plan
 from tenure._transport import Nodes
-from tenure._watch import WaitWatch
+from tenure._waits import SharedWatches
 from tenure.v1 import account_pb2, cluster_pb2, order_pb2
 
 # Feature level from which a cluster takes OCO lists and the options of an order.
@@ -32,9 +29,6 @@ OrderResponse: TypeAlias = order_pb2.GetOrderResponse | order_pb2.SubmitResponse
 # The statuses in which an order awaits the exchange's answer.
 _IN_FLIGHT = (order_pb2.ORDER_STATUS_SUBMITTING, order_pb2.ORDER_STATUS_PENDING_CANCEL)
 
-# The sessions of all clients, for a fork. The key is `id`: unlike a `WeakSet`, this can be copied while it changes.
-_all_sessions: "weakref.WeakValueDictionary[int, Session]" = weakref.WeakValueDictionary()
-
 
 class Session:
     """Leases and watches have connections of their own, so that no other call delays a renewal, and no slow reader a call."""
@@ -43,14 +37,12 @@ class Session:
         self.calls = calls
         self.leases = leases
         self.watches = watches
+        self.shared_watches = SharedWatches(watches)
         self.timeout = timeout
         self._seen_level = 0
         self._known_names: set[tuple[str, str, str]] = set()
         # The response to the last call and its time, if its order is in flight.
         self._last_response: tuple[OrderResponse, float] | None = None
-        # At most one for each account and strategy. A wait removes it, so that no other thread or task reads it.
-        self._parked_watches: dict[tuple[str, str], WaitWatch] = {}
-        _all_sessions[id(self)] = self
 
     def call(self, name: str, request: Any, timeout: float | None = None) -> Plan[Any]:
         self._last_response = None
@@ -69,21 +61,8 @@ class Session:
         response, arrived_at = last
         return response if response.order.order_id == order_id and _clock.now() - arrived_at <= RESPONSE_AGE_MAX else None
 
-    def take_watch(self, account: str, strategy: str, after: int) -> WaitWatch:
-        """Returns a watch at the node that answered last. It has every change after a sequence number, and can begin earlier."""
-        if watch := self._parked_watches.pop((account, strategy), None):
-            if watch.unpark(after, self.calls.first):
-                return watch
-            watch.close()
-        return WaitWatch(self.watches, account, strategy, after, self.calls.first)
-
-    def park_watch(self, account: str, strategy: str, watch: WaitWatch) -> None:
-        """Keeps a watch for the next wait. One that it replaces ends when it is dropped."""
-        watch.park()
-        self._parked_watches[account, strategy] = watch
-
     def close(self) -> None:
-        self._parked_watches.clear()
+        self.shared_watches.end()
         for nodes in (self.calls, self.leases, self.watches):
             nodes.close()
 
@@ -134,19 +113,6 @@ class Session:
             status: cluster_pb2.StatusResponse = yield from self.call("ClusterService.Status", request)
             self._seen_level = max(self._seen_level, status.node.level)
         return self._seen_level >= level
-
-
-def _end_parked_watches() -> None:
-    """Runs before a fork. gRPC does not prepare for one while a stream is open, and is then unusable in the child."""
-    for reference in _all_sessions.valuerefs():
-        if session := reference():
-            for key in list(session._parked_watches):
-                if watch := session._parked_watches.pop(key, None):
-                    watch.close_and_join()
-
-
-if sys.platform != "win32":
-    os.register_at_fork(before=_end_parked_watches)
 
 
 def _set_after(order: order_pb2.NewOrder, number: int) -> list[str]:

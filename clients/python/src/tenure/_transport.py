@@ -9,7 +9,7 @@ import os
 import queue
 import threading
 from collections.abc import Callable, Sequence
-from typing import Any, cast
+from typing import Any, TypeAlias, cast
 
 import grpc
 from google.protobuf.message import Message
@@ -18,6 +18,8 @@ from tenure import _limits, _methods
 from tenure._errors import Closed, Error, NotExecuted, OutcomeUnknown, classify
 from tenure._plan import Signal
 from tenure._settings import UNIX
+
+Receiver: TypeAlias = Callable[[Message | Error], None]
 
 _OPTIONS = [
     # Otherwise all channels to a node share one connection.
@@ -106,15 +108,38 @@ class Courier:
             reply.arrived.set()
 
 
-class Stream:
-    """The messages of one node for one watch. A thread reads them ahead. The last item is always an error."""
+class Subscription:
+    """A streaming call to one node. A thread passes its messages to `receive`. The last item is always an error."""
 
-    def __init__(self, call: Any, endpoint: str) -> None:
+    def __init__(self, call: Any, endpoint: str, receive: Receiver) -> None:
         self._call = call
         self._endpoint = endpoint
+        threading.Thread(target=self._read, args=[receive], name="tenure-watch", daemon=True).start()
+
+    def cancel(self) -> None:
+        self._call.cancel()
+
+    def join(self, timeout: float) -> None:
+        """Waits until gRPC has finished a canceled call."""
+        finished = threading.Event()
+        if self._call.add_callback(finished.set):
+            finished.wait(timeout)
+
+    def _read(self, receive: Receiver) -> None:
+        try:
+            for message in self._call:
+                receive(message)
+        except grpc.RpcError:
+            receive(classify(self._call, self._endpoint))
+        else:
+            receive(OutcomeUnknown(f"the node at {self._endpoint} has ended the watch"))
+
+
+class Stream:
+    """The items of a subscription, read ahead for a consumer that takes them at its own pace."""
+
+    def __init__(self, subscribe: Callable[[Receiver], Subscription]) -> None:
         self._items: collections.deque[Message | Error] = collections.deque()
-        self._is_parked = False
-        self._has_ended = False
         self.arrived = Signal()
 
         # The reader takes one credit for each message. A SimpleQueue is safe in `__del__`, which a semaphore is not.
@@ -122,7 +147,7 @@ class Stream:
         for _ in range(_limits.WATCH_BUFFER):
             self._credits.put(None)
 
-        threading.Thread(target=self._read, name="tenure-watch", daemon=True).start()
+        self._subscription = subscribe(self._receive)
 
     def take(self) -> Message | Error | None:
         """Returns the next item, if one has arrived."""
@@ -132,45 +157,15 @@ class Stream:
         self._credits.put(None)
         return self._items.popleft()
 
-    def park(self) -> None:
-        """Leaves the stream open without a consumer. It ends itself once `PARKED_MESSAGES_MAX` messages are unread."""
-        self._is_parked = True
-        self._end_if_abandoned()
-
-    def unpark(self) -> bool:
-        """Takes the stream into use again. Returns False if it has ended."""
-        self._is_parked = False
-        return not self._has_ended
-
     def cancel(self) -> None:
-        self._has_ended = True
-        self._call.cancel()
+        self._subscription.cancel()
         self._credits.put(None)
 
-    def join(self, timeout: float) -> None:
-        """Waits until gRPC has finished a canceled call."""
-        finished = threading.Event()
-        if self._call.add_callback(finished.set):
-            finished.wait(timeout)
-
-    def _end_if_abandoned(self) -> None:
-        if self._is_parked and len(self._items) >= _limits.PARKED_MESSAGES_MAX:
-            self.cancel()
-
-    def _read(self) -> None:
-        try:
-            for message in self._call:
-                self._items.append(message)
-                self.arrived.set()
-                self._end_if_abandoned()
-                self._credits.get()
-        except grpc.RpcError:
-            self._items.append(classify(self._call, self._endpoint))
-        else:
-            self._items.append(OutcomeUnknown(f"the node at {self._endpoint} has ended the watch"))
-
-        self._has_ended = True
+    def _receive(self, item: Message | Error) -> None:
+        self._items.append(item)
         self.arrived.set()
+        if not isinstance(item, Error):
+            self._credits.get()
 
 
 class Nodes:
@@ -220,10 +215,14 @@ class Nodes:
                 reply.follow(stub.future(body, timeout, self._metadata))
         return reply
 
-    def watch(self, node: int, name: str, request: Message) -> Stream:
+    def subscribe(self, node: int, name: str, request: Message, receive: Receiver) -> Subscription:
         self.require_owner()
         with self._lock:
-            return Stream(self._stub(node, name)(request.SerializeToString(), metadata=self._metadata), self.endpoints[node])
+            call = self._stub(node, name)(request.SerializeToString(), metadata=self._metadata)
+        return Subscription(call, self.endpoints[node], receive)
+
+    def watch(self, node: int, name: str, request: Message) -> Stream:
+        return Stream(functools.partial(self.subscribe, node, name, request))
 
     def close(self) -> None:
         with self._lock:

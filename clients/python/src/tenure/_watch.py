@@ -10,7 +10,7 @@ from google.protobuf.message import Message
 
 from tenure import _clock
 from tenure._errors import Closed, Error, NotExecuted, is_final
-from tenure._limits import PARKED_END_TIMEOUT, RETRY_PAUSE, WATCH_SILENCE_MAX
+from tenure._limits import RETRY_PAUSE, WATCH_SILENCE_MAX
 from tenure._plan import Plan, Wait
 from tenure._transport import Nodes, Stream
 from tenure._values import LeaseState
@@ -69,10 +69,6 @@ class OrderCursor(Generic[T]):
     def proves_progress(self, response: order_pb2.WatchOrdersResponse) -> bool:
         # A node of 0.3.0 sends no progress, and is silent while no order changes.
         return not response.HasField("order")
-
-    def has_passed(self, serial: int) -> bool:
-        """Returns whether the cursor has moved past a change that is later than this sequence number."""
-        return self.resume_after > serial or any(returned > serial for returned, _ in self._returned)
 
 
 class LeaseCursor:
@@ -189,30 +185,3 @@ class BaseWatch(Generic[T]):
         self._breaks += 1
         if self._breaks == len(self._nodes.endpoints) + 1:
             _log.warning("no node accepts a watch; retrying: %s", error)
-
-
-class WaitWatch(BaseWatch[order_pb2.Order]):
-    """The watch of `Order.wait`. It serves one wait after another, because opening it costs a thread and a quorum round."""
-
-    _cursor: OrderCursor[order_pb2.Order]
-
-    def __init__(self, nodes: Nodes, account: str, strategy: str, after: int, first_node: int) -> None:
-        super().__init__(nodes, OrderCursor(account, strategy, after, lambda message: message), first_node)
-
-    def park(self) -> None:
-        if self._stream:
-            self._stream.park()
-
-    def unpark(self, after: int, node: int) -> bool:
-        """Returns whether the watch is still open at this node, and will return every change after this sequence number."""
-        if self._stream is None or not self._stream.unpark() or self._node != node or self._cursor.has_passed(after):
-            return False
-
-        # If the stream breaks, the next node could refuse a position from long ago.
-        self._cursor.resume_after = after
-        return True
-
-    def close_and_join(self) -> None:
-        self.close()
-        if self._stream and not self._nodes.is_inherited:
-            self._stream.join(PARKED_END_TIMEOUT)
