@@ -61,7 +61,7 @@
 //! | `replica`, `error`, `status` | the interface, and the start of all tasks |
 //! | `write` | request ids, router, sequencer, backpressure |
 //! | `read` | linearizable reads and quorum rounds |
-//! | `storage` | log, state machine, snapshots, state store, history files |
+//! | `storage`, `turn` | log, state machine, snapshots, state store, history files; when to write them |
 //! | `peer` | gRPC between nodes, and the pacing of replication |
 //! | `leader` | log time, heartbeats, ticks and checkpoints |
 //! | `failover` | the failure detector, and the choice of a successor |
@@ -69,7 +69,7 @@
 //! | `health` | checks of this node and the voters; faults that end its service |
 //! | `offline` | changes to the data directory of a stopped node |
 //! | `watch`, `journal` | notifications of applied entries and of their events |
-//! | [`archive`] | queries for closed orders in the history |
+//! | [`archive`] | writes and indexes the history, and finds closed orders in it |
 //! | `standbys`, `samples` | data outside the log: waiting clients, figures for charts |
 //! | `activity`, [`metrics`] | log lines, traces and counters |
 
@@ -95,6 +95,7 @@ mod shared;
 mod standbys;
 mod status;
 mod storage;
+mod turn;
 mod types;
 mod watch;
 mod write;

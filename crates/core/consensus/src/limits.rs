@@ -167,6 +167,14 @@ pub const RESTORE_ELECTION_WAIT: Duration = Duration::from_secs(10);
 pub const HISTORY_PAUSE_MIN: Duration = Duration::from_secs(1);
 pub const HISTORY_PAUSE_MAX: Duration = Duration::from_secs(60);
 
+/// Sealed history files that may be queued for this node's turn to write: 8 MiB each, by the size that
+/// records count for. Beyond this, as when a node catches up, apply waits until they are written.
+pub const HISTORY_FILES_UNWRITTEN_MAX: usize = 4;
+
+/// Time by which a node's turn to write and index history files precedes the update of its state store. It is
+/// half of the least time between two nodes' updates ([`STATE_WRITE_STAGGER`]), so that the work meets none.
+pub const HISTORY_TURN_LEAD: Duration = Duration::from_millis(70);
+
 /// Files of closed orders that were sealed here and not yet indexed, and whose orders are kept in memory: 8
 /// MiB each, by the size that orders count for. Beyond this, queries of the history fail until the oldest
 /// files are indexed.

@@ -14,8 +14,9 @@
 //! against it. The checksum is xxh3 with 128 bits. It finds damage and mix-ups, but does not protect against
 //! forgery, for which an attacker would have to be a member of the cluster.
 //!
-//! A file is written when the log seals it, and missing ones are imported from other nodes. If a file cannot
-//! be written, the process ends. A damaged file is refused, and can be fetched again from another node.
+//! A file is written after the log has sealed it, and missing ones are imported from other nodes. If a file
+//! cannot be written, the process ends. A damaged file is refused, and can be fetched again from another
+//! node.
 
 use crate::disk::{Disk, DiskFile, OpenMode, publish, read_all};
 use crate::error::{Error, IoErrorContext, REMEDY_REFETCH, check_size};

@@ -102,6 +102,8 @@ impl Archive {
         mut found: Vec<AuditRecord>,
         sealed: u64,
     ) -> Result<AuditPage, store::Error> {
+        self.write_sealed()?;
+
         let newest_file = self.files_before(query.before, sealed)?;
         let mut next = None;
         for number in (1..=newest_file).rev().take(ARCHIVE_FILES_AFTER_MAX) {

@@ -35,6 +35,8 @@ impl Archive {
     /// Computes the chain from the first file to `last`, and stops at the first file that differs. `last` is
     /// from the state, so its chain also proves the older files, which only their own heads describe.
     fn check_files(&self, last: &SealedFile) -> Result<ChainCheck, store::Error> {
+        self.write_sealed()?;
+
         let mut check = ChainCheck::default();
         let mut previous_chain = 0;
         for number in 1..=last.number {

@@ -16,11 +16,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use domain::orders::table::Row;
-use domain::{HistoryRecord, SealedHistory};
 use store::{History, HistoryIndex, IndexedRecord};
 use tokio::time::{sleep, timeout};
 
-use super::{Archive, ArchiveError, file, orders, terms};
+use super::{Archive, ArchiveError, Records, file, order_of, orders, terms};
 use crate::limits::{ARCHIVE_FILES_AT_HAND_MAX, INDEX_PAUSE};
 
 /// Progress of the index.
@@ -39,7 +38,7 @@ pub(super) struct Progress {
 #[derive(Debug)]
 struct UnindexedFile {
     number: u64,
-    orders: Vec<Row>,
+    records: Records,
 }
 
 /// Sources that together hold all orders up to a file.
@@ -76,17 +75,17 @@ impl Progress {
         Ok(SearchSources {
             generation: self.generation,
             is_indexed: self.indexed > 0,
-            in_memory: in_memory.flat_map(|file| file.orders.iter().cloned()).collect(),
+            in_memory: in_memory.flat_map(|file| orders(&file.records)).collect(),
         })
     }
 
-    /// Returns the orders of a sealed file, if they are still in memory.
-    pub(super) fn in_memory(&self, number: u64) -> Option<&[Row]> {
-        self.in_memory.iter().find(|file| file.number == number).map(|file| &*file.orders)
+    /// Returns the records of a sealed file, if they are still in memory.
+    pub(super) fn in_memory(&self, number: u64) -> Option<Records> {
+        self.in_memory.iter().find(|file| file.number == number).map(|file| file.records.clone())
     }
 
-    /// Keeps the orders of a file that was just sealed, until the index has it.
-    fn seal(&mut self, number: u64, orders: Vec<Row>) {
+    /// Keeps the records of a file that was just sealed, until the index has it.
+    pub(super) fn seal(&mut self, number: u64, records: Records) {
         // An installed snapshot can skip files. The files before such a gap complete no answer.
         if self.in_memory.back().is_some_and(|last| last.number + 1 != number) {
             self.in_memory.clear();
@@ -94,7 +93,7 @@ impl Progress {
 
         // After a restart, the log seals files again that the index has already.
         if number > self.indexed {
-            self.in_memory.push_back(UnindexedFile { number, orders });
+            self.in_memory.push_back(UnindexedFile { number, records });
         }
         if self.in_memory.len() > ARCHIVE_FILES_AT_HAND_MAX {
             self.in_memory.pop_front();
@@ -115,18 +114,6 @@ impl Progress {
 }
 
 impl Archive {
-    /// Keeps the orders of files that were just sealed. Must be called under the same lock of the state that
-    /// sealed them: from then on they are history that must be found.
-    pub(crate) fn note(&self, sealed: &[(SealedHistory, Vec<HistoryRecord>)]) {
-        if sealed.is_empty() || self.index.is_none() {
-            return;
-        }
-        let mut progress = self.progress.lock();
-        for (sealed, records) in sealed {
-            progress.seal(sealed.number, orders(records).collect());
-        }
-    }
-
     /// Starts a new check for files to index. Must be called when a file has arrived.
     pub(crate) fn look_again(&self) {
         self.wake_indexer.notify_one();
@@ -218,7 +205,7 @@ impl Archive {
 
             let number = indexed + 1;
             match self.add_file(index, number).await {
-                Step::Added => self.advance(number),
+                Step::Added => {}
                 Step::Waiting(error) => {
                     tracing::debug!(number, %error, "a history file cannot be indexed yet");
                     self.report_damage(&error);
@@ -242,14 +229,29 @@ impl Archive {
         }
     }
 
+    /// Adds a file to the index, and records that progress.
     async fn add_file(self: &Arc<Self>, index: &Arc<dyn HistoryIndex>, number: u64) -> Step {
         let index = index.clone();
         let archive = self.clone();
         let add = move || {
+            archive.write_sealed()?;
             let file = archive.describe_file(number)?;
-            let records = indexed_records(number, &archive.files.read(&file)?)?;
-            match index.add(&file, &records) {
-                Ok(()) => Ok(Step::Added),
+            let encoded = archive.files.read(&file)?;
+
+            // Decoding is most of the work, and a file that was sealed here needs none.
+            let in_memory = archive.progress.lock().in_memory(number);
+            let rows: Vec<Option<Row>> = match &in_memory {
+                Some(records) => records.iter().map(order_of).collect(),
+                None => terms::orders(number, &encoded)?,
+            };
+
+            match index.add(&file, &indexed_records(number, &encoded, &rows)) {
+                Ok(()) => {
+                    // `in_memory` outlives this call, so the records are freed on this thread, and not under
+                    // the lock that apply needs.
+                    archive.advance(number);
+                    Ok(Step::Added)
+                }
                 // A rebuild would need even more space.
                 Err(error @ store::Error::NoSpace { .. }) => Err(error),
                 Err(error) => Ok(Step::Unfit(error)),
@@ -262,17 +264,16 @@ impl Archive {
     }
 }
 
-/// Returns the search terms and the place of each order in a file. Audit records are not indexed.
-fn indexed_records(number: u64, records: &[Bytes]) -> Result<Vec<IndexedRecord>, store::Error> {
-    let orders = terms::orders(number, records)?;
-
+/// Returns the search terms and the place of each order in a file. `rows` has the order of each record, or
+/// `None` for an audit record, which is not indexed.
+fn indexed_records(number: u64, records: &[Bytes], rows: &[Option<Row>]) -> Vec<IndexedRecord> {
     let mut indexed = Vec::new();
-    for (place, order) in History::places(number, records).zip(&orders) {
+    for (place, order) in History::places(number, records).zip(rows) {
         if let Some(order) = order {
             indexed.push(IndexedRecord { indexed: terms::describe(order), place });
         }
     }
-    Ok(indexed)
+    indexed
 }
 
 #[cfg(test)]
@@ -290,7 +291,7 @@ mod tests {
         assert_eq!(progress.sources_up_to(1).unwrap_err(), ArchiveError::Indexing { indexed: 0, sealed: 1 });
 
         for number in 1..=3 {
-            progress.seal(number, Vec::new());
+            progress.seal(number, Records::default());
         }
         assert!(progress.sources_up_to(3).is_ok() && progress.sources_up_to(1).is_ok());
         assert!(progress.sources_up_to(4).is_err());
@@ -300,14 +301,14 @@ mod tests {
         assert!(progress.sources_up_to(3).is_ok() && progress.sources_up_to(1).is_ok());
 
         // After a restart the log seals files again that have long been written.
-        progress.seal(4, Vec::new());
+        progress.seal(4, Records::default());
         progress.indexed_to(9);
-        progress.seal(5, Vec::new());
+        progress.seal(5, Records::default());
         assert_eq!(numbers(&progress), [] as [u64; 0]);
 
         // A snapshot skipped files after the last one that was sealed here.
-        progress.seal(10, Vec::new());
-        progress.seal(20, Vec::new());
+        progress.seal(10, Records::default());
+        progress.seal(20, Records::default());
         assert_eq!(numbers(&progress), [20]);
         assert!(progress.sources_up_to(20).is_err());
     }
@@ -316,9 +317,9 @@ mod tests {
     fn files_in_memory_are_limited() {
         let mut progress = Progress::default();
         let most = ARCHIVE_FILES_AT_HAND_MAX as u64;
-        (1..=most).for_each(|number| progress.seal(number, Vec::new()));
+        (1..=most).for_each(|number| progress.seal(number, Records::default()));
         assert!(progress.sources_up_to(most).is_ok());
-        progress.seal(most + 1, Vec::new());
+        progress.seal(most + 1, Records::default());
         assert!(progress.sources_up_to(most + 1).is_err());
         progress.indexed_to(1);
         assert!(progress.sources_up_to(most + 1).is_ok());

@@ -7,8 +7,8 @@
 //! index does not have yet come from the last sealed files, whose orders stay in memory until it has them. If
 //! these do not reach back far enough, the archive returns an error instead of an incomplete answer.
 //!
-//! Modules in reading order: this one (queries); `terms` (what an order can be found by); `indexer` (keeps
-//! the index up to date); `audits` (operators' actions, which have no index).
+//! Modules in reading order: this one (queries); `terms` (what an order can be found by); `writer` (writes
+//! sealed files); `indexer` (keeps the index up to date); `audits` (operators' actions, which have no index).
 //!
 //! A *serial* is the sequence number of a change of the state. An order's id is a serial too (`id.0.0` is its
 //! number), and its `revision` is the serial of its last change. `ANY_TIME` stands in for the present, on
@@ -20,6 +20,7 @@ mod audits;
 mod chain_check;
 mod indexer;
 mod terms;
+mod writer;
 
 pub use audits::{AuditPage, AuditQuery, AuditRecord};
 pub use chain_check::ChainCheck;
@@ -41,6 +42,10 @@ use crate::limits::{ARCHIVE_FILES_AFTER_MAX, ARCHIVE_KEY_ORDERS_MAX, ARCHIVE_PAG
 use crate::shared::Shared;
 use indexer::{Progress, SearchSources};
 use terms::ANY_TIME;
+use writer::Unwritten;
+
+/// The records of a file that was sealed here. The writer, the indexer and queries share them.
+type Records = Arc<Vec<HistoryRecord>>;
 
 /// The reason why this node cannot answer a query of its history.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -95,6 +100,7 @@ pub struct Page {
 pub struct Archive {
     shared: Arc<Shared>,
     files: History,
+    unwritten: Unwritten,
     /// Without an index, a node answers no queries of its sealed history.
     index: Option<Arc<dyn HistoryIndex>>,
     progress: Mutex<Progress>,
@@ -134,6 +140,7 @@ impl Archive {
         Arc::new(Self {
             shared,
             files,
+            unwritten: Unwritten::default(),
             index,
             progress: Mutex::default(),
             wake_indexer: Notify::new(),
@@ -284,16 +291,17 @@ impl Archive {
         let read = move || {
             let mut rows = Vec::new();
             for file in &files {
-                // The orders are copied, so that the lock is not held: apply needs it to seal a file.
-                let in_memory = archive.progress.lock().in_memory(file.number).map(<[Row]>::to_vec);
-                let orders = match in_memory {
-                    Some(orders) => orders,
+                // In a statement of its own, so that the lock is not held: apply needs it to seal a file.
+                let in_memory = archive.progress.lock().in_memory(file.number);
+                let in_file: Vec<Row> = match in_memory {
+                    Some(records) => orders(&records).collect(),
                     None => {
+                        archive.write_sealed()?;
                         let records = archive.files.read(file)?;
                         terms::orders(file.number, &records)?.into_iter().flatten().collect()
                     }
                 };
-                rows.extend(orders.into_iter().filter(|row| row.revision > after));
+                rows.extend(in_file.into_iter().filter(|row| row.revision > after));
             }
             Ok(rows)
         };
@@ -474,8 +482,12 @@ fn changed_after(record: &HistoryRecord, after: Serial) -> bool {
 }
 
 fn orders(records: &[HistoryRecord]) -> impl Iterator<Item = Row> {
-    records.iter().filter_map(|record| match &record.event {
+    records.iter().filter_map(order_of)
+}
+
+fn order_of(record: &HistoryRecord) -> Option<Row> {
+    match &record.event {
         HistoryEvent::Order(order) => Some(order.clone()),
         HistoryEvent::Audit(_) => None,
-    })
+    }
 }

@@ -121,8 +121,9 @@ impl Replica {
 
         // The writer of the state store (`materialiser`), and the paths of commands, reads and operators'
         // changes.
-        let materialiser =
-            state_store.map(|(store, _)| StateWriter::new(shared.clone(), raft.clone(), wal.clone(), store));
+        let materialiser = state_store.map(|(store, _)| {
+            StateWriter::new(shared.clone(), raft.clone(), wal.clone(), sealed.archive().clone(), store)
+        });
         let sequencer = Sequencer::start(shared.clone(), raft.clone());
         let router = Router::start(shared.clone(), sequencer.clone());
         let reads = Reads::start(shared.clone(), Rounds::new(shared.clone(), raft.clone(), wal.clone()));
@@ -164,6 +165,7 @@ impl Replica {
         task("memory limits", Box::pin(admin.clone().remember_memory_limits()));
         task("past", Box::pin(fault_check::look_back(admin.clone(), wal.clone())));
         task("history", Box::pin(sealed.clone().keep_complete()));
+        task("history writer", Box::pin(sealed.archive().clone().keep_written()));
         let caught_up = reads.clone().caught_up(shared.clone());
         task("history index", Box::pin(sealed.archive().clone().keep_indexed(caught_up)));
         if let Some(materialiser) = &materialiser {

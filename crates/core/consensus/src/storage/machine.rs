@@ -3,9 +3,8 @@
 //!
 //! openraft calls it for each committed entry and for each snapshot. An entry that cannot be decoded stops
 //! the process before anything of it is applied: a node that skipped a command would have another state than
-//! its peers. A history file that an entry seals is durable before the entry counts as applied. Any other
-//! error stops openraft, and the process ends. Only a snapshot for which the disk has no space is tried
-//! again, every 5 s.
+//! its peers. A history file that an entry seals is only queued (`archive::writer`). Any other error stops
+//! openraft, and the process ends. Only a snapshot for which the disk has no space is tried again, every 5 s.
 //!
 //! Branches under `planted::is_active` are deliberate bugs, which only tests switch on.
 
@@ -15,8 +14,8 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use domain::{
-    Action, Activity, Answer, Command, Digest, Event, FeatureLevel, HistoryRecord, Image, LogTime, NodeId,
-    Outcome, Position, SealedHistory, Stamp, State, StateSnapshot,
+    Action, Activity, Answer, Command, Digest, Event, FeatureLevel, Image, LogTime, NodeId, Outcome,
+    Position, Stamp, State, StateSnapshot,
 };
 use futures_util::{Stream, TryStreamExt};
 use observe::Trace;
@@ -30,6 +29,7 @@ use tokio::time::sleep;
 use wire::{Payload, log};
 
 use crate::activity;
+use crate::archive::Archive;
 use crate::limits::SNAPSHOT_ROOM_INTERVAL;
 use crate::shared::{Applied, Shared};
 use crate::storage::backup_point::BackupPoint;
@@ -50,8 +50,6 @@ pub(crate) struct Machine {
     sealed: Arc<HistoryFiles>,
     last_applied: Option<LogId>,
     membership: StoredMembership,
-    /// History files that the last entry sealed and that are not durable yet.
-    unwritten: Vec<(SealedHistory, Vec<HistoryRecord>)>,
     /// Events of the last entry, if there are listeners.
     events: Vec<Event>,
     /// Whether changed rows are recorded for the state store.
@@ -70,7 +68,6 @@ impl Machine {
             sealed,
             last_applied: None,
             membership: StoredMembership::default(),
-            unwritten: Vec::new(),
             events: Vec::new(),
             is_tracked: false,
         }
@@ -210,8 +207,7 @@ impl Machine {
         // find the orders that the entry has moved into a sealed file.
         self.shared.scripts_flushed.store(state.scripts().flushed().0, Ordering::Release);
         self.shared.publish_access(&state);
-        self.unwritten = state.take_unwritten_history();
-        self.sealed.archive().note(&self.unwritten);
+        self.sealed.archive().note(state.take_unwritten_history());
 
         self.events = state.take_events();
         // Measures the latency of the orders that this entry has changed.
@@ -331,9 +327,10 @@ impl RaftStateMachine<TypeConfig> for Machine {
                 }
             };
 
-            // Written before the entry counts as applied: no snapshot may name a file that a crash can lose.
-            if !self.unwritten.is_empty() {
-                self.sealed.write(std::mem::take(&mut self.unwritten)).await?;
+            // Backpressure: a node that catches up seals files faster than its turns to write come.
+            let archive = self.sealed.archive();
+            if archive.has_too_many_unwritten() {
+                archive.write_in_background().await.map_err(io::Error::other)?;
             }
 
             if let Some(responder) = responder {
@@ -356,6 +353,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         Builder {
             shared: self.shared.clone(),
             snapshots: self.snapshots.clone(),
+            archive: self.sealed.archive().clone(),
             frozen: Some(state.freeze()),
             digest: state.digest(),
             level: state.level(),
@@ -394,6 +392,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
 pub(crate) struct Builder {
     shared: Arc<Shared>,
     snapshots: Arc<store::Snapshots>,
+    archive: Arc<Archive>,
     /// The state to write. The single build takes it.
     frozen: Option<StateSnapshot>,
     digest: Digest,
@@ -414,7 +413,12 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
 
         // Each attempt runs on another thread, so the attempts share the closure and its state.
         let snapshots = self.snapshots.clone();
-        let write = Arc::new(move || write_snapshot(&snapshots, id, &frozen, digest, &encoded_meta));
+        let archive = self.archive.clone();
+        let write = Arc::new(move || {
+            // No snapshot may name a history file that a crash can lose.
+            archive.write_sealed()?;
+            write_snapshot(&snapshots, id, &frozen, digest, &encoded_meta)
+        });
         let snapshot = loop {
             let write = write.clone();
             match self.shared.environment.blocking("write snapshot", move || write()).await {

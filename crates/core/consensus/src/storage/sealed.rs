@@ -1,14 +1,12 @@
-//! Sealed history files, the immutable files of closed orders and audit records: written when the log seals
-//! them, or fetched from peers after a snapshot has skipped them.
+//! Sealed history files, the immutable files of closed orders and audit records: restored from a backup, sent
+//! to peers, or fetched from them after a snapshot has skipped them.
 //!
-//! A file is durable before the entry that sealed it counts as applied, so no snapshot and no state store is
-//! ahead of the files that its state names. A node that installs a snapshot lacks the files in between. It
-//! fetches them from its peers in the background, however long that takes, and accepts only records whose
-//! hash chain matches its own state. The state lists only the latest files. Older ones are fetched from the
-//! newest down, each verified by the file after it.
+//! `archive::writer` writes the files that the log seals here. A node that installs a snapshot lacks the
+//! files in between. It fetches them from its peers in the background, however long that takes, and accepts
+//! only records whose hash chain matches its own state. The state lists only the latest files. Older ones are
+//! fetched from the newest down, each verified by the file after it.
 //!
-//! A background task fetches missing files. If a file cannot be written, the process ends. A fetch that fails
-//! is repeated after 1 to 60 s.
+//! A background task fetches missing files. A fetch that fails is repeated after 1 to 60 s.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -66,24 +64,13 @@ impl HistoryFiles {
         &self.archive
     }
 
-    /// Makes files durable that the log has just sealed. A file that exists already, as after a restart,
-    /// stays.
+    /// Makes files durable that a state has sealed which is not installed yet. They are not queued, because
+    /// that state may never be installed.
     pub(crate) async fn write(&self, sealed: Vec<(SealedHistory, Vec<HistoryRecord>)>) -> io::Result<()> {
-        let count = sealed.len() as u64;
-        let files = self.files.clone();
-        let write = move || -> Result<(), store::Error> {
-            for (description, records) in &sealed {
-                let encoded: Vec<Bytes> = records.iter().map(wire::encode_history_record).collect();
-                files.seal(description.number, description.chain, &encoded)?;
-            }
-            Ok(())
-        };
+        let archive = self.archive.clone();
+        let write = move || sealed.iter().try_for_each(|(file, records)| archive.write_file(file, records));
         let written = self.shared.environment.blocking("write history", write).await;
-        written.ok_or_else(|| io::Error::other("the process is stopping"))?.map_err(io::Error::other)?;
-
-        self.shared.metrics.history_files_written.add(count);
-        self.archive.look_again();
-        Ok(())
+        written.ok_or_else(|| io::Error::other("the process is stopping"))?.map_err(io::Error::other)
     }
 
     /// Stores a file from a backup. `previous` is the hash chain of the file before it.
@@ -184,7 +171,12 @@ impl HistoryFiles {
     async fn missing(&self, latest: &[SealedHistory]) -> Result<Vec<Missing>, store::Error> {
         let files = self.files.clone();
         let latest: Vec<SealedFile> = latest.iter().map(file).collect();
-        let list = move || list_missing(&files, &latest);
+        let archive = self.archive.clone();
+        let list = move || {
+            // A queued file is not missing.
+            archive.write_sealed()?;
+            list_missing(&files, &latest)
+        };
 
         // In a process that ends, nothing needs to be fetched.
         self.shared.environment.blocking("look for history", list).await.unwrap_or(Ok(Vec::new()))
@@ -331,7 +323,11 @@ impl HistoryFiles {
     ) -> impl Stream<Item = Result<peer::FetchHistoryResponse, Status>> + Send + 'static {
         stream::try_unfold((self, offset), move |(sealed, offset)| async move {
             let files = sealed.files.clone();
-            let read = move || files.raw(number, offset, HISTORY_PIECE_BYTES);
+            let archive = sealed.archive.clone();
+            let read = move || {
+                archive.write_sealed()?;
+                files.raw(number, offset, HISTORY_PIECE_BYTES)
+            };
             let result = sealed.shared.environment.blocking("read history", read).await;
 
             let result = result.ok_or_else(|| Status::unavailable("the process is stopping"))?;

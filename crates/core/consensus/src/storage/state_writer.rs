@@ -12,23 +12,23 @@
 //! The writer runs as a task. After a failed write nothing more is written until the next start.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use domain::limits::TOUCHED_ROWS_MAX;
-use domain::{Changes, Digest, State, TakenChanges};
-use domain::{Extent, NodeId};
+use domain::{Changes, Digest, Extent, State, TakenChanges};
 use parking_lot::Mutex;
 use store::{StateStore, StoredVersion, Wal};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
 
+use crate::archive::Archive;
 use crate::limits::{
     STATE_BYTES_PER_PART_MAX, STATE_ENTRIES_BEHIND_MAX, STATE_FINISH_TIMEOUT, STATE_REBUILD_INTERVAL,
     STATE_REBUILD_ROWS_PER_SECOND, STATE_ROWS_LAST_MAX, STATE_ROWS_PER_PART_MAX, STATE_ROWS_PER_WRITE_MAX,
-    STATE_WRITE_INTERVAL, STATE_WRITE_STAGGER,
+    STATE_WRITE_INTERVAL,
 };
 use crate::shared::Shared;
 use crate::storage::machine::encode_meta;
 use crate::storage::raft::Raft;
+use crate::turn::until_turn;
 use crate::types::{LogId, SnapshotMeta, stored_id};
 
 /// Tree and key under which the store keeps the log position of its state, encoded as in a snapshot.
@@ -54,6 +54,7 @@ pub(crate) struct StateWriter {
     shared: Arc<Shared>,
     raft: Raft,
     wal: Wal,
+    archive: Arc<Archive>,
     store: Arc<Mutex<Box<dyn StateStore>>>,
     /// Locked for the whole of a write, because changes must be written in order.
     progress: tokio::sync::Mutex<Progress>,
@@ -106,9 +107,15 @@ enum Plan {
 }
 
 impl StateWriter {
-    pub(crate) fn new(shared: Arc<Shared>, raft: Raft, wal: Wal, store: Box<dyn StateStore>) -> Arc<Self> {
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        raft: Raft,
+        wal: Wal,
+        archive: Arc<Archive>,
+        store: Box<dyn StateStore>,
+    ) -> Arc<Self> {
         let store = Arc::new(Mutex::new(store));
-        Arc::new(Self { shared, raft, wal, store, progress: tokio::sync::Mutex::default() })
+        Arc::new(Self { shared, raft, wal, archive, store, progress: tokio::sync::Mutex::default() })
     }
 
     /// Writes about every second. Runs for the life of the process.
@@ -226,7 +233,12 @@ impl StateWriter {
 
         let store = self.store.clone();
         let cluster_id = self.shared.cluster_id.get().copied().unwrap_or_default();
-        let write = move || write_changes(&mut **store.lock(), taken, cluster_id);
+        let archive = self.archive.clone();
+        let write = move || {
+            // A start from this state does not seal its history files again, so they must be durable first.
+            archive.write_sealed()?;
+            write_changes(&mut **store.lock(), taken, cluster_id)
+        };
         match self.shared.environment.blocking("write state store", write).await {
             Some(Ok(rows)) => {
                 progress.index = index;
@@ -245,16 +257,6 @@ impl StateWriter {
             None => progress.has_ended = true,
         }
     }
-}
-
-/// Returns the time until a node's turn to write, which comes once in each interval of the wall clock.
-///
-/// A write keeps a core and the disk busy. If the nodes take turns, a commit always finds a majority that is
-/// not writing. A wrong clock only costs that gain.
-fn until_turn(node: NodeId, wall_ms: i64) -> Duration {
-    let turn_ms = i128::from(node.0) * STATE_WRITE_STAGGER.as_millis() as i128;
-    let wait_ms = (turn_ms - i128::from(wall_ms)).rem_euclid(STATE_WRITE_INTERVAL.as_millis() as i128);
-    Duration::from_millis(wait_ms as u64)
 }
 
 /// Decides whether to write now. `load` is the number of row changes in the last second.
@@ -338,19 +340,6 @@ mod tests {
         ] {
             let plan = plan(extent, load, behind, may_rebuild);
             assert_eq!(plan, expected, "{extent:?} {load} {behind} {may_rebuild}");
-        }
-    }
-
-    #[test]
-    fn nodes_take_turns_whenever_they_start() {
-        for start_gap_ms in [0, 30, 382, 999, 86_400_001] {
-            let turn_ms = |id: u64| {
-                let started_ms = 1_700_000_000_123 + id * start_gap_ms;
-                let wait = until_turn(NodeId(id), started_ms as i64);
-                assert!(wait < STATE_WRITE_INTERVAL);
-                (started_ms + wait.as_millis() as u64) % 1000
-            };
-            assert_eq!([1, 2, 3, 4, 5].map(turn_ms), [382, 764, 146, 528, 910], "{start_gap_ms}");
         }
     }
 

@@ -10,6 +10,7 @@ mod failover;
 mod first_admins;
 mod guards;
 mod health;
+mod history_writer;
 mod local_acts;
 mod long_history;
 mod membership;

@@ -53,7 +53,7 @@ pub async fn until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 /// Waits until the state store of a node has reached an entry.
-async fn wait_for_store(cluster: &mut Cluster, id: u64, index: u64) {
+pub async fn wait_for_store(cluster: &mut Cluster, id: u64, index: u64) {
     let store = cluster.store(id);
     until("the state store is up to date", || store.index() >= index).await;
 }
@@ -420,7 +420,7 @@ async fn wrong_state_is_not_restored() {
 
 /// Records audits of some size, of which a few thousand fill a history file. Returns the index of the last
 /// entry.
-async fn record_audits(cluster: &Cluster, at: u64, count: usize) -> u64 {
+pub async fn record_audits(cluster: &Cluster, at: u64, count: usize) -> u64 {
     let text = |name: &str| format!("{name} {}", "x".repeat(100));
     let one = Audit { actor: text("ops"), subject: text("bot 7"), ..audit() };
     let mut index = 0;
@@ -436,7 +436,7 @@ pub fn file(number: u64) -> String {
 
 /// Checks that the files which the state of a node names are on its disk and whole, and that their records
 /// give the hash chain.
-fn check_history(cluster: &Cluster, id: u64) {
+pub fn check_history(cluster: &Cluster, id: u64) {
     let history = History::open(cluster.disks[&id].mount()).expect("a directory");
     let mut chain = 0;
     for sealed in cluster.replica(id).local().sealed_history() {
@@ -450,7 +450,7 @@ fn check_history(cluster: &Cluster, id: u64) {
     }
 }
 
-fn files_written(cluster: &Cluster, id: u64) -> u64 {
+pub fn files_written(cluster: &Cluster, id: u64) -> u64 {
     metric(cluster, id, |metrics| metrics.history_files_written.get())
 }
 
@@ -463,7 +463,7 @@ async fn sealed_history_is_identical_on_nodes() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
     record_audits(&cluster, leader, 5_000).await;
-    cluster.agree().await;
+    until("all nodes have had their turn", || (1..=3).all(|id| files_written(&cluster, id) > 0)).await;
     // A file holds at most 4,096 records, so exactly one was sealed.
     let bytes = cluster.disks[&leader].bytes(&file(1)).expect("it was sealed");
     for id in 1..=3 {
@@ -480,7 +480,7 @@ async fn sealed_history_is_identical_on_nodes() {
     remove(&cluster);
     cluster.forget(node);
     cluster.start(node).await;
-    cluster.agree().await;
+    until("it is written again", || files_written(&cluster, node) > 0).await;
     assert_eq!((files_written(&cluster, node), files_fetched(&cluster, node)), (1, 0));
     assert_eq!(cluster.disks[&node].bytes(&file(1)).as_ref(), Some(&bytes));
 
@@ -569,7 +569,7 @@ async fn missing_history_is_fetched_and_verified() {
 
     // The node continues where the fetched files end.
     record_audits(&cluster, leader, 4_000).await;
-    cluster.agree().await;
+    until("it writes the next file", || metrics.history_files_written.get() > 0).await;
     assert_eq!(metrics.history_files_written.get(), 1);
     check_history(&cluster, behind);
 }
