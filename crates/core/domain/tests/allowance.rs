@@ -2,27 +2,36 @@
 //! refuses its successor, and yet the strategy gets no more than one order a second in the long run.
 //!
 //! The *successor* of a stop is the bot's next stop or sale. Another strategy has used up the rate of the
-//! account, so every order of the bot needs the allowance.
+//! account, so every order of the bot needs the allowance. A *restored* stop was placed after the backup from
+//! which the cluster was restored, so its strategy is unknown.
 
 use domain::limits::MESSAGE_RATE_MS_MAX;
-use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Submit};
+use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit};
 use domain::orders::order::Sender;
-use domain::orders::report::{ReportSource, VenueStatus};
-use domain::orders::{Fact, Intent, OrderId, OrderType, PositionSide, Reason, Report, Side, Tag};
+use domain::orders::report::{Conditions, OrderName, ReportSource, Terms, VenueStatus};
+use domain::orders::{
+    ClientOrderId, Fact, Intent, OrderId, OrderType, PositionSide, Reason, Report, Side, Tag,
+};
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::venue::Instrument;
-use domain::{Action, Answer, Command, Decimal, FeatureLevel, Position, Stamp, State, Symbol, Token};
+use domain::{
+    Action, Answer, Command, Decimal, Epoch, EpochShare, FeatureLevel, Position, Serial, Stamp, State,
+    Symbol, Token,
+};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
 use crate::desk::{decimal, instrument, intent, lease_name, name, standard_draft, strategy};
 use crate::desk_properties::{audit, order, trading};
 
-/// The first four positions have three stops each, for a third of the position. The last has none.
+/// The first four positions have three stops each, for a third of the position.
 const POSITIONS: usize = 5;
 const STOPS_PER_POSITION: usize = 3;
 const STOPS: usize = (POSITIONS - 1) * STOPS_PER_POSITION;
+
+/// The last position has no stop of its own, and the other strategy holds its symbol too.
+const SHARED: usize = POSITIONS - 1;
 
 /// Orders that the allowance admits at once.
 const BURST: usize = 4;
@@ -49,7 +58,7 @@ fn successors_leave_the_allowance_in_debt() {
 }
 
 #[test]
-fn cancel_reserves_one_stop_or_sale() {
+fn cancel_reserves_one_sale_and_stop() {
     let mut desk = Desk::new();
     assert!(desk.cancel(0));
     desk.use_up_allowance();
@@ -62,7 +71,59 @@ fn cancel_reserves_one_stop_or_sale() {
     }
 
     assert!(desk.submit(sale(0)).is_some());
-    assert!(!desk.place(0));
+    assert_eq!(desk.submit(sale(0)), None);
+
+    assert!(desk.place(0));
+    assert_eq!(desk.submit(stop_loss(0)), None);
+}
+
+#[test]
+fn next_stop_ends_the_whole_reservation() {
+    let mut desk = Desk::new();
+    assert!(desk.cancel(0));
+    desk.use_up_allowance();
+
+    assert!(desk.place(0));
+    assert_eq!(desk.submit(sale(0)), None);
+}
+
+#[test]
+fn replaced_stop_leaves_reservation_alone() {
+    let mut desk = Desk::new();
+    assert!(desk.cancel(0));
+    assert!(desk.replace(1, stop_loss(0)));
+
+    desk.use_up_allowance();
+    assert!(!desk.replace(2, stop_loss(0)));
+    assert!(desk.place(0));
+}
+
+#[test]
+fn replacement_by_sale_reserves_next_stop() {
+    let mut desk = Desk::new();
+    assert!(desk.replace(0, sale(0)));
+
+    desk.use_up_allowance();
+    assert!(desk.place(0));
+}
+
+#[test]
+fn other_strategy_leaves_restored_reservation_alone() {
+    let mut desk = Desk::new();
+    assert!(desk.cancel_restored_stop());
+    desk.use_up_allowance();
+
+    assert!(desk.submit(stop_of_other_strategy()).is_some());
+    assert!(desk.submit(stop_loss(SHARED)).is_some());
+    assert_eq!(desk.submit(stop_loss(SHARED)), None);
+}
+
+/// Otherwise each repetition of the cancel would buy more orders.
+#[test]
+fn restored_stop_stays_without_allowance() {
+    let mut desk = Desk::new();
+    desk.use_up_allowance();
+    assert!(!desk.cancel_restored_stop());
 }
 
 /// The bot's sale comes while the exchange still has the stop.
@@ -76,6 +137,7 @@ fn repeated_cancel_renews_one_reservation() {
     assert!(desk.request_cancel(newest));
     assert!(desk.cancel(newest));
     desk.use_up_allowance();
+    assert!(desk.submit(sale(0)).is_some());
     assert!(desk.place(newest));
     assert_eq!(desk.submit(stop_loss(0)), None);
 }
@@ -86,8 +148,15 @@ enum Step {
     Cancel([bool; STOPS]),
     /// The bot places the chosen stops, as far as it has canceled them.
     Place([bool; STOPS]),
-    /// The bot sells a part of the position that has no stop.
-    Sell,
+    /// The bot cancels a stop in order to sell.
+    Exit(usize),
+    /// The bot offers a part of a position.
+    Sell(usize),
+    /// The bot moves a stop in one request.
+    Replace(usize),
+    /// The bot replaces a stop by a sale.
+    ReplaceBySale(usize),
+    StopOfOtherStrategy,
     WaitMs(u64),
 }
 
@@ -95,7 +164,11 @@ fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         3 => any::<[bool; STOPS]>().prop_map(Step::Cancel),
         3 => any::<[bool; STOPS]>().prop_map(Step::Place),
-        1 => Just(Step::Sell),
+        1 => (0..STOPS).prop_map(Step::Exit),
+        2 => (0..POSITIONS).prop_map(Step::Sell),
+        2 => (0..STOPS).prop_map(Step::Replace),
+        1 => (0..STOPS).prop_map(Step::ReplaceBySale),
+        1 => Just(Step::StopOfOtherStrategy),
         2 => (0..2_000_u64).prop_map(Step::WaitMs),
     ]
 }
@@ -106,12 +179,16 @@ proptest! {
     #[test]
     fn no_rate_refuses_a_successor(steps in vec(step(), 1..60)) {
         let mut desk = Desk::new();
+        prop_assert!(desk.cancel_restored_stop());
+
         for step in steps {
             desk.take(step);
 
+            // The debt is at most a sale and a stop for each stop, the restored one included.
             let seconds = (desk.state.now().as_ns() / 1_000_000_000) as usize;
-            prop_assert!(desk.orders_beyond_rate <= BURST + STOPS + seconds);
+            prop_assert!(desk.orders_beyond_rate <= BURST + 2 * (STOPS + 1) + seconds);
         }
+        prop_assert!(desk.submit(stop_loss(SHARED)).is_some(), "the restored stop has no successor");
     }
 }
 
@@ -133,14 +210,20 @@ fn stop_loss(position: usize) -> Intent {
     }
 }
 
+fn stop_of_other_strategy() -> Intent {
+    Intent { strategy: name("grid"), ..stop_loss(SHARED) }
+}
+
 fn configure(message_rate: Option<MessageRate>) -> Action {
     let coin = |position: usize| Instrument { base: name(&format!("C{position}")), ..instrument() };
 
     let mut draft = standard_draft();
     draft.venues[0].symbols = (0..POSITIONS).map(|position| (symbol(position), coin(position))).collect();
     draft.accounts[0].limits = Limits { message_rate, ..Limits::default() };
-    draft.strategies[0].protect_positions = true;
     draft.strategies.push(strategy("grid", "main", "desk"));
+    for strategy in &mut draft.strategies {
+        strategy.protect_positions = true;
+    }
     trading(TradingAction::Configure { draft, expected: None, tag: Tag::of(0), audit: audit() })
 }
 
@@ -148,6 +231,7 @@ struct Desk {
     state: State,
     /// The stops that rest at the exchange, by their number.
     stops: [Option<OrderId>; STOPS],
+    /// Orders of the bot, without those of the other strategy.
     orders_beyond_rate: usize,
 }
 
@@ -158,18 +242,19 @@ impl Desk {
         let key = lease_name("desk").key();
         let holder = b"bot".as_slice().into();
         desk.apply(0, Action::RaiseLevel { level: FeatureLevel::NEWEST, audit: audit() });
+        desk.apply(0, Action::BeginEpoch { after: Epoch::default(), share: EpochShare::ALL, audit: audit() });
         desk.apply(0, configure(None));
         desk.apply(0, Action::Acquire { key, holder, ttl_ms: RATE.per_ms, take_over: false });
         desk.apply(0, trading(TradingAction::RecordReconciled { account: name("main"), term: 1 }));
 
-        for position in 0..POSITIONS {
-            let coins = if position < POSITIONS - 1 { STOPS_PER_POSITION as u64 } else { 100 };
+        let with_stops = (0..SHARED).map(|position| ("mm", position, STOPS_PER_POSITION as u64));
+        for (strategy, position, coins) in with_stops.chain([("mm", SHARED, 100), ("grid", SHARED, 100)]) {
             let adjustment = Adjustment {
                 account: name("main"),
                 symbol: symbol(position),
                 position_side: PositionSide::Both,
                 from: None,
-                to: Some(name("mm")),
+                to: Some(name(strategy)),
                 quantity: Decimal::from(coins),
                 price: Some(decimal("100")),
             };
@@ -199,7 +284,18 @@ impl Desk {
                     assert!(self.stops[stop].is_some() || self.place(stop), "stop {stop} has no successor");
                 }
             }
-            Step::Sell => _ = self.submit(sale(POSITIONS - 1)),
+            Step::Exit(stop) => {
+                if self.cancel(stop) {
+                    assert!(
+                        self.submit(sale(stop / STOPS_PER_POSITION)).is_some(),
+                        "stop {stop} has no exit"
+                    );
+                }
+            }
+            Step::Sell(position) => _ = self.submit(sale(position)),
+            Step::Replace(stop) => _ = self.replace(stop, stop_loss(stop / STOPS_PER_POSITION)),
+            Step::ReplaceBySale(stop) => _ = self.replace(stop, sale(stop / STOPS_PER_POSITION)),
+            Step::StopOfOtherStrategy => _ = self.submit(stop_of_other_strategy()),
             Step::WaitMs(ms) => self.wait(ms),
         }
     }
@@ -210,9 +306,9 @@ impl Desk {
 
     fn use_up_allowance(&mut self) {
         for _ in 0..BURST {
-            self.submit(sale(POSITIONS - 1));
+            self.submit(sale(SHARED));
         }
-        assert_eq!(self.submit(sale(POSITIONS - 1)), None);
+        assert_eq!(self.submit(sale(SHARED)), None);
     }
 
     /// Returns whether the cancel of a stop passes. The exchange then carries it out.
@@ -227,6 +323,45 @@ impl Desk {
     /// Returns whether a stop rests, and its cancel is authorised.
     fn request_cancel(&mut self, stop: usize) -> bool {
         let Some(id) = self.stops[stop] else { return false };
+        self.cancel_order(id)
+    }
+
+    /// Finds a restored stop in the shared symbol, and returns whether its cancel passes. The exchange then
+    /// carries it out.
+    fn cancel_restored_stop(&mut self) -> bool {
+        let lost = ClientOrderId { tag: Tag::of(0), epoch: Epoch::default(), order: OrderId(Serial(1)) };
+        let terms = Terms {
+            side: Side::Sell,
+            order_type: Some(OrderType::StopLoss),
+            time_in_force: None,
+            quantity: Some(Decimal::ONE),
+            price: None,
+            position_side: PositionSide::Both,
+            conditions: Conditions { stop_price: Some(decimal("90")), ..Conditions::default() },
+        };
+        let report = Report {
+            account: name("main"),
+            symbol: symbol(SHARED),
+            order: OrderName::Client(lost),
+            by: ReportSource::Venue,
+            venue_ms: None,
+            venue_order_id: Some(name("v1")),
+            client_id: None,
+            terms: Some(terms),
+            fact: Fact::Status { status: VenueStatus::Open, cumulative: Decimal::ZERO },
+        };
+        let OrderAnswer::Reported { order: id } = self.request(OrderAction::Report(report)) else {
+            panic!("the restored stop was not recorded");
+        };
+
+        let has_passed = self.cancel_order(id);
+        if has_passed {
+            self.report(id, VenueStatus::Canceled);
+        }
+        has_passed
+    }
+
+    fn cancel_order(&mut self, id: OrderId) -> bool {
         let by = Authority::Lease { lease: lease_name("desk"), token: self.token() };
         let cancel = Cancel { order: id, sender: Sender::Cluster, by, wall_ms: None };
         matches!(self.request(OrderAction::Cancel(cancel)), OrderAnswer::Canceling { .. })
@@ -240,17 +375,38 @@ impl Desk {
 
     /// Returns the order if it is authorised. The exchange then confirms it.
     fn submit(&mut self, intent: Intent) -> Option<OrderId> {
-        let intent =
-            Intent { key: name(&format!("k{}", self.state.serial())), token: self.token(), ..intent };
-        let submit =
-            Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None, state: Default::default() };
+        let is_of_bot = intent.strategy.as_str() == "mm";
+        let submit = self.submission(intent);
         let OrderAnswer::Authorized { order, .. } = self.request(OrderAction::Submit(submit)) else {
             return None;
         };
 
-        self.orders_beyond_rate += 1;
+        self.orders_beyond_rate += usize::from(is_of_bot);
         self.report(order, VenueStatus::Open);
         Some(order)
+    }
+
+    /// Returns whether a stop rests, and its replacement is authorised. The exchange then carries it out.
+    fn replace(&mut self, stop: usize, intent: Intent) -> bool {
+        let Some(old) = self.stops[stop] else { return false };
+        let is_stop = intent.order_type.is_stop_loss();
+        let replace = Replace { cancel: old, submit: self.submission(intent) };
+        let OrderAnswer::Replacing { order, .. } = self.request(OrderAction::Replace(replace)) else {
+            return false;
+        };
+
+        self.orders_beyond_rate += 1;
+        self.report(old, VenueStatus::Canceled);
+        self.report(order, VenueStatus::Open);
+        self.stops[stop] = is_stop.then_some(order);
+        true
+    }
+
+    /// Returns the request for an order, under a new key.
+    fn submission(&self, intent: Intent) -> Submit {
+        let key = name(&format!("k{}", self.state.serial()));
+        let intent = Intent { key, token: self.token(), ..intent };
+        Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None, state: Default::default() }
     }
 
     fn report(&mut self, id: OrderId, status: VenueStatus) {

@@ -160,6 +160,7 @@ scripts! { Script, "tests/desk_log",
     futures_unseen_exit_is_counted
     futures_wallet
     hand_over
+    held_trailing_stop_is_withdrawn
     holds
     kept_stop_is_confirmed
     kept_stop_loss

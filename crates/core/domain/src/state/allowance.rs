@@ -1,24 +1,32 @@
 //! Allowance for exits: a small rate of its own, for the exits of a strategy that exceed its message rates.
 //!
 //! If a bot's cancel of a stop has passed, no rate may refuse the *successor*, the bot's next stop or sale.
-//! So each such cancel *reserves* one order, which passes even if the allowance has no room. The allowance is
-//! then in *debt*, and the strategy's stops stay until that is paid off: a bot that keeps moving many stops
-//! gets no more orders in the long run than one that moves a single stop.
+//! So each such cancel leaves a *reservation*, with which one stop and one exit before it pass even if the
+//! allowance has no room. The allowance is then in *debt*, and the strategy's stops stay until that is paid
+//! off: a bot that keeps moving many stops gets no more orders in the long run than one that moves a single
+//! stop.
+//!
+//! Only a further stop of its own strategy ends a reservation. The replacement of a standing stop is the
+//! successor of that stop, so it must neither use a reservation nor pass by one.
 //!
 //! A position is *protected* if the setting `protect_positions` holds for it. A cancel is *firm* if it is
-//! repeated until its order is closed.
+//! repeated until its order is closed. A *restored* stop was placed after the backup from which the cluster
+//! was restored, so its strategy is unknown.
 
 use super::State;
-use crate::StrategyId;
 use crate::limits::{EXIT_ALLOWANCE_ORDERS, EXIT_ALLOWANCE_WINDOW_MS};
+use crate::orders::id::OrderId;
 use crate::orders::intent::Intent;
 use crate::orders::order::Order;
 use crate::trading::limits::MessageRate;
-use crate::trading::{Holder, PositionKey};
+use crate::trading::protection::Reservation;
+use crate::trading::{Holder, Market, PositionKey};
+use crate::{LeaseName, StrategyId};
 
 const EXIT_ALLOWANCE: MessageRate =
     MessageRate { count: EXIT_ALLOWANCE_ORDERS, per_ms: EXIT_ALLOWANCE_WINDOW_MS };
 
+// The allowance.
 impl State {
     /// Returns the time until a strategy's allowance has room for one more exit.
     pub(super) fn allowance_wait_ms(&self, strategy: &StrategyId) -> u64 {
@@ -26,22 +34,56 @@ impl State {
         EXIT_ALLOWANCE.wait_ms_with_debt(clock, self.now)
     }
 
-    /// Reserves a successor if a protected position needs the stop that its bot is about to cancel. For a
-    /// list, either leg stands for the stop.
-    pub(super) fn reserve_successor(&mut self, order: &Order) {
-        let Some(key) = self.position_needing(order).filter(|key| self.protects(key)) else { return };
+    /// Counts an order that is about to be authorised against its strategy's allowance, if no message rate
+    /// has room for it.
+    pub(super) fn use_allowance(&mut self, order: &Order) {
+        let Some(intent) = order.intent().filter(|_| !order.is_closing) else { return };
+        if !self.protects(&order.position_key()) {
+            return;
+        }
 
-        // A repeated cancel is for the same stop, but an order that came too early can have used its
-        // reservation.
-        let added = u32::from(!self.has_firm_cancel(order));
-        self.change_watch(&key, |watch| {
-            watch.reserved_successors = watch.reserved_successors.saturating_add(added).max(1);
-        });
+        if !self.desk().check_message_rate(intent, 1, self.now).is_empty() {
+            let clock = self.trading.protection.exit_clocks.entry(intent.strategy.clone()).or_default();
+            *clock = EXIT_ALLOWANCE.count_with_debt(*clock, self.now);
+        }
+    }
+}
+
+// Reservations.
+impl State {
+    /// Reserves the successor of a stop that the holder of a lease is about to cancel, if a protected
+    /// position needs that stop. For a list, either leg stands for the stop.
+    pub(super) fn reserve_successor(&mut self, order: &Order, lease: &LeaseName) {
+        let Some(key) = self.position_needing(order) else { return };
+
+        // A repeated cancel renews the reservation, because a successor that came too early can have used it.
+        let stop = self.orders.stop_leg_of(order);
+        for position in self.positions_of_successor(&key, lease) {
+            self.change_watch(&position, |watch| {
+                watch.reservations.insert(stop, Reservation::StopAndExit);
+            });
+        }
     }
 
-    /// Returns the position whose reservation an order would use; `None` if no cancel has reserved one for
-    /// it.
-    pub(super) fn reservation_for(&self, intent: &Intent) -> Option<PositionKey> {
+    /// Returns the protected positions for which the holder of a lease can place the successor of a stop.
+    /// `key` is the position behind that stop.
+    pub(super) fn positions_of_successor(&self, key: &PositionKey, lease: &LeaseName) -> Vec<PositionKey> {
+        if key.holder != Holder::Restored {
+            return Vec::from_iter(self.protects(key).then(|| key.clone()));
+        }
+
+        // A cancel names no strategy, so a restored stop can be that of any strategy under the lease.
+        let desk = self.desk();
+        let is_of_bot = |own: &&PositionKey| {
+            self.is_traded_under(own, lease)
+                && self.protects(own)
+                && desk.closing_side(own) == desk.closing_side(key)
+        };
+        desk.strategies_beside(key).filter(is_of_bot).cloned().collect()
+    }
+
+    /// Returns the canceled stop whose reservation an order would use; `None` if it has none.
+    pub(super) fn reservation_for(&self, intent: &Intent) -> Option<OrderId> {
         // A plain take-profit takes the place of no stop, and bots often place it first.
         let is_plain = intent.options.list_name.is_none() && intent.options.trailing_delta_bps.is_none();
         let watches = &self.trading.protection.watches;
@@ -49,34 +91,44 @@ impl State {
             return None;
         }
 
-        // After a restore the bot may have canceled a restored stop, whose position is not its own yet.
-        let own = PositionKey::of(intent);
-        let restored = own.held_by(Holder::Restored);
-        [own, restored].into_iter().find(|key| {
-            watches.get(key).is_some_and(|watch| watch.side == intent.side && watch.reserved_successors > 0)
-        })
+        let key = PositionKey::of(intent);
+        let watch = watches.get(&key).filter(|watch| watch.side == intent.side && self.protects(&key))?;
+
+        let is_stop = self.places_stop(intent);
+        let mut reservations = watch.reservations.iter();
+        let found =
+            reservations.find(|(_, reservation)| is_stop || **reservation == Reservation::StopAndExit);
+        found.map(|(stop, _)| *stop)
     }
 
-    /// Lets an order that is about to be authorised use up its reservation, and counts it against its
-    /// strategy's allowance if no message rate has room for it.
-    pub(super) fn use_allowance(&mut self, order: &Order) {
-        let Some(intent) = order.intent().filter(|_| !order.is_closing) else { return };
-        if !self.protects(&order.position_key()) {
-            return;
-        }
+    /// Lets an order that was just authorised use its reservation. For a list, `id` is the stop leg.
+    pub(super) fn use_reservation(&mut self, id: OrderId) {
+        let Some(intent) = self.orders.get(id).and_then(|order| order.intent()) else { return };
+        let Some(stop) = self.reservation_for(intent) else { return };
 
-        // The two legs of a list are one successor.
-        if !order.is_target()
-            && let Some(key) = self.reservation_for(intent)
-        {
-            self.change_watch(&key, |watch| {
-                watch.reserved_successors = watch.reserved_successors.saturating_sub(1);
-            });
-        }
+        // An exit can rest, fail or close only a part, so the position still needs its stop afterwards.
+        let key = PositionKey::of(intent);
+        let is_stop = self.places_stop(intent);
+        self.change_watch(&key, |watch| {
+            if is_stop {
+                watch.reservations.remove(&stop);
+            } else {
+                watch.reservations.insert(stop, Reservation::Stop);
+            }
+        });
+    }
 
-        if !self.desk().check_message_rate(intent, 1, self.now).is_empty() {
-            let clock = self.trading.protection.exit_clocks.entry(intent.strategy.clone()).or_default();
-            *clock = EXIT_ALLOWANCE.count_with_debt(*clock, self.now);
-        }
+    /// Returns whether a new order can be a stop-loss once it rests, or is a leg of a list, which has one.
+    pub(super) fn places_stop(&self, intent: &Intent) -> bool {
+        let trails_on_futures = intent.options.trailing_delta_bps.is_some()
+            && self.trading.configuration.market_of(&intent.account) == Market::Linear;
+        intent.order_type.is_stop_loss() || trails_on_futures || intent.options.list_name.is_some()
+    }
+
+    /// Returns whether an order is a stop that is not held, and has no firm cancel. For a list, either leg
+    /// stands for the stop.
+    pub(super) fn is_standing_stop(&self, order: &Order) -> bool {
+        let Some(stop) = self.orders.get(self.orders.stop_leg_of(order)) else { return false };
+        stop.may_be_stop_loss() && stop.held_until.is_none() && !self.has_firm_cancel(stop)
     }
 }

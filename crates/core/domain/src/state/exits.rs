@@ -55,10 +55,11 @@ impl State {
 // Orders.
 impl State {
     /// Runs the check of a new order, and once more with its waivers if that fails. Most orders pass, and pay
-    /// nothing for them.
+    /// nothing for them. `replaced` is the order that it replaces.
     pub(super) fn check_with_waivers(
         &self,
         (intent, overlap): (&Intent, Overlap),
+        replaced: Option<&Order>,
         request: &CheckContext<'_>,
         check: impl Fn(&CheckContext<'_>) -> Checked,
     ) -> Checked {
@@ -67,6 +68,14 @@ impl State {
 
             // Only an additional stop passes a switch. A replacement would take the old one away first.
             waivers.switches &= overlap == Overlap::None;
+
+            // The replacement of a standing stop uses up no reservation, so it could pass by one for ever.
+            let replaces_stop = replaced.is_some_and(|old| self.is_standing_stop(old));
+            if !replaces_stop && self.reservation_for(intent).is_some() {
+                waivers.message_rate = true;
+                waivers.is_successor = true;
+            }
+
             if waivers == Waivers::default() {
                 Err(reasons)
             } else {
@@ -75,7 +84,8 @@ impl State {
         })
     }
 
-    /// Returns the controls that an order passes if it is an exit. `id` is set once the order is authorised.
+    /// Returns the controls that an order passes if it is an exit, even without a reservation. `id` is set
+    /// once the order is authorised.
     pub(super) fn waivers(
         &self,
         intent: &Intent,
@@ -88,18 +98,16 @@ impl State {
         }
 
         let present = TermAndTime { term: request.term, now: request.now };
-        let is_reserved = self.reservation_for(intent).is_some();
         Waivers {
             switches: self.is_resting_stop(intent, request.wall_ms)
                 && self.fits_uncovered_part(&key, intent, id),
             // A strategy sends one exit at a time to a failing venue. An authorised one has had its turn.
             failed_breaker: id.is_some() || !self.has_exit_in_flight(intent, present),
-            message_rate: is_reserved || self.allowance_wait_ms(&intent.strategy) == 0,
+            message_rate: self.allowance_wait_ms(&intent.strategy) == 0,
             // The check itself waives the collar only for a price that is better than the market's.
             better_price: true,
             // After a restore the bot may have canceled a restored stop, whose position is not its own yet.
-            is_successor: is_reserved
-                || self.lacks_successor(&key, intent.side)
+            is_successor: self.lacks_successor(&key, intent.side)
                 || self.lacks_successor(&key.held_by(Holder::Restored), intent.side),
         }
     }

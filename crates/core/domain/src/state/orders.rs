@@ -151,8 +151,8 @@ impl State {
         };
 
         // Once it has its cancel, a stop no longer shows whether it gave cover.
-        if end == StopEnd::ByBot {
-            self.reserve_successor(&order);
+        if let Authority::Lease { lease, .. } = &by {
+            self.reserve_successor(&order, lease);
         }
         let is_withdrawn = self.cancel_with_other_leg(at, (*order).clone(), end);
         if is_withdrawn {
@@ -232,7 +232,7 @@ impl State {
         };
 
         // A permitted cancel is still refused if the bot could not replace the stop.
-        if reasons.is_empty() { self.reasons_to_keep_stop(order, &request) } else { reasons }
+        if reasons.is_empty() { self.reasons_to_keep_stop(order, name, &request) } else { reasons }
     }
 }
 

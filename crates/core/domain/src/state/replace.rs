@@ -61,7 +61,14 @@ impl State {
             }
         };
 
+        // A stop that gives way to a sale is canceled without a next stop, which the bot may place later.
+        let replaces_stop = self.is_standing_stop(&old);
+        if replaces_stop && !self.places_stop(&intent) {
+            self.reserve_successor(&old, &intent.lease);
+        }
+
         let mut new = self.new_order(intent, wall_ms);
+        let new_id = new.id;
 
         // Link the orders of a conditional replacement: the venue fills at most one order of a chain.
         if let Overlap::Greater { .. } = overlap {
@@ -84,6 +91,10 @@ impl State {
             }
             authorized => authorized,
         };
+
+        if !replaces_stop {
+            self.use_reservation(new_id);
+        }
         Ok(Answer::Order(Box::new(answer)))
     }
 
@@ -103,7 +114,7 @@ impl State {
         let request = self.request(self.present(at), sender, lease.as_ref(), wall_ms);
 
         let check = |overlap| {
-            let checked = self.check_with_waivers((intent, overlap), &request, |request| {
+            let checked = self.check_with_waivers((intent, overlap), Some(old), &request, |request| {
                 self.desk().replace(&replaced, overlap, intent, request)
             });
             // Each `with_…` adds the reasons of one more check: the bot's state, the room for the order and
@@ -112,8 +123,11 @@ impl State {
             let valuation = self.with_agreement(self.with_key_store(intent, overlap, checked))?;
 
             // Unless the replacement is conditional, its cancel goes ahead whatever becomes of the new order.
-            let reasons =
-                if overlap == Overlap::Both { self.reasons_to_keep_stop(old, &request) } else { Vec::new() };
+            let reasons = if overlap == Overlap::Both {
+                self.reasons_to_keep_stop(old, &intent.lease, &request)
+            } else {
+                Vec::new()
+            };
             if reasons.is_empty() { Ok(valuation) } else { Err(reasons) }
         };
 

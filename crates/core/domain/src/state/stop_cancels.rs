@@ -11,15 +11,16 @@
 //! belongs to a conditional replacement that the venue has not shown, or frees coins for a sale.
 
 use super::State;
+use crate::LeaseName;
 use crate::orders::command::Authority;
 use crate::orders::id::OrderId;
-use crate::orders::intent::{Intent, Side};
+use crate::orders::intent::Side;
 use crate::orders::order::{Order, Sender, TermAndTime};
 use crate::orders::reason::{Reason, Scope};
 use crate::orders::table::Row;
 use crate::trading::limits::MessageRate;
 use crate::trading::protection::StopEnd;
-use crate::trading::{CheckContext, Holder, Market, PositionKey, Total};
+use crate::trading::{CheckContext, Holder, LimitKey, Market, PositionKey, Total};
 
 /// Decision about the cancel of an order that is still open.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,8 +36,13 @@ pub enum CancelRepetition {
 // First cancels.
 impl State {
     /// Returns the reasons why a bot must keep a stop for now. Bots cancel first, and then place the next
-    /// stop or the sale, so whatever would refuse that order refuses the cancel.
-    pub(super) fn reasons_to_keep_stop(&self, order: &Order, request: &CheckContext<'_>) -> Vec<Reason> {
+    /// stop or the sale, so whatever would refuse that order refuses the cancel. `lease` is that of the bot.
+    pub(super) fn reasons_to_keep_stop(
+        &self,
+        order: &Order,
+        lease: &LeaseName,
+        request: &CheckContext<'_>,
+    ) -> Vec<Reason> {
         let Some(stop) = self.orders.get(self.orders.stop_leg_of(order)) else { return Vec::new() };
         let Some(key) = self.position_behind(stop) else { return Vec::new() };
 
@@ -81,9 +87,10 @@ impl State {
             reasons.push(Reason::Unreconciled);
         }
 
-        if is_protected && let Some(intent) = self.intent_of(stop) {
-            reasons.extend(self.rates_against_cancel(&intent));
-        }
+        // Every strategy that would get a reservation needs room in its allowance.
+        let positions = self.positions_of_successor(&key, lease);
+        let mut rates = positions.iter().map(|position| self.rates_against_cancel(position));
+        reasons.extend(rates.find(|rates| !rates.is_empty()).unwrap_or_default());
 
         // A stop that adds no cover can go, whatever the obstacles.
         if !reasons.is_empty() && self.is_needed(&key, stop) { reasons } else { Vec::new() }
@@ -140,18 +147,20 @@ impl State {
         (sellable < stop.open_quantity().unwrap_or_default().into()).then_some(sellable)
     }
 
-    /// Returns all message rates of a stop while the allowance for exits has no room. Its successor would
-    /// pass them in any case, so only the refusal of the cancel can slow down a bot.
-    fn rates_against_cancel(&self, stop: &Intent) -> Vec<Reason> {
-        let retry_ms = self.allowance_wait_ms(&stop.strategy);
+    /// Returns all message rates of a position while its strategy's allowance for exits has no room. The
+    /// successor of a stop would pass them in any case, so only the refusal of the cancel can slow down a
+    /// bot.
+    fn rates_against_cancel(&self, position: &PositionKey) -> Vec<Reason> {
+        let Some(strategy) = position.holder.strategy() else { return Vec::new() };
+        let retry_ms = self.allowance_wait_ms(strategy);
         if retry_ms == 0 {
             return Vec::new();
         }
 
-        let desk = self.desk();
         let mut reasons = Vec::new();
-        for (key, limits) in desk.limits(stop) {
-            let Some(MessageRate { count, per_ms }) = limits.message_rate else { continue };
+        for key in LimitKey::all(&position.account, Some(strategy), &position.symbol) {
+            let rate = self.trading.configuration.limits(&key).and_then(|limits| limits.message_rate);
+            let Some(MessageRate { count, per_ms }) = rate else { continue };
             reasons.push(Reason::MessageRate { scope: key.scope(), count, per_ms, retry_ms });
         }
         reasons
@@ -171,6 +180,11 @@ impl State {
 
     /// Returns whether a position would have less cover without a stop, once that is confirmed.
     fn is_needed(&self, key: &PositionKey, stop: &Order) -> bool {
+        // A held stop has never reached the venue.
+        if stop.held_until.is_some() {
+            return false;
+        }
+
         let with = self.cover_by(key, &|other| other.id == stop.id || other.venue.is_alive());
         let without = self.cover_by(key, &|other| other.id != stop.id && other.venue.is_alive());
 

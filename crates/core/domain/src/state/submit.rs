@@ -103,6 +103,10 @@ impl State {
                 Ok(ids) if ids.is_empty() => state.submit_new(at, submission, submit.hold_ms),
                 Ok(ids) => state.submit_again(at, &ids, submission),
             });
+
+        if let OrderAnswer::Authorized { order, .. } = &answer {
+            self.use_reservation(*order);
+        }
         Ok(Answer::Order(Box::new(answer)))
     }
 
@@ -278,7 +282,7 @@ impl State {
         // A single order.
         let [stop, target] = legs.as_slice() else {
             let order = &legs[0];
-            let checked = self.check_with_waivers((order, Overlap::None), &request, |request| {
+            let checked = self.check_with_waivers((order, Overlap::None), None, &request, |request| {
                 self.desk().submit(order, request)
             });
             return Ok(vec![check_beyond_desk(order, checked)?]);
@@ -286,7 +290,7 @@ impl State {
 
         // An OCO list passes only if both legs pass, and fit each other.
         let check = |leg, other| {
-            let checked = self.check_with_waivers((leg, submission.overlap()), &request, |request| {
+            let checked = self.check_with_waivers((leg, submission.overlap()), None, &request, |request| {
                 self.desk().submit_leg(leg, other, request)
             });
             check_beyond_desk(leg, checked)

@@ -38,9 +38,18 @@ pub struct Watch {
     /// Serial at which an operator has accepted that the position lacks cover.
     pub acknowledged: Option<Serial>,
     pub failed_exits: Option<FailedExits>,
-    /// Stops that the bot has canceled, and for which it has not placed another stop or an exit yet. As many
-    /// orders pass every message rate.
-    pub reserved_successors: u32,
+    /// Stops that the bot has canceled, and for which it has not placed another stop yet.
+    pub reservations: BTreeMap<OrderId, Reservation>,
+}
+
+/// Orders that pass every message rate after the cancel of one stop. Digests contain its position: add new
+/// ones at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reservation {
+    /// The next stop, and one exit before it.
+    StopAndExit,
+    /// The next stop alone, because an exit has passed.
+    Stop,
 }
 
 /// Stop that has ended unfilled or is being canceled, and whose cover no stop of its holder has replaced yet.
@@ -114,16 +123,18 @@ impl Watch {
             uncovered_since: None,
             acknowledged: None,
             failed_exits: None,
-            reserved_successors: 0,
+            reservations: BTreeMap::new(),
         }
     }
 
     fn feed(&self, hasher: &mut Hasher) {
-        let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits, reserved_successors } =
-            self;
+        let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits, reservations } = self;
         hasher.u64(*side as u64).option(uncovered_since.map(LogTime::as_ns));
-        hasher.option(acknowledged.map(|serial| serial.0)).u64((*reserved_successors).into());
+        hasher.option(acknowledged.map(|serial| serial.0)).u64(reservations.len() as u64);
 
+        for (stop, reservation) in reservations {
+            hasher.u64(stop.0.0).u64(*reservation as u64);
+        }
         if let Some(EndedStop { order, end, covered, uncovered }) = ended_stop {
             covered.feed(hasher.bytes(b"ended stop").u64(order.0.0).u64(*end as u64));
             uncovered.feed(hasher);

@@ -7,9 +7,10 @@
 //! allowance for exits, like a rate limit. *Old fees* are fees in the base asset that a position's exits have
 //! taken from the holdings.
 
+use domain::orders::OrderId;
 use domain::orders::report::Text;
 use domain::trading::command::TradingAction;
-use domain::trading::protection::{EndedStop, FailedExits, Protection, StopEnd, Watch};
+use domain::trading::protection::{EndedStop, FailedExits, Protection, Reservation, StopEnd, Watch};
 use domain::trading::scope::SymbolSide;
 use domain::trading::{PositionKey, Total};
 use domain::{Audit, LogTime, Serial};
@@ -99,8 +100,7 @@ fn entered_of(row: row::Entered) -> Result<(SymbolSide, Total), DecodeError> {
 }
 
 fn watch_row((key, watch): (&PositionKey, &Watch)) -> row::Watch {
-    let Watch { side, ended_stop, uncovered_since, acknowledged, failed_exits, reserved_successors } =
-        watch.clone();
+    let Watch { side, ended_stop, uncovered_since, acknowledged, failed_exits, reservations } = watch.clone();
     row::Watch {
         key: Some(key_row(key)),
         side: log::OrderSide::from(side).into(),
@@ -120,20 +120,21 @@ fn watch_row((key, watch): (&PositionKey, &Watch)) -> row::Watch {
                 cause: cause.to_lean_string(),
             }
         }),
-        reserved_successors,
+        reservations: reservations.into_iter().map(reservation_row).collect(),
     }
 }
 
+fn reservation_row((stop, reservation): (OrderId, Reservation)) -> row::Reservation {
+    row::Reservation { stop: stop.0.0, has_exit: reservation == Reservation::StopAndExit }
+}
+
 fn watch_of(row: row::Watch) -> Result<(PositionKey, Watch), DecodeError> {
-    let row::Watch {
-        key,
-        side,
-        ended_stop,
-        uncovered_since_ns,
-        acknowledged,
-        failed_exits,
-        reserved_successors,
-    } = row;
+    let row::Watch { key, side, ended_stop, uncovered_since_ns, acknowledged, failed_exits, reservations } =
+        row;
+    let reservations = reservations.into_iter().map(|row::Reservation { stop, has_exit }| {
+        Ok((order_of(stop), if has_exit { Reservation::StopAndExit } else { Reservation::Stop }))
+    });
+
     let watch = Watch {
         side: enum_of::<log::OrderSide>("Watch.side", side)?.try_into()?,
         ended_stop: ended_stop.map(ended_stop_of).transpose()?,
@@ -147,7 +148,7 @@ fn watch_of(row: row::Watch) -> Result<(PositionKey, Watch), DecodeError> {
                 cause: Text::new(&cause),
             }
         }),
-        reserved_successors,
+        reservations: ascending_map("Watch.reservations", reservations)?,
     };
     Ok((key_of(&required_field("Watch.key", key)?)?, watch))
 }
