@@ -12,6 +12,7 @@ use crate::checkpoint::Checkpoint;
 use crate::deduplication::StoredOutcome;
 use crate::history::HistoryRecord;
 use crate::orders::Tag;
+use crate::orders::archived::ArchivedOrders;
 use crate::orders::table::Row;
 use crate::orders::tombstone::{StrategyKey, Tombstone, TombstonesSnapshot, Watermark};
 use crate::slab::SlabSnapshot;
@@ -99,6 +100,7 @@ pub struct TradingRecords {
     pub releases: Releases,
     pub protection: Protection,
     pub bots: Bots,
+    pub archived: ArchivedOrders,
 }
 
 /// Consistent copy of the state, from which an image can be made in the background while `apply` continues.

@@ -205,6 +205,10 @@ pub const ADOPTION: FeatureLevel = FeatureLevel(7);
 /// From this level on, a recovery skips the serials that the lost nodes may have used.
 pub const RECOVERY_SKIPS_SERIALS: FeatureLevel = FeatureLevel(7);
 
+/// From this level on, the state has the last archived order of each epoch, so that the fills of such orders
+/// do not count again after a restore.
+pub const ARCHIVED_IDS: FeatureLevel = FeatureLevel(7);
+
 /// From this level on, a key records that it was acquired as a lease, only a flush changes a lock that a
 /// recovery has blocked, and only a recovery blocks a key.
 pub const BLOCKED_KEYS_STAY: FeatureLevel = FeatureLevel(7);

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use domain::image::{Configured, TradingRecords};
 use domain::orders::PositionSide;
 use domain::orders::Side;
+use domain::orders::archived::ArchivedOrders;
 use domain::orders::command::{OrderAnswer, Signing};
 use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::order::{Authorization, Denial, Sender};
@@ -64,6 +65,7 @@ pub(crate) fn fill(image: &mut Image) {
         protection: Default::default(),
         reserves: Default::default(),
         bots: Default::default(),
+        archived: Default::default(),
         futures: BTreeMap::new(),
     };
 
@@ -481,6 +483,14 @@ pub(crate) const CHANGES: &[Change] = &[
         let side = (name("main"), name("BTCUSDT"), Side::Sell);
         image.trading.protection.entered_beside_exits.insert(side, Decimal::ONE.into());
     }),
+    ("last archived", |image| image.trading.archived.last_ids = [(Epoch::MAX, OrderId(Serial(1)))].into()),
+    ("last archived, id", |image| {
+        image.trading.archived.last_ids = [(Epoch::MAX, OrderId(Serial(2)))].into();
+    }),
+    ("last archived, epoch", |image| {
+        image.trading.archived.last_ids = [(Epoch::default(), OrderId(Serial(1)))].into();
+    }),
+    ("archived hold", |image| image.trading.archived.holds = [OrderId(Serial(1))].into()),
     ("canceled stop", |image| incidents(image).canceled_stop = Some(OrderId(Serial(1)))),
     ("ignored price", |image| {
         let (order, at) = (OrderId(Serial(1)), LogTime::ZERO);
@@ -733,6 +743,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
         failures: _,
         releases: _,
         bots: _,
+        archived: ArchivedOrders { last_ids: _, holds: _ },
         protection: Protection { watches: _, exit_clocks: _, old_fees: _, entered_beside_exits: _ },
     } = trading;
     for (_, Incidents { refused_exit: _, ignored_price: _, canceled_stop: _, failed_stop: _ }) in incidents {}

@@ -99,6 +99,10 @@ pub const SETTLED_ORDERS_MAX: usize = 100_000;
 /// [`SETTLED_ORDERS_MAX`] have this limit for each command, which is more than a command can add.
 pub const ARCHIVED_PER_ENTRY_MAX: usize = 64;
 
+/// Maximum number of archived orders of which the state records that they may have been held at a restore.
+/// Bots hold a few orders each, and only while trading is stopped.
+pub const ARCHIVED_HOLDS_MAX: usize = 1024;
+
 /// Maximum number of expired holds processed with one command, for the same reason. If there are more, the
 /// leader commits another tick.
 pub const HOLDS_ENDED_PER_COMMAND_MAX: usize = 256;

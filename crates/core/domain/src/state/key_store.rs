@@ -122,7 +122,7 @@ impl State {
         }
     }
 
-    /// Moves an order to the history under a serial of its own, and leaves the tombstone of its key.
+    /// Moves an order to the history under a serial of its own, and leaves records of its key and its id.
     fn archive(&mut self, at: Position, id: OrderId) {
         self.serial = self.serial.next();
         let row = self.take_order(id);
@@ -139,6 +139,11 @@ impl State {
             self.orders.tombstones.insert(&intent.strategy_key(), &tombstone);
             if self.level >= level::KEY_EVICTION {
                 self.orders.tombstones.evict_surplus();
+            }
+
+            if self.level >= level::ARCHIVED_IDS {
+                self.trading.archived.record(&row, self.epoch);
+                self.trading_touched.records = true;
             }
         }
 

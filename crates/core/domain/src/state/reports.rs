@@ -201,7 +201,10 @@ impl State {
         let is_ours = match &report.order {
             OrderName::Id(_) => true,
             OrderName::Client(_) if planted::is_active(Bug::TriggeredStopBookedTwice) => false,
-            OrderName::Client(client) => self.tag == Some(client.tag) && client.epoch == self.epoch,
+            OrderName::Client(client) => {
+                self.tag == Some(client.tag)
+                    && (client.epoch == self.epoch || self.trading.archived.accounts_for(*client))
+            }
             OrderName::Venue(_) => false,
         };
         report.by == ReportSource::Venue && !is_ours && report.venue_order_ids().next().is_some()

@@ -129,6 +129,7 @@ impl State {
             releases,
             protection,
             bots,
+            archived,
             configuration: _,
         } = &self.trading;
         TradingRecords {
@@ -148,6 +149,7 @@ impl State {
             releases: releases.clone(),
             protection: protection.clone(),
             bots: bots.clone(),
+            archived: archived.clone(),
         }
     }
 
@@ -198,6 +200,7 @@ impl State {
             releases,
             protection,
             bots,
+            archived,
         } = image.trading;
         let configuration = state.trading.configuration;
         state.trading = Trading {
@@ -218,6 +221,7 @@ impl State {
             releases,
             protection,
             bots,
+            archived,
         };
 
         for order in image.orders {

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::digest::Hasher;
+use crate::orders::archived::ArchivedOrders;
 use crate::orders::reason::Mode;
 use crate::trading::account::{Account, OnDifference};
 use crate::trading::balance::Balances;
@@ -62,6 +63,7 @@ pub struct Trading {
     pub releases: Releases,
     pub protection: Protection,
     pub bots: Bots,
+    pub archived: ArchivedOrders,
 }
 
 impl Trading {
@@ -318,6 +320,7 @@ impl Trading {
             releases,
             protection,
             bots,
+            archived,
         } = self;
 
         configuration.feed(hasher);
@@ -346,6 +349,7 @@ impl Trading {
         feed_incidents(incidents, hasher);
         protection.feed(hasher);
         bots.feed(hasher);
+        archived.feed(hasher);
         reserves.feed(hasher);
         failures.feed(hasher);
         releases.feed(hasher);

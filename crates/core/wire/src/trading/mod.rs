@@ -6,6 +6,7 @@
 
 pub mod action;
 pub mod answer;
+mod archived;
 pub mod balance;
 pub mod block;
 mod bots;

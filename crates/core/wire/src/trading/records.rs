@@ -21,6 +21,7 @@ use lean_string::{LeanString, ToLeanString};
 use crate::error::{enum_of, required_field};
 use crate::order::{decimal_of, decimal_text, parse_stored, parse_stored_option};
 use crate::sorted_rows::ascending_map;
+use crate::trading::archived::{archived_of, last_archived_row};
 use crate::trading::balance::{balances_of, balances_row};
 use crate::trading::block::{block_rows, blocks_of};
 use crate::trading::bots::{bots_of, grants_row, hand_over_row, unsaved_order_row};
@@ -138,6 +139,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         releases,
         protection,
         bots,
+        archived,
     } = records;
     let Switches { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = switches;
     let Counters { positions, clocks, day, notionals, last_trades, reported_trades } = counters;
@@ -211,6 +213,8 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         grants: bots.grants.iter().map(grants_row).collect(),
         unsaved_orders: bots.unsaved.iter().map(unsaved_order_row).collect(),
         hand_overs: bots.hand_overs.iter().map(hand_over_row).collect(),
+        last_archived: archived.last_ids.iter().map(last_archived_row).collect(),
+        archived_holds: archived.holds.iter().map(|id| id.0.0).collect(),
     }
 }
 
@@ -299,6 +303,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
     let releases = releases_of(row.releases)?;
     let failures = failures_of(row.failures)?;
     let bots = bots_of(row.grants, row.unsaved_orders, row.hand_overs)?;
+    let archived = archived_of(row.last_archived, row.archived_holds)?;
 
     Ok(TradingRecords {
         switches,
@@ -317,5 +322,6 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         releases,
         protection,
         bots,
+        archived,
     })
 }

@@ -296,6 +296,7 @@ pub(crate) fn trading() -> TradingRecords {
         profits: Default::default(),
         balances: BTreeMap::new(),
         bots: Default::default(),
+        archived: Default::default(),
         counters: Counters {
             positions: [(position, name("-1.5"))].into(),
             clocks: [(limit, LogTime::from_ms(5))].into(),

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use domain::image::{Configured, TradingRecords};
+use domain::orders::archived::ArchivedOrders;
 use domain::orders::reason::{Limit, LimitScope, Mode};
 use domain::orders::report::{Text, Weight};
 use domain::orders::{OrderId, Side};
@@ -32,7 +33,7 @@ use domain::trading::strategy::Strategy as Trader;
 use domain::trading::switch::{SwitchNote, SwitchResult, Switches};
 use domain::trading::total::Total;
 use domain::trading::venue::{Instrument, Venue};
-use domain::{AccountId, StrategyId, Symbol, VenueId};
+use domain::{AccountId, Epoch, StrategyId, Symbol, VenueId};
 use proptest::collection::{btree_map, btree_set, vec};
 use proptest::option;
 use proptest::prelude::*;
@@ -617,6 +618,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
             btree_map(subject(), serial(), 0..3).prop_map(Releases),
             failures(),
             super::bots::bots(),
+            archived(),
         ),
     )
         .prop_map(
@@ -630,7 +632,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                 profits,
                 balances,
                 protection,
-                (futures, releases, failures, bots),
+                (futures, releases, failures, bots, archived),
             )| {
                 let (incidents, reserves, lease_losses, protection) = protection;
                 TradingRecords {
@@ -640,6 +642,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                     failures,
                     releases,
                     bots,
+                    archived,
                     protection,
                     profits,
                     balances,
@@ -654,6 +657,15 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
             },
         );
     prop_oneof![1 => Just(TradingRecords::default()), 2 => records].boxed()
+}
+
+fn archived() -> BoxedStrategy<ArchivedOrders> {
+    let epoch = (0..=Epoch::MAX.get()).prop_map(|epoch| Epoch::new(epoch).expect("it is in range"));
+    let id = || serial().prop_map(OrderId);
+
+    (btree_map(epoch, id(), 0..3), btree_set(id(), 0..3))
+        .prop_map(|(last_ids, holds)| ArchivedOrders { last_ids, holds })
+        .boxed()
 }
 
 fn protection() -> BoxedStrategy<Protection> {
