@@ -5,7 +5,7 @@
 //! once it is sealed. An older file is described by its own head, and the chain of the next file covers it.
 //!
 //! `State::apply` appends a record for each audited command and each archived order. Sealed files are taken
-//! and written after each entry. If a file cannot be written, the process ends.
+//! after each entry, and written in the background. If a file cannot be written, the process ends.
 
 use std::sync::Arc;
 
