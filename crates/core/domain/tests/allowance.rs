@@ -142,6 +142,37 @@ fn repeated_cancel_renews_one_reservation() {
     assert_eq!(desk.submit(stop_loss(0)), None);
 }
 
+/// The exchange leaves the first cancel unanswered while the bot moves the stop's successors.
+#[test]
+fn repeated_cancels_do_not_pile_up_reservations() {
+    let newest = STOPS_PER_POSITION - 1;
+    let mut desk = Desk::new();
+    let pending = desk.stops[newest].unwrap();
+    assert!(desk.request_cancel(newest));
+
+    for _ in 0..3 {
+        assert!(desk.place(newest));
+        desk.wait(1_000);
+        assert!(desk.cancel(newest));
+        assert!(desk.cancel_order(pending));
+        assert_eq!(desk.reservations(), 1);
+    }
+}
+
+#[test]
+fn failed_sale_leaves_no_reservation_behind() {
+    let mut desk = Desk::new();
+    let replace = Replace { cancel: desk.stops[0].unwrap(), submit: desk.submission(sale(0)) };
+    let OrderAnswer::Replacing { order, .. } = desk.request(OrderAction::Replace(replace)) else {
+        panic!("the replacement was not authorised");
+    };
+    desk.report(order, VenueStatus::Rejected);
+    assert_eq!(desk.reservations(), 1);
+
+    assert!(desk.replace(0, stop_loss(0)));
+    assert_eq!(desk.reservations(), 0);
+}
+
 #[derive(Clone, Debug)]
 enum Step {
     /// The bot cancels the chosen stops, as far as they rest.
@@ -428,6 +459,10 @@ impl Desk {
     fn apply(&mut self, after_ms: u64, action: Action) -> Answer {
         let stamp = Some(Stamp { term: 1, time: self.state.now().plus_ms(after_ms) });
         self.state.apply(Position { index: 1, offset: 0, term: 1, stamp }, Command::harmless(action)).answer
+    }
+
+    fn reservations(&self) -> usize {
+        self.state.trading().protection.watches.values().map(|watch| watch.reservations.len()).sum()
     }
 
     fn token(&self) -> Token {

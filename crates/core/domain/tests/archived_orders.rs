@@ -50,6 +50,22 @@ fn order_held_at_backup_keeps_fill() {
     assert_eq!(desk.position(), decimal("2").into());
 }
 
+/// A recovery has kept an order that was never committed, and has lost a filled one with a lower id.
+#[test]
+fn unsent_order_hides_no_lost_fill() {
+    let mut desk = Desk::new(FeatureLevel::NEWEST);
+    desk.apply(0, Action::Tick);
+    desk.traded.push(desk.client_id(OrderId(desk.state.serial())));
+
+    desk.take(Step::Hold);
+    desk.held.clear();
+    desk.take(Step::Restore { lost_orders: 0 });
+    desk.take(Step::Archive);
+
+    desk.read_trades();
+    assert_eq!(desk.position(), Decimal::ONE.into());
+}
+
 #[test]
 fn level_6_records_no_archived_ids() {
     let mut desk = Desk::new(level::RISK_RULES);

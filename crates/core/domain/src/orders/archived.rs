@@ -20,7 +20,7 @@ use crate::orders::order::Order;
 /// Summary of the archived orders that were submitted here. It is empty below feature level 7.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ArchivedOrders {
-    /// Greatest id of each epoch.
+    /// Greatest id of each epoch among the orders that the venue has had.
     pub last_ids: BTreeMap<Epoch, OrderId>,
     /// Orders that have outlasted their epoch without an authorisation, the [`ARCHIVED_HOLDS_MAX`] newest.
     pub holds: BTreeSet<OrderId>,
@@ -29,8 +29,11 @@ pub struct ArchivedOrders {
 impl ArchivedOrders {
     /// Records an order that goes to the history in the epoch `present`.
     pub(crate) fn record(&mut self, order: &Order, present: Epoch) {
-        let last_id = self.last_ids.entry(order.epoch).or_insert(order.id);
-        *last_id = order.id.max(*last_id);
+        // A recovery can keep an order that was never committed, and lose a committed one with a lower id.
+        if order.venue.is_alive() {
+            let last_id = self.last_ids.entry(order.epoch).or_insert(order.id);
+            *last_id = order.id.max(*last_id);
+        }
 
         // If the venue has shown the order all the same, it has its fills.
         if order.epoch != present && order.authorization.is_none() && !order.venue.is_alive() {

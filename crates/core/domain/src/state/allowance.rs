@@ -57,10 +57,27 @@ impl State {
         let Some(key) = self.position_needing(order) else { return };
 
         // A repeated cancel renews the reservation, because a successor that came too early can have used it.
+        // But it adds none beside that of a later stop, or each move of the stop would leave one more.
         let stop = self.orders.stop_leg_of(order);
+        let is_repeated = self.has_firm_cancel(order);
         for position in self.positions_of_successor(&key, lease) {
             self.change_watch(&position, |watch| {
-                watch.reservations.insert(stop, Reservation::StopAndExit);
+                if !is_repeated || watch.reservations.is_empty() || watch.reservations.contains_key(&stop) {
+                    watch.reservations.insert(stop, Reservation::StopAndExit);
+                }
+            });
+        }
+    }
+
+    /// Ends the reservation of a stop that is replaced by another. It has one if a sale was to replace it
+    /// before, and has failed.
+    pub(super) fn end_reservation(&mut self, order: &Order) {
+        let key = order.position_key();
+        let stop = self.orders.stop_leg_of(order);
+        let watch = self.trading.protection.watches.get(&key);
+        if watch.is_some_and(|watch| watch.reservations.contains_key(&stop)) {
+            self.change_watch(&key, |watch| {
+                watch.reservations.remove(&stop);
             });
         }
     }

@@ -63,7 +63,9 @@ impl State {
 
         // A stop that gives way to a sale is canceled without a next stop, which the bot may place later.
         let replaces_stop = self.is_standing_stop(&old);
-        if replaces_stop && !self.places_stop(&intent) {
+        if replaces_stop && self.places_stop(&intent) {
+            self.end_reservation(&old);
+        } else if replaces_stop {
             self.reserve_successor(&old, &intent.lease);
         }
 
