@@ -8,7 +8,7 @@
 use domain::limits::MESSAGE_RATE_MS_MAX;
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit};
 use domain::orders::order::Sender;
-use domain::orders::report::{Conditions, OrderName, ReportSource, Terms, VenueStatus};
+use domain::orders::report::{Conditions, OrderName, Rejection, ReportSource, Terms, VenueStatus};
 use domain::orders::{
     ClientOrderId, Fact, Intent, OrderId, OrderType, PositionSide, Reason, Report, Side, Tag,
 };
@@ -166,7 +166,7 @@ fn failed_sale_leaves_no_reservation_behind() {
     let OrderAnswer::Replacing { order, .. } = desk.request(OrderAction::Replace(replace)) else {
         panic!("the replacement was not authorised");
     };
-    desk.report(order, VenueStatus::Rejected);
+    desk.report(order, VenueStatus::Rejected(Rejection::default()));
     assert_eq!(desk.reservations(), 1);
 
     assert!(desk.replace(0, stop_loss(0)));
