@@ -14,8 +14,8 @@ use crate::run::{crate_directory, output, quietly, root, succeeds, target};
 use crate::timing::Timing;
 use crate::{bench, profile, test, tools};
 
-/// Benchmarks of the training. Code that none of them runs is optimised for size, so they include a change
-/// of leader, snapshots, the archive of orders, and each way by which a client reaches a node.
+/// Benchmarks of the training. A branch that none of them takes is optimised for size, so they include a
+/// change of leader, snapshots, the archive of orders, and each way by which a client reaches a node.
 const BENCHMARKS: [&str; 2] = [
     "order --steady --earlier-orders 110000 --turns 1 --routes grpc,port",
     "compare --systems tenure --rounds 1 --seconds 4 --kills 5 kill write-1-1 write-64-64 read-64 set get",
@@ -82,8 +82,10 @@ pub(crate) fn train() -> Result<bool> {
     run_loads(&program, &raw)?;
     parts.end("loads");
 
+    // A function that has never run is left out. With counts of zero it would be optimised for size.
     let merged = directory.join("tenure.profdata");
-    quietly(Command::new(profdata).arg("merge").arg(&raw).arg("--output").arg(&merged))?;
+    quietly(Command::new(profdata).args(["merge", "--sparse"]).arg(&raw).arg("--output").arg(&merged))?;
+
     let packed = committed();
     std::fs::create_dir_all(packed.parent().context("a file has a directory")?)?;
     quietly(Command::new("zstd").args(["--force", "-19"]).arg(&merged).arg("-o").arg(&packed))?;
