@@ -7,6 +7,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 
 use crate::run::{cargo, existing, root, succeeds, target};
+use crate::runner::Environment;
 use crate::{dist, libraries, profile, test, test_tools, tools};
 
 /// Environment variable with a program to measure in place of a new build.
@@ -33,9 +34,8 @@ pub(crate) fn compare(arguments: &[String]) -> Result<bool> {
 
 /// Measures the time that an order loses. etcd and the libraries of the Python client are installed first.
 pub(crate) fn order(arguments: &[String]) -> Result<bool> {
-    let servers = tools::compared()?;
-    let python = libraries::python(&target().join("tools"))?;
-    succeeds(benchmark("order")?.args(arguments).envs(servers).env("TENURE_PYTHON", python))
+    let baselines = baselines()?;
+    succeeds(benchmark("order")?.args(arguments).envs(baselines))
 }
 
 /// Runs a benchmark that needs no other server. It parses its own arguments.
@@ -47,9 +47,8 @@ pub(crate) fn on_desk(name: &str, arguments: &[String]) -> Result<bool> {
 /// it can itself be the build of the tests.
 pub(crate) fn year(days: u32, given: Option<&Path>) -> Result<bool> {
     let program = given.map_or_else(program, existing)?;
-    let mut bench = Command::new(profile::binary("bench")?);
-    bench.args(["year", "--days", &days.to_string()]).envs(test_tools::require(&[tools::FAKETIME])?);
-    succeeds(bench.env(PROGRAM, program).env("TENURE_BENCH_DATA", target().join("bench")))
+    let mut bench = command(&profile::binary("bench")?, &program);
+    succeeds(bench.args(["year", "--days", &days.to_string()]).envs(test_tools::require(&[tools::FAKETIME])?))
 }
 
 /// Measures the clients. The libraries of the Python client are installed first.
@@ -71,19 +70,26 @@ pub(crate) fn goals() -> Result<bool> {
     test::with_program(&program()?, &WITH_GOALS, vec![("TENURE_GOALS", "1".into())])
 }
 
-/// Returns a command of the program `bench` on a given build of Tenure, with all that a benchmark may need.
-pub(crate) fn with_servers(bench: &Path, program: &Path) -> Result<Command> {
-    let mut bench = Command::new(bench);
-    bench.env(PROGRAM, program).env("TENURE_BENCH_DATA", target().join("bench"));
-    bench.envs(tools::compared()?).env(tools::PYTHON, libraries::python(&target().join("tools"))?);
-    Ok(bench)
+/// Installs the other servers and the libraries of the Python client, and returns the environment that names
+/// them.
+pub(crate) fn baselines() -> Result<Environment> {
+    let mut environment = tools::compared()?;
+    environment.push((tools::PYTHON, libraries::python(&target().join("tools"))?.into()));
+    Ok(environment)
+}
+
+/// Returns a command of the program `bench` that measures a given build of Tenure.
+pub(crate) fn command(bench: &Path, program: &Path) -> Command {
+    let mut command = Command::new(bench);
+    // The data is on a disk, which a temporary directory may not be.
+    command.env(PROGRAM, program).env("TENURE_BENCH_DATA", target().join("bench"));
+    command
 }
 
 /// Builds Tenure and the benchmarks, and returns the command that starts one of them.
 fn benchmark(name: &str) -> Result<Command> {
-    let mut bench = Command::new(build()?);
-    // The data is on a disk, which a temporary directory may not be.
-    bench.arg(name).env(PROGRAM, program()?).env("TENURE_BENCH_DATA", target().join("bench"));
+    let mut bench = command(&build()?, &program()?);
+    bench.arg(name);
     if std::env::var_os(PROGRAM).is_none() {
         bench.env("TENURE_BUILD", "profile `dist`");
     }

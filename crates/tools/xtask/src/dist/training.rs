@@ -12,7 +12,7 @@ use anyhow::{Context, Result, ensure};
 use super::program;
 use crate::run::{crate_directory, output, quietly, root, succeeds, target};
 use crate::timing::Timing;
-use crate::{bench, profile, test, tools};
+use crate::{bench, libraries, profile, test, tools};
 
 /// Benchmarks of the training. A branch that none of them takes is optimised for size, so they include a
 /// change of leader, snapshots, the archive of orders, and each way by which a client reaches a node.
@@ -35,6 +35,11 @@ fn committed() -> PathBuf {
     root().join(format!("deploy/training/{}.profdata.zst", std::env::consts::ARCH))
 }
 
+/// Returns a command of the program that packs the counts. It is installed if it is missing.
+fn zstd() -> Result<Command> {
+    Ok(Command::new(libraries::debian("zstd", &["--version"], &["zstd"])?))
+}
+
 /// Unpacks the committed counts into `directory`, and returns the flags with which rustc uses them.
 pub(super) fn flags_for_use(directory: &Path) -> Result<Vec<String>> {
     if !committed().exists() {
@@ -48,7 +53,7 @@ pub(super) fn flags_for_use(directory: &Path) -> Result<Vec<String>> {
     // zstd keeps the time of the file, so cargo builds again only after a new training.
     let counts = directory.join("tenure.profdata");
     std::fs::create_dir_all(directory)?;
-    quietly(Command::new("zstd").args(["--decompress", "--force"]).arg(committed()).arg("-o").arg(&counts))?;
+    quietly(zstd()?.args(["--decompress", "--force"]).arg(committed()).arg("-o").arg(&counts))?;
     Ok(vec![format!("-Cprofile-use={}", counts.display()), WITHOUT_VALUES.into()])
 }
 
@@ -68,7 +73,7 @@ fn is_outdated() -> Result<bool> {
 /// Trains the program, and replaces the committed counts.
 pub(crate) fn train() -> Result<bool> {
     let mut parts = Timing::begin();
-    tools::packaging()?;
+    let mut zstd = zstd()?;
     let profdata = tools::llvm_profdata()?;
 
     let directory = target().join("dist-training");
@@ -88,7 +93,7 @@ pub(crate) fn train() -> Result<bool> {
 
     let packed = committed();
     std::fs::create_dir_all(packed.parent().context("a file has a directory")?)?;
-    quietly(Command::new("zstd").args(["--force", "-19"]).arg(&merged).arg("-o").arg(&packed))?;
+    quietly(zstd.args(["--force", "-19"]).arg(&merged).arg("-o").arg(&packed))?;
 
     println!("{parts}");
     println!("commit {}", packed.display());
@@ -115,9 +120,10 @@ fn run_loads(program: &Path, raw: &Path) -> Result<()> {
     let counting = ("LLVM_PROFILE_FILE", raw.join("%c%m.profraw").into_os_string());
 
     let bench = profile::binary("bench")?;
+    let baselines = bench::baselines()?;
     for arguments in BENCHMARKS {
-        let mut benchmark = bench::with_servers(&bench, program)?;
-        benchmark.args(arguments.split(' ')).envs([counting.clone()]);
+        let mut benchmark = bench::command(&bench, program);
+        benchmark.args(arguments.split(' ')).envs(baselines.clone()).envs([counting.clone()]);
         ensure!(succeeds(&mut benchmark)?, "the benchmark `{arguments}` failed; see the errors above");
     }
 
