@@ -13,9 +13,12 @@ use crate::program;
 /// show.
 const BUILD: &str = "TENURE_BUILD";
 
-/// The page with the main figures, and the one with the full tables.
+/// The page with the main figures of speed, and the one with their full tables.
 pub(crate) const MAIN: &str = "docs/benchmarks.md";
 pub(crate) const LOADS: &str = "docs/benchmarks-loads.md";
+
+/// The page with the figures of faults and of daily operation.
+pub(crate) const OPERATION: &str = "docs/benchmarks-operation.md";
 
 /// Returns the name of the measured build. The page takes no figures of a build without a name.
 pub(crate) fn build(is_for_page: bool) -> Result<String> {
@@ -80,9 +83,9 @@ mod tests {
 
     #[test]
     fn pages_have_every_section() {
-        let main = ["summary", "order", "steady", "take-over", "volume"].map(|section| (MAIN, section));
-        let full = ["loads", "order", "steady", "take-over"].map(|section| (LOADS, section));
-        for (page, section) in main.into_iter().chain(full) {
+        let main = ["summary", "order", "steady", "volume"].map(|section| (MAIN, section));
+        let full = ["loads", "order", "steady"].map(|section| (LOADS, section));
+        for (page, section) in main.into_iter().chain(full).chain([(OPERATION, "take-over")]) {
             let text = std::fs::read_to_string(path(page)).unwrap();
             replace(&text, section, "").unwrap();
         }

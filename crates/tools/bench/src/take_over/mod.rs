@@ -42,7 +42,7 @@ pub(crate) struct Settings {
     /// Use a tenth of the orders and trades, to test the benchmark itself.
     #[arg(long)]
     trial: bool,
-    /// Write the figures of `busy` into docs/benchmarks.md, and the full table beside it.
+    /// Write the figures into docs/benchmarks-operation.md.
     #[arg(long, conflicts_with_all = ["scenarios", "trial"])]
     page: bool,
     /// Directory for the data and the logs of the nodes. Those of a failed scenario are kept.
@@ -82,15 +82,14 @@ async fn run_stages(settings: Settings) -> Result<()> {
     println!("{run}\n\n{}", figure::HEAD);
 
     let mut table = format!("{run}\n\n{}\n", figure::PAGE_HEAD);
-    let mut headlines = table.clone();
     let mut failures = 0;
     for stage in STAGES {
         let wanted = stage
             .iter()
             .filter(|scenario| settings.scenarios.is_empty() || settings.scenarios.contains(scenario));
-        let results = join_all(wanted.clone().map(|scenario| scenario.report(&settings))).await;
+        let results = join_all(wanted.map(|scenario| scenario.report(&settings))).await;
 
-        for (scenario, result) in wanted.zip(&results) {
+        for result in &results {
             let Some(figures) = result else {
                 failures += 1;
                 continue;
@@ -100,15 +99,11 @@ async fn run_stages(settings: Settings) -> Result<()> {
             }
 
             table.extend(figures.iter().map(Figure::page_row));
-            if *scenario == Scenario::Busy {
-                headlines.extend(figures.iter().map(Figure::page_row));
-            }
         }
     }
 
     if settings.page {
-        page::write(page::MAIN, "take-over", &headlines)?;
-        page::write(page::LOADS, "take-over", &table)?;
+        page::write(page::OPERATION, "take-over", &table)?;
     }
     ensure!(failures == 0, "{failures} of the scenarios failed or missed a goal");
     println!("\nIn each scenario the log equals the ledger, and no order was sent twice.");
