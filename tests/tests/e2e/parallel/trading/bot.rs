@@ -4,8 +4,8 @@
 //!
 //! A bot can be frozen at two dangerous moments. After it renewed the lease and before its next order is
 //! authorised, the log must refuse the order. After the authorisation and before the order is sent, the
-//! exchange must. The second moment lasts only a few milliseconds, so the test freezes the holder again and
-//! again until it hits it.
+//! exchange must. The second moment lasts only a few milliseconds, so the test advances the holder by one
+//! call at a time until it is there.
 //!
 //! The window of an order is the time after its timestamp in which the exchange accepts it.
 
@@ -54,14 +54,14 @@ const ANSWERS_WITHIN: Duration = Duration::from_secs(2);
 /// processors.
 const TAKES_OVER_WITHIN: Duration = Duration::from_secs(40);
 
-/// Maximum time to freeze a bot before the wanted action, which takes about two attempts.
+/// Maximum time to freeze a bot before the wanted action, which takes up to four attempts.
 const CAUGHT_WITHIN: Duration = Duration::from_secs(60);
 
 /// Random delay before a bot is frozen: up to the duration of one iteration of its loop.
 const UNTIL_FROZEN_MS: [u64; 2] = [0, 600];
 
-/// Random delay before a bot is frozen while the leader is frozen too: long enough that the bot often waits
-/// for an answer, and too short for an election.
+/// Random time for which a bot runs while the leader is frozen: long enough to make its next call, and too
+/// short for an election.
 const LEADER_FROZEN_MS: [u64; 2] = [80, 120];
 
 /// Maximum time until the log has executed the last request of a frozen bot.
@@ -313,25 +313,32 @@ impl Floor {
 
 // Faults of bots and exchange.
 impl Floor {
-    /// Freezes the holder at random moments until its next action is `wanted`.
+    /// Lets the holder run in short steps until its next action is `wanted`.
+    ///
+    /// It stays frozen between the steps. Otherwise its own pause could end in every check, and it would
+    /// place each order before the next step has frozen the leader.
     async fn catch(&mut self, wanted: Next) -> Result<Caught> {
         let deadline = Instant::now() + CAUGHT_WITHIN;
+        let mut frozen: Option<Frozen> = None;
         loop {
             let holder = self.holder().await?;
-            // While the leader is frozen, the bot soon waits for the answer to one of its calls. If that call
-            // asks for an order, the order is authorised when the leader continues, and the frozen bot has
-            // not sent it.
+
+            // While the leader is frozen, the bot gets no further than its next call. If that call asks for
+            // an order, the order is authorised when the leader continues, and the frozen bot has not sent
+            // it.
             let (leader, [from, to]) = match wanted {
                 Next::Send => (Some(self.freeze_leader().await?), LEADER_FROZEN_MS),
                 _ => (None, UNTIL_FROZEN_MS),
             };
+            drop(frozen.take());
             sleep(self.rng.millis(from, to)).await;
-            let frozen = process::freeze(holder.pid);
-            drop(leader);
             // The bot may have ended by itself.
-            if let Ok(frozen) = frozen
-                && let Some((next, order)) = self.next_action_of(holder).await?
+            frozen = process::freeze(holder.pid).ok();
+            drop(leader);
+
+            if let Some((next, order)) = self.next_action_of(holder).await?
                 && next == wanted
+                && let Some(frozen) = frozen.take()
             {
                 return Ok(Caught { holder, order, frozen });
             }
