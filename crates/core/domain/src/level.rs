@@ -205,8 +205,8 @@ pub const ADOPTION: FeatureLevel = FeatureLevel(7);
 /// From this level on, a recovery skips the serials that the lost nodes may have used.
 pub const RECOVERY_SKIPS_SERIALS: FeatureLevel = FeatureLevel(7);
 
-/// From this level on, the state has the last archived order of each epoch, so that the fills of such orders
-/// do not count again after a restore.
+/// From this level on, the state has a summary of the archived orders, so that their fills do not count again
+/// when the venue lists them later.
 pub const ARCHIVED_IDS: FeatureLevel = FeatureLevel(7);
 
 /// From this level on, a key records that it was acquired as a lease, only a flush changes a lock that a

@@ -11,6 +11,7 @@ use domain::image::{Configured, TradingRecords};
 use domain::orders::PositionSide;
 use domain::orders::Side;
 use domain::orders::archived::ArchivedOrders;
+use domain::orders::archived_external::ArchivedExternal;
 use domain::orders::command::{OrderAnswer, Signing};
 use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::order::{Authorization, Denial, Sender};
@@ -491,6 +492,21 @@ pub(crate) const CHANGES: &[Change] = &[
         image.trading.archived.last_ids = [(Epoch::default(), OrderId(Serial(1)))].into();
     }),
     ("archived hold", |image| image.trading.archived.holds = [OrderId(Serial(1))].into()),
+    ("archived external", |image| {
+        image.trading.archived.external.closed_ms = [((name("main"), name("BTCUSDT"), name("1")), 0)].into();
+    }),
+    ("archived external, id", |image| {
+        image.trading.archived.external.closed_ms = [((name("main"), name("BTCUSDT"), name("2")), 0)].into();
+    }),
+    ("archived external, time", |image| {
+        image.trading.archived.external.closed_ms = [((name("main"), name("BTCUSDT"), name("1")), 1)].into();
+    }),
+    ("external watermark", |image| {
+        image.trading.archived.external.watermarks_ms = [((name("main"), name("BTCUSDT")), 0)].into();
+    }),
+    ("external watermark, time", |image| {
+        image.trading.archived.external.watermarks_ms = [((name("main"), name("BTCUSDT")), 1)].into();
+    }),
     ("canceled stop", |image| incidents(image).canceled_stop = Some(OrderId(Serial(1)))),
     ("ignored price", |image| {
         let (order, at) = (OrderId(Serial(1)), LogTime::ZERO);
@@ -743,7 +759,12 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
         failures: _,
         releases: _,
         bots: _,
-        archived: ArchivedOrders { last_ids: _, holds: _ },
+        archived:
+            ArchivedOrders {
+                last_ids: _,
+                holds: _,
+                external: ArchivedExternal { closed_ms: _, watermarks_ms: _ },
+            },
         protection: Protection { watches: _, exit_clocks: _, old_fees: _, entered_beside_exits: _ },
     } = trading;
     for (_, Incidents { refused_exit: _, ignored_price: _, canceled_stop: _, failed_stop: _ }) in incidents {}

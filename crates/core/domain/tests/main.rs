@@ -23,6 +23,7 @@ macro_rules! scripts {
 
 mod access;
 mod allowance;
+mod archived_external;
 mod archived_orders;
 mod blocked_keys;
 mod bots_digest;

@@ -103,6 +103,14 @@ pub const ARCHIVED_PER_ENTRY_MAX: usize = 64;
 /// Bots hold a few orders each, and only while trading is stopped.
 pub const ARCHIVED_HOLDS_MAX: usize = 1024;
 
+/// Maximum number of archived external orders with fills whose ids the state keeps. Beyond it the oldest is
+/// evicted, and no unknown external order of its symbol is booked that is as old.
+pub const ARCHIVED_EXTERNAL_MAX: usize = 4096;
+
+/// Maximum difference between the times that a venue reports for the end of one order, as in an event and in
+/// a query. They differ by milliseconds, and an exchange that is reset takes longer to use an id again.
+pub const TRADE_TIME_SKEW_MS_MAX: i64 = 10_000;
+
 /// Maximum number of expired holds processed with one command, for the same reason. If there are more, the
 /// leader commits another tick.
 pub const HOLDS_ENDED_PER_COMMAND_MAX: usize = 256;

@@ -14,21 +14,32 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::Epoch;
 use crate::digest::Hasher;
 use crate::limits::ARCHIVED_HOLDS_MAX;
+use crate::orders::archived_external::ArchivedExternal;
 use crate::orders::id::{ClientOrderId, OrderId};
 use crate::orders::order::Order;
 
-/// Summary of the archived orders that were submitted here. It is empty below feature level 7.
+/// Summary of the archived orders. It is empty below feature level 7.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ArchivedOrders {
     /// Greatest id of each epoch among the orders that the venue has had.
     pub last_ids: BTreeMap<Epoch, OrderId>,
     /// Orders that have outlasted their epoch without an authorisation, the [`ARCHIVED_HOLDS_MAX`] newest.
     pub holds: BTreeSet<OrderId>,
+    /// Orders that were not submitted here, and so are known only by the venue's ids.
+    pub external: ArchivedExternal,
 }
 
 impl ArchivedOrders {
     /// Records an order that goes to the history in the epoch `present`.
     pub(crate) fn record(&mut self, order: &Order, present: Epoch) {
+        if order.is_external() {
+            self.external.record(order);
+        } else {
+            self.record_submitted(order, present);
+        }
+    }
+
+    fn record_submitted(&mut self, order: &Order, present: Epoch) {
         // A recovery can keep an order that was never committed, and lose a committed one with a lower id.
         if order.venue.is_alive() {
             let last_id = self.last_ids.entry(order.epoch).or_insert(order.id);
@@ -53,13 +64,14 @@ impl ArchivedOrders {
 
     /// Adds all records to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
-        let Self { last_ids, holds } = self;
+        let Self { last_ids, holds, external } = self;
         for (epoch, id) in last_ids {
             hasher.bytes(b"last archived").u64(epoch.get().into()).u64(id.0.0);
         }
         for id in holds {
             hasher.bytes(b"archived hold").u64(id.0.0);
         }
+        external.feed(hasher);
     }
 }
 
@@ -76,7 +88,7 @@ mod tests {
         for serial in 0..=ARCHIVED_HOLDS_MAX as u64 {
             let external = External::new("a".parse().unwrap(), "BTCUSDT".parse().unwrap());
             let order = Order::new(OrderId(Serial(serial)), Origin::External(external.into()), LogTime::ZERO);
-            archived.record(&order, Epoch::MAX);
+            archived.record_submitted(&order, Epoch::MAX);
         }
 
         assert_eq!(archived.holds.len(), ARCHIVED_HOLDS_MAX);

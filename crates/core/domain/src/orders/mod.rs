@@ -11,13 +11,15 @@
 //!   operator's decision about the order, [`booking`] its share in limits, [`external`] the origin of one
 //!   that was not submitted here. [`StopKind`] classifies it as a stop.
 //! * Storage: [`table`] holds the orders in memory, [`by_account`] indexes them, [`tombstone`] keeps the keys
-//!   of archived ones and [`archived`] their last ids, [`filter`] selects orders for a list.
+//!   of archived ones, [`archived`] and [`archived_external`] their ids, [`filter`] selects orders for a
+//!   list.
 //!
 //! Requests may be rejected. A report about a known order must never be rejected because it comes late.
 
 mod amend_outcome;
 pub mod amendment;
 pub mod archived;
+pub mod archived_external;
 mod authorization;
 pub mod booking;
 pub mod by_account;

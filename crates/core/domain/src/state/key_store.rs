@@ -140,11 +140,11 @@ impl State {
             if self.level >= level::KEY_EVICTION {
                 self.orders.tombstones.evict_surplus();
             }
+        }
 
-            if self.level >= level::ARCHIVED_IDS {
-                self.trading.archived.record(&row, self.epoch);
-                self.trading_touched.records = true;
-            }
+        if self.level >= level::ARCHIVED_IDS {
+            self.trading.archived.record(&row, self.epoch);
+            self.trading_touched.records = true;
         }
 
         self.record(at, HistoryEvent::Order(row));

@@ -143,12 +143,11 @@ impl State {
     }
 
     /// Records a new external order from a report that matches no order in memory. Refuses the report if it
-    /// shows no such order, or the store is full.
+    /// shows no such order, if the order is in the history, or if the store is full.
     fn report_of_external(&mut self, report: &Report) -> OrderAnswer {
-        let external = self
-            .may_be_external(report)
-            .then(|| Order::external(OrderId(self.serial), report, self.now, self.level))
-            .flatten();
+        let is_new = self.may_be_external(report) && !self.trading.archived.external.accounts_for(report);
+        let external =
+            is_new.then(|| Order::external(OrderId(self.serial), report, self.now, self.level)).flatten();
         match external {
             None => OrderAnswer::Refused { reasons: vec![Reason::Unknown(Field::Order)] },
             Some(order) if !self.has_room_for_external(&order) => {
@@ -186,8 +185,8 @@ impl State {
 
     /// Returns whether a report needs no deduplication, because a second copy changes nothing.
     ///
-    /// A bot's report is dated by its arrival. A report about an external order would record the order and
-    /// its fills again, once the order has been archived.
+    /// A bot's report is dated by its arrival. A report about an external order can record the order again,
+    /// once it has been archived.
     pub fn is_idempotent(&self, report: &Report) -> bool {
         report.by == ReportSource::Venue && report.fact.is_idempotent() && !self.may_be_external(report)
     }

@@ -88,6 +88,7 @@ impl Trading {
         self.reconciled.drop_unconfigured(old, &new);
         self.ledgers.0.retain(|id, _| stays(id));
         self.failures.0.retain(|id, _| stays(id));
+        self.archived.external.retain_accounts(stays);
 
         // Balances and futures books are kept only while the leader compares them with the venue.
         let stays_followed = |id: &AccountId| stays(id) && new.account(id).is_some_and(Account::is_followed);

@@ -21,7 +21,9 @@ use lean_string::{LeanString, ToLeanString};
 use crate::error::{enum_of, required_field};
 use crate::order::{decimal_of, decimal_text, parse_stored, parse_stored_option};
 use crate::sorted_rows::ascending_map;
-use crate::trading::archived::{archived_of, last_archived_row};
+use crate::trading::archived::{
+    archived_external_of, archived_external_row, archived_of, external_watermark_row, last_archived_row,
+};
 use crate::trading::balance::{balances_of, balances_row};
 use crate::trading::block::{block_rows, blocks_of};
 use crate::trading::bots::{bots_of, grants_row, hand_over_row, unsaved_order_row};
@@ -215,6 +217,8 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         hand_overs: bots.hand_overs.iter().map(hand_over_row).collect(),
         last_archived: archived.last_ids.iter().map(last_archived_row).collect(),
         archived_holds: archived.holds.iter().map(|id| id.0.0).collect(),
+        archived_external: archived.external.closed_ms.iter().map(archived_external_row).collect(),
+        external_watermarks: archived.external.watermarks_ms.iter().map(external_watermark_row).collect(),
     }
 }
 
@@ -303,7 +307,8 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
     let releases = releases_of(row.releases)?;
     let failures = failures_of(row.failures)?;
     let bots = bots_of(row.grants, row.unsaved_orders, row.hand_overs)?;
-    let archived = archived_of(row.last_archived, row.archived_holds)?;
+    let external = archived_external_of(row.archived_external, row.external_watermarks)?;
+    let archived = archived_of(row.last_archived, row.archived_holds, external)?;
 
     Ok(TradingRecords {
         switches,

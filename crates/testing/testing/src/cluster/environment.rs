@@ -1,7 +1,7 @@
 //! The clock and the tasks of a node under paused time.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use consensus::environment::{BoxFuture, Clock, Spawn};
 use parking_lot::Mutex;
@@ -13,11 +13,13 @@ pub(super) struct Paused {
     pub(super) since: Instant,
     /// Nanoseconds by which its wall clock is fast.
     pub(super) fast_ns: Arc<AtomicI64>,
+    /// Nanoseconds that its monotonic clock has skipped.
+    pub(super) skipped_ns: Arc<AtomicU64>,
 }
 
 impl Clock for Paused {
     fn monotonic_ns(&self) -> u64 {
-        self.since.elapsed().as_nanos() as u64
+        self.since.elapsed().as_nanos() as u64 + self.skipped_ns.load(Ordering::Relaxed)
     }
 
     fn wall_ns(&self) -> i64 {

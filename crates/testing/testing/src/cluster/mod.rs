@@ -43,6 +43,8 @@ pub struct Cluster {
     origin: Instant,
     /// Nanoseconds by which the wall clock of each node is fast.
     clocks: Mutex<BTreeMap<u64, Arc<AtomicI64>>>,
+    /// Nanoseconds that the monotonic clocks of all nodes have skipped.
+    skipped_ns: Arc<AtomicU64>,
     random: Arc<Counting>,
     stuck: Arc<Mutex<Stuck>>,
     pub timeouts: Timeouts,
@@ -106,6 +108,7 @@ impl Cluster {
             nodes: BTreeMap::new(),
             origin: Instant::now(),
             clocks: Mutex::default(),
+            skipped_ns: Arc::default(),
             random: Arc::new(Counting(AtomicU64::new(1))),
             stuck: Arc::default(),
             timeouts: Timeouts::LAN,
@@ -176,7 +179,11 @@ impl Cluster {
 
     fn environment(&self, id: u64, tasks: &Arc<Mutex<JoinSet<()>>>, alive: &Arc<AtomicBool>) -> Environment {
         Environment {
-            clock: Arc::new(Paused { since: self.origin, fast_ns: self.fast_ns(id) }),
+            clock: Arc::new(Paused {
+                since: self.origin,
+                fast_ns: self.fast_ns(id),
+                skipped_ns: self.skipped_ns.clone(),
+            }),
             random: self.random.clone(),
             connect: Arc::new(Cable { from: id, alive: alive.clone(), wires: self.wires.clone() }),
             spawn: Arc::new(Tasks { running: tasks.clone(), stuck: self.stuck.clone() }),
@@ -193,6 +200,11 @@ impl Cluster {
     /// Sets the wall clock of a node forward or back.
     pub fn step_clock(&self, id: u64, days: i64) {
         self.fast_ns(id).fetch_add(days * 86_400_000_000_000, Ordering::Relaxed);
+    }
+
+    /// Lets log time pass at once. Timers and wall clocks do not notice it.
+    pub fn skip_log_time(&self, time: Duration) {
+        self.skipped_ns.fetch_add(time.as_nanos() as u64, Ordering::Relaxed);
     }
 
     fn log_options(&self) -> WalOptions {

@@ -2,6 +2,7 @@
 
 mod added_accounts;
 mod answers;
+mod archived;
 mod asset_names;
 mod balances;
 mod blocks;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use domain::image::{Configured, TradingRecords};
 use domain::orders::archived::ArchivedOrders;
+use domain::orders::archived_external::ArchivedExternal;
 use domain::orders::reason::{Limit, LimitScope, Mode};
 use domain::orders::report::{Text, Weight};
 use domain::orders::{OrderId, Side};
@@ -663,8 +664,13 @@ fn archived() -> BoxedStrategy<ArchivedOrders> {
     let epoch = (0..=Epoch::MAX.get()).prop_map(|epoch| Epoch::new(epoch).expect("it is in range"));
     let id = || serial().prop_map(OrderId);
 
-    (btree_map(epoch, id(), 0..3), btree_set(id(), 0..3))
-        .prop_map(|(last_ids, holds)| ArchivedOrders { last_ids, holds })
+    let orders = btree_map((name(), name(), name()), any::<i64>(), 0..3);
+    let watermarks = btree_map((name(), name()), any::<i64>(), 0..3);
+    let external = (orders, watermarks)
+        .prop_map(|(closed_ms, watermarks_ms)| ArchivedExternal { closed_ms, watermarks_ms });
+
+    (btree_map(epoch, id(), 0..3), btree_set(id(), 0..3), external)
+        .prop_map(|(last_ids, holds, external)| ArchivedOrders { last_ids, holds, external })
         .boxed()
 }
 
