@@ -51,7 +51,7 @@ type Records = Arc<Vec<HistoryRecord>>;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ArchiveError {
     #[error(
-        "this node is still indexing its history ({indexed} of {sealed} files done): ask another node, or retry later"
+        "this node is still indexing its history ({indexed} of {sealed} files done): ask another node, or retry later; if the count stays, the next file is missing or damaged"
     )]
     Indexing { indexed: u64, sealed: u64 },
     #[error("cannot read the history of this node, ask another node: {0}")]
