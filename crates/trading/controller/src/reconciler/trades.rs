@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::limits::TRADES_PER_REPORT_MAX;
+use domain::orders::id::OrderId;
 use domain::orders::order::Order;
 use domain::orders::report::{Fact, OrderName, Report, ReportSource, Terms};
 use domain::orders::table::Row;
@@ -180,19 +181,20 @@ impl Reconciler<'_> {
         // An order that is known only by its trades is looked up next. Without the name under which it was
         // placed, its trades might count twice: for an external order, and for an order of the cluster.
         let unlisted = self.unlisted_by_id(symbol, Order::venue_order_id);
-        let unknown: BTreeSet<VenueOrderId> =
-            by_order.keys().filter(|id| !self.identifies_one_order(symbol, id)).cloned().collect();
-        let wanted = unknown.iter().chain(unlisted.keys()).cloned().collect();
+        let known: BTreeMap<&VenueOrderId, OrderId> =
+            by_order.keys().filter_map(|id| Some((id, self.only_order_with(symbol, id)?))).collect();
+        let unknown = by_order.keys().filter(|id| !known.contains_key(id));
+        let wanted = unknown.chain(unlisted.keys()).cloned().collect();
         let found = self.look_up(symbol, wanted).await?;
         let status_of = |id| found.get(id).and_then(|reports| reports.first());
 
-        // Trades are reported under the exchange's id if that is unambiguous, and else under the name that
-        // the lookup has found.
+        // Trades are reported under the log's id of their order, or else under the name that the lookup has
+        // found. Under the exchange's id, an order that was archived during this read would count twice.
         let mut reports: Vec<Report> = found.values().flatten().cloned().collect();
         let mut result = Ok(());
         for (id, trades) in &by_order {
-            if !unknown.contains(id) {
-                reports.extend(self.trade_reports(symbol, OrderName::Venue(id.clone()), trades));
+            if let Some(order) = known.get(id) {
+                reports.extend(self.trade_reports(symbol, OrderName::Id(*order), trades));
             } else if let Some(status) = status_of(id) {
                 reports.extend(self.trade_reports(symbol, status.order.clone(), trades));
             } else {
@@ -256,11 +258,15 @@ impl Reconciler<'_> {
         unlisted
     }
 
-    /// Returns whether exactly one order in the log has this id. An exchange that was reset uses its ids
-    /// again.
-    fn identifies_one_order(&self, symbol: &Symbol, id: &VenueOrderId) -> bool {
+    /// Returns the order in the log with this id; `None` if there is none, or several. An exchange that was
+    /// reset uses its ids again.
+    fn only_order_with(&self, symbol: &Symbol, id: &VenueOrderId) -> Option<OrderId> {
         let name = (self.handle.account.clone(), symbol.clone(), id.clone());
-        self.state().orders().claiming(&name).count() == 1
+        let state = self.state();
+        let mut orders = state.orders().claiming(&name);
+
+        let first = orders.next()?;
+        orders.next().is_none().then_some(first.id)
     }
 
     /// Queries the status of these orders. One query may answer only some of them.

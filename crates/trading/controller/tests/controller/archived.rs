@@ -1,5 +1,5 @@
-//! Trades by hand whose orders are archived before the trades of their symbol are read: each counts exactly
-//! once.
+//! Orders that are archived before the trades of their symbol are read, or during that read: each trade
+//! counts exactly once.
 
 use std::time::Duration;
 
@@ -20,6 +20,9 @@ const STEPS_PER_SEED: usize = 8;
 
 /// Time after which a fill has come as an event, also after a failover.
 const EVENTS_WITHIN: Duration = Duration::from_secs(5);
+
+/// Time for which the exchange holds back its answer to a lookup: shorter than the timeout of a query.
+const LOOKUP_DELAY_MS: u64 = 1_000;
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
@@ -50,6 +53,25 @@ async fn every_unread_trade_counts_once() {
     }
 }
 
+/// The read finds the bot's order in memory. It is archived while the read looks up a missed order.
+#[tokio::test(start_paused = true)]
+async fn fill_archived_during_read_counts_once() {
+    let mut desk = Desk::open(Market::Spot).await;
+    desk.fail_reads().await;
+    desk.fill_order_of_bot().await;
+    desk.harness.lose_events().await;
+    desk.take(Step::Trade).await;
+
+    let lookups = desk.harness.queries("order").await;
+    desk.harness.call_simulator("DELETE", "/faults", json!(null)).await;
+    desk.harness.fault_next("GET", &json!({"delay": {"after_ms": LOOKUP_DELAY_MS}})).await;
+    within(120, "the lookup begins", async || desk.harness.queries("order").await > lookups).await;
+    desk.take(Step::Archive).await;
+
+    desk.read_trades().await;
+    desk.assert_position("archived during the read").await;
+}
+
 /// Takes the steps while the trades cannot be read, and compares the position after the next read.
 async fn run(market: Market, steps: &[Step]) {
     let mut desk = Desk::open(market).await;
@@ -59,11 +81,7 @@ async fn run(market: Market, steps: &[Step]) {
     }
 
     desk.read_trades().await;
-    assert_eq!(
-        desk.harness.position(&desk.symbol).await,
-        Decimal::from(desk.trades).into(),
-        "{market:?}: {steps:?}"
-    );
+    desk.assert_position(&format!("{market:?}: {steps:?}")).await;
 }
 
 struct Desk {
@@ -104,6 +122,13 @@ impl Desk {
         sleep(EVENTS_WITHIN).await;
     }
 
+    async fn fill_order_of_bot(&mut self) {
+        let order = self.harness.place_resting_in(&self.symbol).await;
+        self.harness.end_at_exchange("/fill", &self.symbol, order).await;
+        self.trades += 1;
+        sleep(EVENTS_WITHIN).await;
+    }
+
     async fn archive(&self) {
         let leader = self.harness.leading().await;
         self.harness.cluster.skip_log_time(Duration::from_millis(SETTLED_MS));
@@ -135,5 +160,15 @@ impl Desk {
         let before = cursor().await;
         self.harness.call_simulator("DELETE", "/faults", json!(null)).await;
         within(120, "the trades are read", async || cursor().await != before).await;
+    }
+
+    /// An order that is known only by its trades moves the position once a query has shown its side.
+    async fn assert_position(&self, case: &str) {
+        within(120, "all orders are settled", async || {
+            let state = self.harness.leading().await.local();
+            state.orders().settled_count() == state.orders().len()
+        })
+        .await;
+        assert_eq!(self.harness.position(&self.symbol).await, Decimal::from(self.trades).into(), "{case}");
     }
 }
