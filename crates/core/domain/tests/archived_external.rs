@@ -5,15 +5,16 @@
 
 use domain::limits::{ARCHIVED_EXTERNAL_MAX, SETTLED_MS, TRADE_TIME_SKEW_MS_MAX};
 use domain::orders::command::OrderAction;
-use domain::orders::report::{Conditions, OrderName, ReportSource, Terms, VenueStatus};
-use domain::orders::{Fact, Fill, FillKey, PositionSide, Report, Side, Tag};
+use domain::orders::report::{OrderName, VenueStatus};
+use domain::orders::{Fact, Report, Tag};
 use domain::trading::Total;
 use domain::trading::command::TradingAction;
 use domain::{Action, Command, Decimal, FeatureLevel, Position, Stamp, State, level};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use crate::desk::{decimal, intent, name, standard_draft};
+use crate::archived_orders::filled_purchase;
+use crate::desk::{name, standard_draft};
 use crate::desk_properties::{audit, order, trading};
 
 const HOUR_MS: i64 = 60 * 60 * 1000;
@@ -160,36 +161,5 @@ fn opened(number: usize) -> Report {
 
 fn trade(number: usize) -> Report {
     let id = number.to_string();
-    let venue_ms = Some(number as i64 * HOUR_MS);
-    let key = FillKey { trade: name(&id), venue_order_id: name(&id) };
-    let fill = Fill {
-        quantity: Decimal::ONE,
-        price: decimal("100"),
-        quote_quantity: None,
-        realized_profit: None,
-        is_bust: false,
-        commission: None,
-        maker: None,
-        venue_ms,
-    };
-    let terms = Terms {
-        side: Side::Buy,
-        order_type: Some(intent().order_type),
-        time_in_force: intent().time_in_force,
-        quantity: Some(fill.quantity),
-        price: Some(fill.price),
-        position_side: PositionSide::Both,
-        conditions: Conditions::default(),
-    };
-    Report {
-        account: name("main"),
-        symbol: name("BTCUSDT"),
-        order: OrderName::Venue(name(&id)),
-        by: ReportSource::Venue,
-        venue_ms,
-        venue_order_id: Some(name(&id)),
-        client_id: None,
-        terms: Some(terms),
-        fact: Fact::Trades(vec![(key, fill)]),
-    }
+    filled_purchase(OrderName::Venue(name(&id)), &id, Some(number as i64 * HOUR_MS))
 }

@@ -216,38 +216,7 @@ impl Desk {
     }
 
     fn report_trade(&mut self, client: ClientOrderId) {
-        let number = client.order.to_string();
-        let key = FillKey { trade: name(&number), venue_order_id: name(&number) };
-        let fill = Fill {
-            quantity: Decimal::ONE,
-            price: decimal("100"),
-            quote_quantity: None,
-            realized_profit: None,
-            is_bust: false,
-            commission: None,
-            maker: None,
-            venue_ms: None,
-        };
-        let terms = Terms {
-            side: Side::Buy,
-            order_type: Some(intent().order_type),
-            time_in_force: intent().time_in_force,
-            quantity: Some(fill.quantity),
-            price: Some(fill.price),
-            position_side: PositionSide::Both,
-            conditions: Conditions::default(),
-        };
-        let report = Report {
-            account: name("main"),
-            symbol: name("BTCUSDT"),
-            order: OrderName::Client(client),
-            by: ReportSource::Venue,
-            venue_ms: None,
-            venue_order_id: Some(name(&number)),
-            client_id: None,
-            terms: Some(terms),
-            fact: Fact::Trades(vec![(key, fill)]),
-        };
+        let report = filled_purchase(OrderName::Client(client), &client.order.to_string(), None);
         self.apply(0, order(OrderAction::Report(report)));
     }
 
@@ -263,5 +232,40 @@ impl Desk {
     fn apply(&mut self, after_ms: u64, action: Action) -> Answer {
         let stamp = Some(Stamp { term: 1, time: self.state.now().plus_ms(after_ms) });
         self.state.apply(Position { index: 1, offset: 0, term: 1, stamp }, Command::harmless(action)).answer
+    }
+}
+
+/// Returns the venue's report that an order has bought one coin in one trade. Both have `id` at the venue.
+pub(crate) fn filled_purchase(order: OrderName, id: &str, venue_ms: Option<i64>) -> Report {
+    let key = FillKey { trade: name(id), venue_order_id: name(id) };
+    let fill = Fill {
+        quantity: Decimal::ONE,
+        price: decimal("100"),
+        quote_quantity: None,
+        realized_profit: None,
+        is_bust: false,
+        commission: None,
+        maker: None,
+        venue_ms,
+    };
+    let terms = Terms {
+        side: Side::Buy,
+        order_type: Some(intent().order_type),
+        time_in_force: intent().time_in_force,
+        quantity: Some(fill.quantity),
+        price: Some(fill.price),
+        position_side: PositionSide::Both,
+        conditions: Conditions::default(),
+    };
+    Report {
+        account: name("main"),
+        symbol: name("BTCUSDT"),
+        order,
+        by: ReportSource::Venue,
+        venue_ms,
+        venue_order_id: Some(name(id)),
+        client_id: None,
+        terms: Some(terms),
+        fact: Fact::Trades(vec![(key, fill)]),
     }
 }
