@@ -1,8 +1,5 @@
 //! Commands that let a standby take over from a bot: they write the state of its lease, and ask it to give
 //! way.
-//!
-//! A *standby* is a second bot that waits for the lease. The *state of a lease* is a set of named values that
-//! outlive its holders. An order is *unclaimed* if its bot has ended before it saved the order.
 
 use std::sync::Arc;
 
@@ -15,7 +12,8 @@ use crate::{Audit, LeaseName, Serial, Token};
 pub enum BotAction {
     /// Answers as a renewal does, or with a conflict if its guard fails.
     WriteState(StateWrite),
-    /// Asks the holder with this token to stop and to release the lease. Answers as a renewal does.
+    /// A *hand-over* asks the holder with this token to stop and to release the lease, so that a standby can
+    /// take it. Answers as a renewal does.
     HandOver { lease: LeaseName, token: Token, audit: Box<Audit> },
     /// Accepts that no bot knows an unclaimed order. Answers whether the order was unclaimed.
     Acknowledge { order: OrderId, audit: Box<Audit> },

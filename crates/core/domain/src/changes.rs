@@ -7,9 +7,6 @@
 //!
 //! The state writer takes the changes about every second. If it cannot write them, it stops, and the next
 //! start rebuilds the state from snapshot and log.
-//!
-//! An [`Image`] is the whole state as flat data. An *outcome* is the deduplication entry of a command, and a
-//! *tenure* the record of a new leader.
 
 use std::mem::take;
 use std::sync::Arc;

@@ -90,7 +90,8 @@ pub enum Action {
     /// Removes all keys of one database, or of all databases.
     Flush { database: Option<u8>, audit: Box<Audit> },
 
-    /// Acquires a free lease; with `take_over`, also one that the same holder has, under a new token.
+    /// Acquires a free lease. In a *take-over* (`take_over`), a holder also acquires the lease that it has
+    /// already, under a new token.
     Acquire { key: Key, holder: Arc<[u8]>, ttl_ms: u64, take_over: bool },
     /// Renews a lease that `holder` still has, under `token` if given. Uses the last TTL unless `ttl_ms` is
     /// given.

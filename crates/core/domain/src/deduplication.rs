@@ -15,9 +15,7 @@
 //!   `lasting`, and all other rows in `by_end`.
 //! * `bytes` is the sum of [`StoredOutcome::bytes`] over all rows.
 //!
-//! A *switch* is a kill switch, a trading mode, or a circuit breaker that an operator sets. In a *take-over*
-//! a holder acquires its own lease again, under a new token. [`Made`] is the serial, the log index and the
-//! term at which a command ran.
+//! [`Made`] is the serial, the log index and the term at which a command ran.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +30,8 @@ use crate::limits::{
 use crate::slab::{RowId, Slab, SlabSnapshot};
 use crate::{Answer, Fingerprint, IdempotencyKey, LogTime, Made, RequestId, Serial};
 
-/// Deduplication entry: the outcome of a command, and when the entry is removed.
+/// A *deduplication entry* keeps the outcome of a command until the entry is removed, so that a retry does
+/// not run the command again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredOutcome {
     pub made: Made,

@@ -16,7 +16,8 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 /// more. Most rows fit.
 const GATHERED_BYTES_MAX: usize = 512;
 
-/// 128-bit hash of everything in `State`. It detects bugs and bit rot, not an attacker.
+/// The *digest* is a 128-bit hash of everything in `State`. Nodes compare their states by it, because it must
+/// be equal on all of them at one position of the log. It detects bugs and bit rot, not an attacker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Digest(pub u128);
 

@@ -36,8 +36,9 @@ pub enum HistoryEvent {
     Order(Arc<Order>),
 }
 
-/// Sealed history file. `chain` is a hash over its records and the `chain` of the previous file, so that it
-/// covers everything older too.
+/// A *history file* holds closed orders and audit records. Once it is complete it is *sealed*, and never
+/// changes. `chain` is a hash over its records and the `chain` of the previous file, so that it covers
+/// everything older too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SealedHistory {
     /// Number of the file, from 1.
@@ -58,7 +59,8 @@ pub fn chain<'a>(previous: u128, records: impl IntoIterator<Item = &'a HistoryRe
     })
 }
 
-/// The records of the open file, called its *tail*, and the latest sealed files.
+/// The *history* has the audit records, and the closed orders that have left the memory. The state keeps the
+/// records of its open file, called the *tail*, and lists the latest sealed files.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
     /// The latest sealed files, without a gap.

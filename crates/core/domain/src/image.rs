@@ -39,8 +39,9 @@ use crate::{
     Script, SealedHistory, Serial, StateKey, StateValue, StrategyId, Tenure, TermClock, Traces, VenueId,
 };
 
-/// Complete contents of a `State`. [`State::from_image`](crate::State::from_image) is the inverse of
-/// [`State::image`](crate::State::image) and gives the same digest.
+/// An *image* is the complete contents of a `State` as flat data.
+/// [`State::from_image`](crate::State::from_image) is the inverse of [`State::image`](crate::State::image)
+/// and gives the same digest.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Image {
     pub epoch: Epoch,

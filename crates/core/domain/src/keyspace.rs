@@ -20,8 +20,7 @@
 //! * The token of a key changes whenever the key appears or its value changes. Otherwise it changes only
 //!   when a key of an earlier epoch gets its first expiry.
 //!
-//! The *desk* is the trading configuration, which names the leases of its bots. A key's *place* is its share
-//! of [`KEYS_MAX`].
+//! A key's *place* is its share of [`KEYS_MAX`].
 
 pub mod alteration;
 mod blocks;

@@ -1,16 +1,12 @@
-//! The state of leases: named values that outlive the grants, so that a standby continues where its
-//! predecessor has ended.
+//! Stores the state of leases, so that a standby continues where its predecessor has ended.
 //!
-//! This table only stores them. [`State`](crate::State) decides who may write.
+//! This table only holds the values. [`State`](crate::State) decides who may write.
 //!
 //! Invariants of [`LeaseStates`]:
 //! * A change happens whole or not at all.
 //! * No change takes a lease's state or all state beyond its limit, except by the reserve of exits. No value
 //!   is ever evicted.
 //! * It is empty below feature level 7.
-//!
-//! A *grant* is one holding of a lease, and a *standby* is a bot that waits for the next one. An *exit* is an
-//! order that makes a position smaller.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -39,7 +35,8 @@ pub struct StateValue {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StateChange(pub BTreeMap<Arc<str>, Option<Arc<[u8]>>>);
 
-/// The state of all leases.
+/// The state of all leases. The *state of a lease* is a set of named values that each holder leaves to the
+/// next, such as the files of a bot.
 #[derive(Clone, Debug, Default)]
 pub struct LeaseStates {
     rows: BTreeMap<StateKey, StateValue>,

@@ -19,7 +19,9 @@
 
 use std::fmt;
 
-/// Feature level. Its number is also that of the log format introduced with it.
+/// The *feature level* is the version of the rules that all nodes apply. New behaviour waits for its level,
+/// so that nodes of two builds apply one log alike. Its number is also that of the log format introduced with
+/// it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FeatureLevel(pub u32);
 

@@ -10,8 +10,8 @@ use crate::change_tracker::ChangeTracker;
 use crate::digest::Hasher;
 use crate::limits::TENURES_MAX;
 
-/// One change of the leader, recorded by the new leader once it can act. The offsets count from the last
-/// message of the old leader to the new one.
+/// A *tenure* is the record of one change of the leader, which the new leader writes once it can act. The
+/// offsets count from the last message of the old leader to the new one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tenure {
     pub term: u64,

@@ -1,5 +1,4 @@
-//! Log time: the clock by which leases and keys expire. It is the same on every node, because it comes from
-//! the timestamps of log entries.
+//! [`LogTime`], and the timestamps by which a leader advances it.
 //!
 //! A leader reads the log time after it has applied the first entry of its term, starts a monotonic
 //! stopwatch, and gives each entry a timestamp. Log time therefore never runs backwards and never jumps with
@@ -11,7 +10,8 @@
 
 use std::fmt;
 
-/// Nanoseconds of log time since the cluster's first leader.
+/// *Log time* is the clock by which leases and keys expire, in nanoseconds since the cluster's first leader.
+/// The timestamps of log entries set it, so a lease expires at the same entry on every node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogTime(u64);
 

@@ -6,8 +6,8 @@
 
 use std::fmt;
 
-/// Sequence number of every applied command and every expiry. A log index would not be unique: one entry can
-/// contain many commands, and thus two grants.
+/// A *serial* is the sequence number of a change of the state: every applied command and every expiry takes
+/// the next one. A log index would not be unique: one entry can contain many commands, and thus two grants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Serial(pub u64);
 
@@ -17,8 +17,8 @@ impl fmt::Display for Serial {
     }
 }
 
-/// Epoch of the cluster. Every restore and every recovery without a majority raises it, so that earlier
-/// tokens are never granted again.
+/// The *epoch* of the cluster is the high part of its fencing tokens. Every restore and every recovery
+/// without a majority raises it, so that earlier tokens are never granted again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Epoch(u16);
 

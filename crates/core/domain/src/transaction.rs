@@ -18,7 +18,8 @@ use crate::digest::Hasher;
 use crate::limits::TRACE_BUCKETS;
 use crate::{Key, Serial};
 
-/// Condition of a transaction: a part of the state that must not have changed.
+/// A *guard* is a condition of a transaction: a part of the state must not have changed since the client read
+/// it, like `WATCH` in Redis.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Guard {
     /// The key has not changed since that serial. An absent key that existed for a moment counts as changed.

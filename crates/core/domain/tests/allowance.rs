@@ -1,9 +1,7 @@
 //! The allowance for exits of a strategy with many stops: if the cancel of a stop has passed, no message rate
 //! refuses its successor, and yet the strategy gets no more than one order a second in the long run.
 //!
-//! The *successor* of a stop is the bot's next stop or sale. Another strategy has used up the rate of the
-//! account, so every order of the bot needs the allowance. A *restored* stop was placed after the backup from
-//! which the cluster was restored, so its strategy is unknown.
+//! Another strategy has used up the rate of the account, so every order of the bot needs the allowance.
 
 use domain::limits::MESSAGE_RATE_MS_MAX;
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit};

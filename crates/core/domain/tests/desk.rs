@@ -1,8 +1,7 @@
 //! Test desk: one venue, one account and one strategy under a lease, and what a test adds. It updates the
 //! trading records like `State::apply`.
 //!
-//! A *desk* is a trading configuration with its records. This one has no log and no order store, so it tests
-//! the pre-trade check alone. Its orders are numbered from 1.
+//! It has no log and no order store, so it tests the pre-trade check alone. Its orders are numbered from 1.
 
 use std::collections::BTreeMap;
 

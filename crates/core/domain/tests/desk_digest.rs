@@ -1,8 +1,8 @@
 //! Trading part of the digest tests: an image with every trading record, and a change of each field.
 //!
-//! An *image* is the state as flat data. `digest.rs` applies each of [`CHANGES`] to the full image, and
-//! asserts that all digests differ. The numbers in the records are arbitrary. A function that takes the image
-//! returns the record to change; some create it if the image has none.
+//! `digest.rs` applies each of [`CHANGES`] to the full image, and asserts that all digests differ. The
+//! numbers in the records are arbitrary. A function that takes the image returns the record to change; some
+//! create it if the image has none.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Property tests of a desk: two states apply random orders and reports with few names, and must stay equal.
 //!
-//! A *desk* is the trading configuration with its records. One state is rebuilt from its snapshot now and
-//! then, and its *twin* never is. The tests at the end fill the order store to its limits.
+//! One state is rebuilt from its snapshot now and then, and its *twin* never is. The tests at the end fill
+//! the order store to its limits.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

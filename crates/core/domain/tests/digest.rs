@@ -2,8 +2,6 @@
 //!
 //! A new field breaks the build until [`no_field_is_forgotten`] names it; [`CHANGES`] must then change it
 //! too.
-//!
-//! An *image* is the state as flat data. The *digest* is the hash by which nodes compare their states.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,6 @@
 //! Tests that each field of a futures account is in the digest, and that the rows of income are limited.
 //!
-//! The *digest* is the hash by which nodes compare their states. A field that it lacks could differ between
-//! nodes unnoticed.
+//! A field that the digest lacks could differ between nodes unnoticed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

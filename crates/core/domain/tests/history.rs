@@ -1,8 +1,5 @@
 //! Limits of the history in the state: the size of a file, the list of files, and the digest of the open
 //! file.
-//!
-//! The history is written in files. The state has the records of the *open* file, and lists the *sealed*
-//! ones, which are complete.
 
 use domain::limits::{HISTORY_BYTES_PER_FILE, HISTORY_BYTES_PER_FILE_BEFORE, HISTORY_FILES_LISTED_MAX};
 use domain::{Action, Audit, Changes, Command, FeatureLevel, Image, Position, SealedHistory, Serial, State};

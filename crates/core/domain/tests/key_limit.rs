@@ -1,8 +1,5 @@
 //! The limit on keys at its value. The leases of the desk do not count, no command takes the other keys above
 //! the limit, and a transaction is refused for room as a whole or not at all.
-//!
-//! The *desk* is the trading configuration, which names the leases of its bots. A *place* is room for one key
-//! under [`KEYS_MAX`].
 
 use domain::limits::KEYS_MAX;
 use domain::orders::id::Tag;

@@ -1,9 +1,8 @@
 //! The key store at its limit: which keys are evicted, which are refused, and that none is ever authorised
 //! twice.
 //!
-//! The key is an order's idempotency key, and a *tombstone* remembers it after the order is archived. A full
-//! store evicts the keys with the oldest timestamps. The newest evicted timestamp is the strategy's
-//! *watermark*: unknown keys that are no newer are refused. Keys without a timestamp are *permanent*.
+//! The keys are the idempotency keys of orders. A full store evicts the keys with the oldest timestamps. It
+//! then refuses unknown keys at or below the strategy's watermark. Keys without a timestamp are *permanent*.
 
 use std::collections::{BTreeMap, BTreeSet};
 

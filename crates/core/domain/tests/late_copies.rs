@@ -1,8 +1,7 @@
 //! Commands on switches and take-overs of leases run once however late a copy comes, within the limits of
 //! what the state keeps for that.
 //!
-//! The outcome of an ordinary command is forgotten after [`CLIENT_OUTCOME_MS`], and a copy then runs again. A
-//! *take-over* is a holder's acquisition of its own lease under a new token.
+//! The outcome of an ordinary command is forgotten after [`CLIENT_OUTCOME_MS`], and a copy then runs again.
 
 use domain::limits::{
     CLIENT_OUTCOME_MS, LASTING_OUTCOMES_MAX, RELEASED_SCOPES_MAX, VALID_MS, VALUE_BYTES_MAX,

@@ -1,8 +1,5 @@
 //! The state of leases: only the present token writes it, a change happens whole or not at all, and each
 //! limit holds at its value.
-//!
-//! The state of a lease is a set of named values that outlive its holders. A *grant* is one holding of the
-//! lease, under one token.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,4 @@
 //! Tests of an order at the limit of its fills, and of the position that its fills and its booking add up to.
-//!
-//! A *booking* is a filled quantity that counts in the position although its fills are missing. An *external*
-//! order is one that the venue shows, and that was not submitted here.
 
 use std::ops::Range;
 

@@ -1,7 +1,4 @@
 //! Property tests of an order's reports: the result must not depend on their order or on repetitions.
-//!
-//! The *evidence* of an order is the join of all its reports. Those of an untrusted bot are kept apart, as
-//! *hints*.
 
 use domain::orders::PositionSide;
 use domain::orders::fill::Commission;

@@ -1,8 +1,7 @@
 //! Property tests of `State::apply`: two states apply random commands at random times. After each command the
 //! states must be equal and all invariants must hold.
 //!
-//! The *serial* is the sequence number of the changes of the state. In each check, `before` is a copy of the
-//! state from before the command.
+//! In each check, `before` is a copy of the state from before the command.
 
 use std::collections::{BTreeMap, BTreeSet};
 

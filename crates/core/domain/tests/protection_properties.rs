@@ -2,9 +2,7 @@
 //! sent, its bot may place the next one; a stop that is gone is a problem; no entry passes a kill switch; and
 //! no more orders pass than the message rate and the allowance for exits admit together.
 //!
-//! A position is *protected* if its strategy has `protect_positions`. *Controls* are kill switches, modes,
-//! circuit breakers and blocks. An *entry* is an order that enlarges the position. The *neighbour* is another
-//! strategy on the account.
+//! The *neighbour* is another strategy on the account.
 
 use domain::limits::{EXIT_ALLOWANCE_ORDERS, EXIT_ALLOWANCE_WINDOW_MS};
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Submit};

@@ -1,8 +1,5 @@
 //! Tests of the trading records: limits on their number, a digest that covers every field, and sums that do
 //! not depend on the order of reports.
-//!
-//! A *draft* is a configuration that is not validated yet. The *digest* is the hash by which nodes compare
-//! their states, and the *revision* that of the configuration alone.
 
 use std::collections::BTreeMap;
 

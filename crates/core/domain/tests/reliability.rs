@@ -1,9 +1,7 @@
 //! Outages as `apply` records them from timestamps, tenures and readings of the wall clock; and the last
 //! jobs.
 //!
-//! An *outage* is a period in which the log committed nothing; the tests write it as (start, end, cause), in
-//! wall milliseconds. A *tenure* is the record with which a new leader shows that it can act. A *job* is a
-//! backup or a drill.
+//! The tests write an outage as (start, end, cause), in wall milliseconds.
 
 use domain::OutageCause::{Clock, Crash, Quorum, Recovery, Restart, Restore, Stall, Transfer};
 use domain::limits::{FIRST_READING_MS_MAX, JOB_SUMMARY_BYTES_MAX, OUTAGES_MAX};

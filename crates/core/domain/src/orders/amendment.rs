@@ -1,11 +1,8 @@
-//! Amendments: a new quantity and price for a resting limit order, which keeps its ids and its fills.
+//! The record of an order's [`Amendment`].
 //!
 //! An amendment is sent at most once, like an order, and an order has at most one that is *pending*:
 //! authorised, and without a known outcome. Until then the order may rest with either size, so the greater
 //! one counts.
-//!
-//! *Evidence* is the sum of all reports about an order. Its *terms* are the order as the venue last described
-//! it. A *serial* is the sequence number of a command.
 
 use crate::digest::Hasher;
 use crate::limits::CANCEL_BYTES;
@@ -16,7 +13,8 @@ use crate::orders::order::{Authorization, Order, TermAndTime};
 use crate::orders::report::{Fact, Report};
 use crate::{Decimal, LeaseName, Token};
 
-/// Last amendment of an order.
+/// An *amendment* gives a resting limit order a new quantity or price. Unlike a replacement, it keeps the
+/// order's ids and fills. An order records only its last one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Amendment {
     pub authorization: Authorization,

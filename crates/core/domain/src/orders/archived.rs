@@ -2,11 +2,11 @@
 //! again.
 //!
 //! The venue can list a trade long after its order was archived: the fill has come as an event, and the
-//! trades of its symbol could not be read. If a restore has begun a new *epoch* since, the order looks like
-//! one that the restore has lost. But a restore loses only the end of the log, and ids grow with the log. So
-//! the log has every order of an epoch up to the last archived one, however many trades are unread.
+//! trades of its symbol could not be read. If a restore has begun a new epoch since, the order looks like one
+//! that the restore has lost. But a restore loses only the end of the log, and ids grow with the log. So the
+//! log has every order of an epoch up to the last archived one, however many trades are unread.
 //!
-//! An order that was *held* at the restore is the exception: the lost part of the log may have authorised it.
+//! An order that was held at the restore is the exception: the lost part of the log may have authorised it.
 //! Its fills must never be dropped.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 use crate::digest::Hasher;
 use crate::{LogTime, Serial};
 
-/// Authorisation to send an order to its venue, once.
+/// An *authorisation* is the log's record that an order may be sent to its venue, once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Authorization {
     pub serial: Serial,
@@ -13,7 +13,8 @@ pub struct Authorization {
     /// Wall clock time in milliseconds since 1970, by the clock of the leader that proposed it. The sender
     /// signs it.
     pub wall_ms: i64,
-    /// Receive window: how long after `wall_ms` the venue accepts the order.
+    /// The receive *window*: how long after `wall_ms` the venue accepts the order. Binance calls it
+    /// `recvWindow`.
     pub window_ms: u64,
 }
 

@@ -3,10 +3,8 @@
 //!
 //! * The *exposure* is the quantity that may still enter a position: it is unfilled, or its fills have not
 //!   arrived.
-//! * A *booking* is executed quantity that counts in a position although the order keeps no fill for it.
-//! * `self.venue` is the evidence of the venue and of trusted bots. The *joined* evidence adds the *hints* of
+//! * `self.venue` is the evidence of the venue and of trusted bots. The *joined* evidence adds the hints of
 //!   untrusted bots.
-//! * A *bust* is the venue's reversal of a trade.
 //!
 //! The values must never depend on the state of the books: the books subtract those from before each change
 //! of an order and add those after it. So a fill that is found late replaces its booking.
@@ -20,7 +18,8 @@ use crate::orders::status;
 use crate::trading::exposure::OrderExposure;
 use crate::{Decimal, FeatureLevel, level};
 
-/// Executed quantity that counts in positions and notionals although the order keeps no fill for it.
+/// A *booking* is executed quantity that counts in positions and notionals although the order keeps no fill
+/// for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Booking {
     pub quantity: Decimal,

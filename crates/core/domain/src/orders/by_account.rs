@@ -1,8 +1,6 @@
 //! Index of one account's orders, so that reconciliation and metrics never scan all orders.
 //!
-//! An order is *resting* while the venue has shown it and not closed it, and *unresolved* while its outcome
-//! at the venue is unknown. The index goes by the venue's evidence alone, never by the hints of untrusted
-//! bots.
+//! The index goes by the venue's evidence alone, never by the hints of untrusted bots.
 //!
 //! It is derived from the orders, and no part of a snapshot or of the digest.
 

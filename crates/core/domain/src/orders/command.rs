@@ -3,11 +3,9 @@
 //! Bots and operators submit, cancel, replace and amend orders; bots and the elected node report what became
 //! of them. Every command goes through the log. A refused command returns all its reasons in the answer.
 //!
-//! The sender signs a timestamp into each request, and the venue accepts the request only for a *window*
-//! after it. The state machine must never read a clock, so the leader writes that timestamp into the command
-//! before it is logged.
-//!
-//! The *elected node* is the Raft leader. A *flatten* closes the positions in the scope of a kill switch.
+//! The sender signs a timestamp into each request, and the venue accepts the request only for a window after
+//! it. The state machine must never read a clock, so the leader writes that timestamp into the command before
+//! it is logged.
 
 use std::collections::BTreeSet;
 
@@ -50,7 +48,8 @@ pub enum OrderAction {
     },
 }
 
-/// External orders of an account, and the strategy that is to act on them.
+/// In an *adoption*, an operator gives external orders of an account to a strategy. The strategy then acts on
+/// each *adopted* order as on one that it has submitted, under its own lease, kill switch and limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Adoption {
     pub account: AccountId,
@@ -194,7 +193,8 @@ pub struct StopStep {
 pub enum OrderAnswer {
     /// The caller may send the order, once, until the window expires.
     Authorized { order: OrderId, signing: Signing },
-    /// The order is recorded and held.
+    /// The order is *held*: recorded, but neither authorised nor denied, because of an obstacle that can
+    /// pass. A retry under its key can still authorise it.
     Held { order: OrderId, reasons: Vec<Reason> },
     /// The key was known. This is its order, and nothing was authorised now.
     Existing { order: OrderId },
@@ -207,9 +207,9 @@ pub enum OrderAnswer {
     /// Both may be sent, the cancel first. If the replaced order was held, the answer is
     /// [`OrderAnswer::Authorized`].
     Replacing { canceled: OrderId, order: OrderId, signing: Signing },
-    /// The order is refused and recorded: rules require it.
+    /// The order is *denied*: it will never be sent, but it is recorded, because rules require that.
     Denied { order: OrderId, reasons: Vec<Reason> },
-    /// The command is refused, and nothing is recorded.
+    /// The command is *refused*: unlike a denial, this records nothing.
     Refused { reasons: Vec<Reason> },
     /// The report or the resolution was added, or the report was known.
     Reported { order: OrderId },

@@ -3,9 +3,6 @@
 //! Each one *quarantines* the order: it is not settled and stays in memory until an operator resolves it,
 //! which *accepts* the contradictions of that moment. They are never stored, but found in the evidence each
 //! time.
-//!
-//! An order is *alive* if the evidence shows that the venue has or had it. A *bust* is the venue's reversal
-//! of a trade.
 
 use crate::Decimal;
 use crate::orders::evidence::Evidence;

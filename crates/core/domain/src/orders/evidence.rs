@@ -1,12 +1,9 @@
-//! Evidence: the sum of all reports about an order from one side, the venue or the bots.
+//! Joins the reports about an order into its [`Evidence`].
 //!
 //! Every field is a set, or a greatest or least value, and a single report is evidence, too. So adding a
 //! report is a *join*: commutative, associative, idempotent. Reports may come late, twice and in any order,
 //! and the evidence is the same. Where only one of several texts is kept, it is the least in sort order,
 //! because the first would depend on the order of arrival.
-//!
-//! A *bust* is the venue's reversal of a trade. An order is *alive* if the venue has or had it, even if it is
-//! closed now.
 //!
 //! Evidence must never refuse a report, or decide between contradictory facts: it keeps them side by side.
 //! Ids and cancels beyond their limits are dropped, and too many fills quarantine the order.
@@ -24,7 +21,8 @@ use crate::orders::unknown_causes::UnknownCauses;
 use crate::orders::venue_ids::VenueIds;
 use crate::{Decimal, Digest, FeatureLevel};
 
-/// Evidence of one side about an order.
+/// *Evidence* is the sum of all reports about an order from one side: the venue and trusted bots, or
+/// untrusted bots. The order's status is derived from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Evidence {
     /// The venue accepted the order, or showed it alive.
@@ -221,8 +219,8 @@ impl Evidence {
         *self == *EMPTY
     }
 
-    /// Returns whether the venue had the order: it accepted it, traded it, or closed it other than by a
-    /// rejection.
+    /// Returns whether the order is *alive*: the venue has or had it, even if it is closed now. That is so if
+    /// the venue accepted it, traded it, or closed it other than by a rejection.
     pub fn is_alive(&self) -> bool {
         self.acknowledged
             || !self.fills.is_empty()

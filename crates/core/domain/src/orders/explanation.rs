@@ -1,9 +1,6 @@
 //! The explanation of an order's status, for people: the `reason` of an order in the API and in log lines.
 //!
 //! Several explanations can apply, and only one is shown. A difference that needs an operator comes first.
-//!
-//! *Evidence* is the sum of the reports about an order. The order is *quarantined* while they contradict each
-//! other.
 
 use crate::orders::evidence::Evidence;
 use crate::orders::order::{Denial, Order};

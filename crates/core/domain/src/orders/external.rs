@@ -1,12 +1,4 @@
-//! External orders: those that a venue has shown, and that were not submitted here.
-//!
-//! Such an order was placed by hand, or *forced* by the venue, or it is *restored*: this cluster placed it
-//! after the backup from which it was restored. It can be a leg of an *order list*, such as an OCO (one
-//! cancels the other).
-//!
-//! It counts for the position of its *owner*, if it has one. On a futures account that is the strategy which
-//! owns its symbol, because the venue has only that one position. An operator can let a strategy *adopt* the
-//! order. That strategy is then its owner, and acts on it as on an order that it has submitted.
+//! External orders: where each comes from, and for whose position it counts.
 
 use crate::digest::Hasher;
 pub use crate::orders::forced_cause::ForcedCause;
@@ -16,16 +8,21 @@ use crate::orders::report::{Fact, OrderName, Report};
 use crate::trading::scope::{Holder, PositionKey};
 use crate::{AccountId, ExternalClientId, LogTime, StrategyId, Symbol, VenueOrderId};
 
-/// Origin of an external order.
+/// Origin of an *external* order: one that the venue has shown, and that was not submitted here, so it has no
+/// intent. It was placed by hand, for example on the exchange's website, or it is forced or restored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct External {
     pub account: AccountId,
     pub symbol: Symbol,
-    /// Client order id, if this cluster placed the order after the backup from which it was restored.
+    /// Client order id of a *restored* order: one that this cluster placed after the backup from which it was
+    /// restored. Suppose that the backup is from 12:00, and a bot placed a stop at 12:05. The log has lost
+    /// that stop, so the leader finds it at the venue, but cannot know its strategy. It counts as restored
+    /// until a strategy adopts it.
     pub restored: Option<ClientOrderId>,
     /// Venue's id of its order list, such as an OCO.
     pub list: Option<VenueOrderId>,
-    /// Strategy that has adopted the order, or else the owner of its symbol on a futures account.
+    /// The order's *owner*, for whose position it counts: the strategy that has adopted it. On a futures
+    /// account it is otherwise the owner of its symbol, because the venue has only that one position.
     pub owner: Option<StrategyId>,
     pub forced: Option<ForcedCause>,
     /// Client order id, if no cluster has made it.

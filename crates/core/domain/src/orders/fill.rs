@@ -1,8 +1,7 @@
 //! A fill: one trade of an order.
 //!
-//! A *bust* is the venue's reversal of a trade. It is a fill of its own: no fill is ever deleted. The same
-//! fill can be reported several times and with different values, and the result must never depend on which
-//! report came first.
+//! No fill is ever deleted, so a bust is a fill of its own. The same fill can be reported several times and
+//! with different values, and the result must never depend on which report came first.
 
 use crate::digest::Hasher;
 use crate::limits::FILL_BYTES;
@@ -29,7 +28,7 @@ pub struct Fill {
     /// Profit that the venue has booked to the wallet of a futures account, before fees. It depends on the
     /// order of the fills, which the log does not know, so it is never computed here.
     pub realized_profit: Option<Decimal>,
-    /// Whether the venue has busted a trade of this quantity and price.
+    /// Whether this is a *bust*: the venue's reversal of a trade of this quantity and price.
     pub is_bust: bool,
     /// `None`: not reported yet.
     pub commission: Option<Commission>,

@@ -1,4 +1,4 @@
-//! Copy-on-write map of the fills of an order. A fill is a trade, or a *bust*: the venue's reversal of one.
+//! Copy-on-write map of the fills of an order.
 //!
 //! Most orders have no fill or one, and a node keeps 100,000 closed orders. So the map is a single pointer,
 //! and only a second fill creates a [`FillTree`]. Every result must equal that of a tree with the same fills.

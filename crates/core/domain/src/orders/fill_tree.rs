@@ -1,5 +1,4 @@
-//! Copy-on-write tree of fills, with running sums. A fill is a trade, or a *bust*: the venue's reversal of
-//! one.
+//! Copy-on-write tree of fills, with running sums.
 //!
 //! Each change of an order copies the order, hashes it and sums its fills, on Raft's thread. So copies share
 //! their fills, and an insertion updates the sums without reading the other fills.

@@ -1,8 +1,8 @@
 //! The fills of an order, joined from all its reports.
 //!
-//! A fill is a trade, or a *bust*: the venue's reversal of one. An order *keeps* its fills up to a limit; of
-//! further ones it has only the sums, the [`Overflow`]. It has two *sides*, each with its own [`Fills`]: the
-//! venue's reports, and the *hints* of untrusted bots. [`JoinedFills`] caches their union.
+//! An order *keeps* its fills up to a limit; of further ones it has only the sums, the [`Overflow`]. It has
+//! two *sides*, each with its own [`Fills`]: the venue's reports, and the hints of untrusted bots.
+//! [`JoinedFills`] caches their union.
 //!
 //! A fill must never count twice, however often it is reported. Up to the limit, the result does not depend
 //! on the order of the reports. Contradictory values and fills beyond the limit quarantine the order.

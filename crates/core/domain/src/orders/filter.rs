@@ -1,8 +1,7 @@
 //! Filter for lists and watches of orders. It must select the same orders in memory and in the history of
 //! archived ones.
 //!
-//! An order's *stage* is its terminal status, if it has one, and whether more reports are expected. The table
-//! of orders is indexed by it.
+//! The table of orders is indexed by their stage.
 
 use std::collections::BTreeSet;
 

@@ -1,9 +1,9 @@
-//! Cause of a *forced* order: one that a futures venue places by itself, to close a position of the account.
+//! The causes for which a futures venue closes a position by force.
 
 use crate::words::words;
 
-/// Cause for which a venue closes a position by an order of its own. Digests contain its position: add new
-/// ones at the end.
+/// Cause of a *forced* order: one that a futures venue places by itself to close a position, as in a
+/// liquidation. Digests contain the position of each variant: add new ones at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ForcedCause {
     /// The margin was used up.

@@ -8,7 +8,10 @@ use std::sync::{Arc, LazyLock};
 use crate::Digest;
 use crate::orders::evidence::Evidence;
 
-/// Copy-on-write evidence that is empty by default. It must behave like a plain [`Evidence`].
+/// *Hints* are the reports of bots that the account does not trust. Clients see them, but they never end an
+/// order's exposure or settle it.
+///
+/// They are copy-on-write and empty by default, and must behave like a plain [`Evidence`].
 #[derive(Clone, Default)]
 pub struct Hints(Option<Arc<Evidence>>);
 

@@ -1,9 +1,9 @@
 //! Names of an order: its id in this cluster, and its client order id at the venue.
 //!
 //! An order is found by its client order id after a lost answer, so that id must never be used twice. It
-//! contains the *serial*, the sequence number under which the order was recorded, and the *epoch*, which
-//! changes when a cluster is restored from a backup. A venue can report an order with any other text as its
-//! client order id; the venue's own id names that order.
+//! contains the serial under which the order was recorded, and the epoch, which changes when a cluster is
+//! restored from a backup. A venue can report an order with any other text as its client order id; the
+//! venue's own id names that order.
 
 use std::fmt;
 

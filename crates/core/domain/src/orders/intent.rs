@@ -1,10 +1,10 @@
-//! Intent: an order as a bot requested it, from symbol and side to price and time in force.
+//! The [`Intent`] of an order, from symbol and side to price and time in force.
 //!
 //! An intent must never be rounded or corrected: the log records it unchanged, and exactly these numbers are
-//! sent to the venue. Only an order *by amount* has a quantity that is not sent: the estimate with which it
+//! sent to the venue. Only an order by amount has a quantity that is not sent: the estimate with which it
 //! counts towards limits.
 //!
-//! An order with a *fault*, an invalid field, is refused, and the bot gets every fault as a reason.
+//! An order with an invalid field is refused, and the bot gets every such fault as a reason.
 //!
 //! The code under `planted::is_active` is a deliberate bug that the checkers must find. It is absent from the
 //! product.
@@ -77,7 +77,7 @@ pub enum TimeInForce {
     Fok,
 }
 
-/// Order as a bot requested it. Exactly this is sent to the venue, to the digit.
+/// An *intent* is an order as a bot requested it. Exactly this is sent to the venue, to the digit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Intent {
     pub key: OrderKey,
@@ -181,7 +181,8 @@ impl Intent {
         hasher.finish()
     }
 
-    /// Returns whether the order spends an amount of the quote asset, for whatever quantity that buys.
+    /// Returns whether the order is *by amount*: it spends an amount of the quote asset, such as 100 USDT,
+    /// for whatever quantity that buys.
     pub fn is_by_amount(&self) -> bool {
         self.options.quote_quantity.is_some()
     }

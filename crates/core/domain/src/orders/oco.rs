@@ -1,8 +1,8 @@
 //! OCO lists: two orders of which one cancels the other.
 //!
-//! The *stop* leg limits the loss, and the *target* leg takes the profit. They are authorised, held, denied
-//! and canceled together, and sent in one request. Apart from that each leg is an order like any other, with
-//! its own id, key, evidence and status.
+//! The stop leg limits the loss, and the target leg takes the profit. They are authorised, held, denied and
+//! canceled together, and sent in one request. Apart from that each leg is an order like any other, with its
+//! own id, key, evidence and status.
 //!
 //! The venue ends one leg when the other triggers or trades. The log must never assume that it has: each leg
 //! is closed only by its own evidence, and fills of both legs count.
@@ -13,7 +13,9 @@ use crate::orders::options::Options;
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::{Decimal, OrderKey, Serial};
 
-/// Link between the legs of a list. They are recorded under consecutive serials, the stop leg first.
+/// Link between the legs of a list. A *list* is an OCO pair of orders, its *legs*, of which one cancels the
+/// other. For coins bought at 100, the stop leg might sell at 95, and the *target* leg at 110. They are
+/// recorded under consecutive serials, the stop leg first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Oco {
     /// Id of the stop leg, which is also the id of the list.

@@ -2,7 +2,7 @@
 //!
 //! An order without options must keep the hashes that it had before they existed.
 //!
-//! An order has two hashes. That of its *terms* covers what is traded, and finds duplicates under other keys.
+//! An order has two hashes. That of its terms covers what is traded, and finds duplicates under other keys.
 //! That of its *payload* adds the key and the labels, and distinguishes a retry from another order under the
 //! same key.
 

@@ -1,12 +1,7 @@
 //! Record of an order: its intent, its authorisation, and the evidence of what became of it.
 //!
-//! * The *intent* is the order as a bot requested it. An *external* order has none: the venue showed it, and
-//!   it was not submitted here.
-//! * An order is *held* while it is recorded, and neither authorised nor denied.
-//! * *Evidence* is the sum of reports. An order keeps two such sums: `venue` for the venue and trusted bots,
-//!   and `hints` for untrusted bots. Clients see both joined, but only `venue` ends the order's exposure or
-//!   settles it.
-//! * A *serial* is the sequence number of a change of the state.
+//! An order keeps its evidence in two parts: `venue` for the venue and trusted bots, and `hints` for
+//! untrusted bots. Clients see both joined, but only `venue` ends the order's exposure or settles it.
 //!
 //! The status is never stored: it is derived from the evidence. A request that the status does not allow is
 //! rejected with [`Reason::NotInState`]; a report never is.
@@ -111,7 +106,7 @@ pub enum Denial {
     Refused(Vec<Reason>),
 }
 
-/// Link in a chain of conditional replacements. The venue places each only if it cancels the one before
+/// Link in a chain of *conditional* replacements. The venue places each only if it cancels the one before
 /// without a fill, so at most one order of a chain is ever filled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Chain {
@@ -371,7 +366,8 @@ impl Order {
         status::flags(self, &self.evidence())
     }
 
-    /// Returns whether the outcome at the venue is unknown, so that an operator must look into it.
+    /// Returns whether the order is *unresolved*: its outcome at the venue is unknown, so that an operator
+    /// must look into it.
     pub fn is_unresolved(&self, present: TermAndTime) -> bool {
         status::is_unresolved(self, &self.evidence(), present)
     }
@@ -381,9 +377,10 @@ impl Order {
         Contradiction::all_in(self, &self.evidence())
     }
 
-    /// Returns whether no more reports are expected: the venue closed the order or it was never authorised,
-    /// all its fills are here, no bot reported more than the venue confirms, and no reports of the venue or
-    /// of bots contradict each other. Differences that an operator has resolved do not count.
+    /// Returns whether the order is *settled*, which means that no more reports are expected: the venue
+    /// closed the order or it was never authorised, all its fills are here, no bot reported more than the
+    /// venue confirms, and no reports of the venue or of bots contradict each other. Differences that an
+    /// operator has resolved do not count.
     pub fn is_settled(&self) -> bool {
         if self.hints.is_empty() {
             return status::is_complete(self, &self.venue);
@@ -430,10 +427,8 @@ impl Order {
         self.oco?.legs().into_iter().find(|leg| *leg != self.id)
     }
 
-    /// Returns the first of its *alternatives*: the legs of an OCO list and conditional replacements, of
-    /// which the venue fills at most one. `None` if it has none.
+    /// Returns the first of its alternatives, such as the legs of its OCO list. `None` if it has none.
     pub fn first_alternative(&self) -> Option<OrderId> {
-        // A planted bug is one that the checkers must find. It is absent from the product.
         let list = self.oco.filter(|_| !planted::is_active(Bug::ListCountsTwice));
 
         let first_of_chain = self.chain.as_ref().map(|chain| chain.first);

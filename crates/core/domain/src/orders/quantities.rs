@@ -1,8 +1,7 @@
 //! Quantities of an order: what is ordered, what is filled, and what may still be filled.
 //!
-//! The *intent* is the order as a bot requested it, and the *terms* are the order as the venue describes it.
-//! The terms count first, because they are what is traded. An *amendment*, a new size for a resting order,
-//! overrides them until the venue reports newer ones. *Evidence* is the sum of the reports about an order.
+//! The terms that the venue reports count before the bot's intent, because they are what is traded. An
+//! amendment overrides them until the venue reports newer ones.
 
 use crate::Decimal;
 use crate::orders::amendment::Size;

@@ -4,8 +4,7 @@
 //! Programs switch on [`Reason::code`], so a released code must never change. People read the `Display` text,
 //! which may.
 //!
-//! An *exit* is an order that makes its strategy's position smaller. Some controls let exits pass, so that a
-//! limit does not trap a trader in a position.
+//! Some controls let exits pass, so that a limit does not trap a trader in a position.
 
 use crate::orders::id::OrderId;
 use crate::trading::block::{BlockCause, TradingBlock};
@@ -108,7 +107,7 @@ pub enum Field {
     ExpiresAt,
 }
 
-/// Fault of a field.
+/// A *fault* is the reason why a field of an order or a report is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     Missing,

@@ -5,8 +5,7 @@
 //! or contradictory. One without news changes nothing, and one that contradicts known facts is kept beside
 //! them.
 //!
-//! A *bust* is the venue's reversal of a trade. A *fault* is an invalid field, for which the whole report is
-//! refused.
+//! One invalid field is enough to refuse the whole report.
 
 use crate::limits::{NAME_BYTES_MAX, TRADES_PER_REPORT_MAX};
 use crate::orders::amend_outcome::AmendOutcome;
@@ -19,7 +18,7 @@ pub use crate::orders::text::Text;
 use crate::words::words;
 use crate::{AccountId, Decimal, ExternalClientId, FeatureLevel, Serial, Symbol, VenueOrderId, level};
 
-/// Report of one fact about one order.
+/// A *report* is one fact about one order, such as its status or some of its trades, from the venue or a bot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
     pub account: AccountId,
@@ -64,8 +63,8 @@ pub enum Weight {
     Evidence,
 }
 
-/// Terms of an order, as its venue describes them. Where they differ from the intent, the venue's terms are
-/// what is traded.
+/// The *terms* of an order, such as its side, quantity and price, as its venue describes them. Where they
+/// differ from the intent, the venue's terms are what is traded.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Terms {
     pub side: Side,

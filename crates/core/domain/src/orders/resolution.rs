@@ -8,8 +8,7 @@
 //! | is quarantined, because its reports contradict each other | keeps its status; its present contradictions are accepted |
 //!
 //! An order has two views: `self.venue` is the evidence of the venue and of trusted bots, and
-//! `self.evidence()` adds the hints of untrusted bots. It is *alive* in a view that shows that the venue has
-//! or had it.
+//! `self.evidence()` adds the hints of untrusted bots. It can be alive in one view and not in the other.
 //!
 //! A resolution must never overrule the venue: an order that the venue shows again is open again, and a new
 //! contradiction quarantines it again.
@@ -37,7 +36,8 @@ pub enum Presence {
     Ended,
 }
 
-/// Differences that an operator has accepted.
+/// A *resolution* is an operator's decision about an unresolved order. It records the differences that the
+/// operator has accepted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resolution {
     /// Beginning of the operator's reason. The audit history has all of it.

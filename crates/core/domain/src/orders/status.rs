@@ -1,8 +1,7 @@
 //! Status of an order: a pure function of its authorisation, its evidence, the term and the log time.
 //!
-//! *Evidence* is the sum of the reports about an order. The caller passes that of the venue alone, or joined
-//! with the hints of untrusted bots. An order is *alive* if the evidence shows that the venue has or had it,
-//! and *quarantined* if reports contradict each other. A timeout must never close an authorised order.
+//! The caller passes the evidence of the venue alone, or joined with the hints of untrusted bots. A timeout
+//! must never close an authorised order.
 //!
 //! No code moves an order from one status to another. The status is computed from the evidence each time, so
 //! that no report can come too late or in the wrong order. To a client that watches one order, the order
@@ -106,11 +105,11 @@ pub struct Flags {
     pub external: bool,
     /// Fills are missing that the venue counted, or may have counted.
     pub fills_pending: bool,
-    /// Reports about the order contradict each other.
+    /// The order is *quarantined*: reports about it contradict each other.
     pub quarantined: bool,
     /// More was filled than the quantity of the order.
     pub overfilled: bool,
-    /// The venue no longer finds the order, which is open by its last report.
+    /// The order is *forgotten*: the venue no longer finds it, although it is open by its last report.
     pub forgotten: bool,
     /// An operator has resolved the order.
     pub resolved: bool,

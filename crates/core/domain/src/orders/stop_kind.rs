@@ -1,7 +1,7 @@
 //! The kind of stop that an order is. Every rule about stops takes it from here.
 //!
 //! A stop protects a position by what the venue does with it, so its origin must never decide whether it is
-//! one. *Cover* is the part of a position that confirmed stop-loss orders would close.
+//! one.
 //!
 //! | kind | gives cover | its end can be a lost stop | a cancel that keeps stops |
 //! |---|---|---|---|

@@ -1,9 +1,7 @@
 //! Table of the orders in memory, with an index for each kind of query, and the tombstones of archived
 //! orders.
 //!
-//! An order is *held* until it is authorised or denied, *resting* while the venue has shown it and not closed
-//! it, and *settled* once no more reports are expected. A settled order is later archived, and leaves a
-//! *tombstone* with its idempotency key.
+//! A settled order is later archived, and leaves a tombstone with its idempotency key.
 //!
 //! The table has no limit of its own: the caller refuses orders beyond it. A row is never changed in place,
 //! only replaced.
@@ -30,7 +28,7 @@ use crate::{AccountId, Digest, LogTime, OrderKey, Serial, StrategyId, Symbol, Ve
 /// Order in the table, shared with readers in the background.
 pub type Row = Arc<Order>;
 
-/// Part of an order's status that depends neither on the term nor on the time.
+/// An order's *stage* is the part of its status that depends neither on the term nor on the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Stage {
     /// Terminal status; `None` while the order is not closed.
@@ -174,7 +172,7 @@ impl Orders {
         resting.filter(move |leg| leg.list().is_some() && leg.list() == order.list())
     }
 
-    /// Returns whether the venue has shown an order, and not closed it.
+    /// Returns whether an order is *resting*: the venue has shown it, and not closed it.
     pub fn is_resting(&self, order: &Order) -> bool {
         self.symbol_orders(order.account(), order.symbol())
             .is_some_and(|orders| orders.resting.contains(&order.id))

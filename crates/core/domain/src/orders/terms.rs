@@ -1,6 +1,4 @@
 //! Conditions of an order: those of its intent, or else those that the venue has reported.
-//!
-//! The *intent* is the order as a bot requested it. An *external* order has none: it was not submitted here.
 
 use crate::orders::order::Order;
 use crate::orders::report::Conditions;

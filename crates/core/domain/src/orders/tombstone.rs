@@ -33,7 +33,8 @@ pub(crate) use map::TombstonesSnapshot;
 /// Idempotency key of an order: its strategy and its order key.
 pub type StrategyKey = (StrategyId, OrderKey);
 
-/// Remainder of an archived order.
+/// A *tombstone* keeps the idempotency key of an order that has moved to the history, so that a late retry
+/// does not place the order again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tombstone {
     /// Hash of the intent: another order under the same key has another one.
@@ -46,8 +47,8 @@ pub struct Tombstone {
     pub until: Option<LogTime>,
 }
 
-/// Summary of the evicted keys of one strategy. An unknown key at or below it may have been used, and is
-/// refused.
+/// A strategy's *watermark* is the newest timestamp among its evicted keys. An unknown key at or below it may
+/// have been used, and is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Watermark {
     /// Greatest timestamp of an evicted key, in milliseconds since 1970.

@@ -1,8 +1,6 @@
 //! An account at a venue: who sends its orders, the lease of its strategies, and its limits.
 //!
-//! The cluster sends the orders of a *gateway* account. Bots send those of a *direct* account themselves,
-//! once they are authorised. An invalid account is never stored: it is rejected together with its whole
-//! configuration.
+//! An invalid account is never stored: it is rejected together with its whole configuration.
 
 use std::collections::BTreeMap;
 
@@ -42,9 +40,9 @@ pub struct Account {
 /// Mode of an account: who sends its orders to the venue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AccountMode {
-    /// The cluster sends the orders that bots submit.
+    /// On a *gateway* account, bots submit their orders to the cluster, and the leader sends them.
     Gateway,
-    /// Bots send their orders themselves, after the cluster has authorised them.
+    /// On a *direct* account, bots send their orders themselves, after the cluster has authorised them.
     Direct,
 }
 
@@ -79,7 +77,8 @@ impl AccountMode {
 }
 
 impl Account {
-    /// Returns whether the leader reconciles the account with its venue.
+    /// Returns whether the account is *followed*: the leader reads it at its venue, and reconciles the log
+    /// with it.
     pub fn is_followed(&self) -> bool {
         self.mode == AccountMode::Gateway || self.watch
     }

@@ -2,16 +2,14 @@
 //! applies the adjustments of operators.
 //!
 //! A position belongs to one holder in one symbol of an account: a strategy, the trades by hand, or the
-//! restored orders. Its quantity is in the counters; its cost, fees and price are its [`PositionSums`]. Coins
-//! that are in no position are the account's *holdings*. A sale by hand is *covered* as far as the holdings
-//! had the coins, and then neither gains nor loses with the market.
+//! restored orders. Its quantity is in the counters; its cost, fees and price are its [`PositionSums`]. A
+//! sale by hand is *covered* as far as the holdings had the coins, and then neither gains nor loses with the
+//! market.
 //!
 //! A fill must never count twice, and an adjustment must never change a balance or the profit of the day.
 //! Below feature level 5 a fill changes only the counters.
 //!
-//! The *feature level* is the version of the rules that all nodes apply. A *third asset* is neither the base
-//! nor the quote asset of a symbol. *Old fees* are fees in the base asset that earlier sales have taken from
-//! the holdings.
+//! A *third asset* is neither the base nor the quote asset of a symbol.
 
 use crate::limits::FEE_ASSETS_MAX;
 use crate::orders::fill::{Fill, FillKey};

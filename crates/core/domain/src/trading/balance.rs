@@ -1,4 +1,4 @@
-//! Balances of an account: what the log expects of each asset, what the venue has shown, and each *finding*
+//! Balances of an account: what the log expects of each asset, what the venue has shown, and each finding
 //! where they differ.
 //!
 //! For each asset: opening + fills − fees + transfers + adjustments = the venue's balance. Fills and fees
@@ -6,8 +6,6 @@
 //! them adjustments.
 //!
 //! An account never keeps more than [`BALANCE_ASSETS_MAX`] assets: a further one is left out.
-//!
-//! The *elected node* is the Raft leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,7 +47,10 @@ pub struct Balance {
     pub unrounded_fills: u64,
 }
 
-/// Difference that has outlasted the venue's read lag, and that no trade or transfer explains.
+/// A *finding* is a difference between the log and the venue that has outlasted the venue's read lag, and
+/// that no trade or transfer explains. For example, the log expects 1,000 USDT, and the venue keeps showing
+/// 990 USDT. It is logged for an operator to accept. This type is for balances; a futures symbol has a
+/// `SymbolFinding`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// Another amount gets another id, so that an operator accepts only what was shown.
@@ -78,7 +79,8 @@ pub struct Transfer {
 /// Fact that the elected node has learned about the balances of an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BalanceEntry {
-    /// The first balances. Only the first such entry counts, and no other entry counts before it.
+    /// The *opening* balances: the first that the venue has shown, from which the log counts on. Only the
+    /// first such entry counts, and no other entry counts before it.
     Opening {
         opened_ms: i64,
         is_provisional: bool,

@@ -1,10 +1,6 @@
-//! Rules for exits of the feature levels up to 5. An *exit* is an order that makes its strategy's position
-//! smaller.
+//! Rules for exits of the feature levels up to 5.
 //!
 //! Old logs and unfinished upgrades must be applied by these rules, so they never change.
-//!
-//! *Unassigned* trades belong to no strategy: they were made by hand, or by orders that the log has lost in a
-//! restore.
 //!
 //! `closed_by` gives a position the sign for a side: it is above zero if that side closes it.
 

@@ -1,7 +1,6 @@
 //! Trading blocks: why a gateway account, or one symbol of it, takes no new orders.
 //!
-//! A block must never hold back a cancel. A *take-over* is the reconciliation of an account by a newly
-//! elected leader.
+//! A block must never hold back a cancel.
 //!
 //! A fault stops the smallest thing that it concerns:
 //!
@@ -40,7 +39,9 @@ pub struct TradingBlocks {
     pub symbols: BTreeMap<Symbol, TradingBlock>,
 }
 
-/// Reason why an account or a symbol takes no new orders.
+/// A *block* is the logged cause for which a gateway account, or one of its symbols, takes no new orders, or
+/// for some causes only reducing ones. The leader finds the cause, such as a symbol that the exchange has
+/// halted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TradingBlock {
     pub cause: BlockCause,

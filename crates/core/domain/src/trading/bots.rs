@@ -1,9 +1,8 @@
 //! Records about the bots behind the leases: how their grants have ended, and which orders their successors
 //! would not know. They are empty below feature level 7.
 //!
-//! A *grant* is the time for which one bot holds a lease under one fencing token. It *fails* if it ends other
-//! than by an orderly release. A *crash loop* is a series of failed grants in a short time. A bot's *state
-//! files* are saved in the cluster for its successor.
+//! A grant *fails* if it ends other than by an orderly release. A *crash loop* is a series of failed grants
+//! in a short time. A bot's *state files* are saved in the cluster for its successor.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +37,9 @@ pub struct Grants {
     pub looping_until: Option<LogTime>,
 }
 
-/// An order that its bot's saved files may lack. It is *unclaimed* once the grant of its token has ended.
+/// An *unsaved* order is one that its bot's saved state files may lack. A save that follows the order
+/// *claims* it. If the grant of its token ends first, the order is *unclaimed*: the next bot may not know of
+/// it, and could place it again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnsavedOrder {
     pub position: PositionKey,

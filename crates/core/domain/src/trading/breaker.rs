@@ -16,8 +16,6 @@
 //! The log holds the phase, so that it survives a change of leadership. Only the elected node counts the
 //! answers that lead to it, in [`venue_failures`]. Cancels pass in every phase except a ban, during which
 //! nothing is sent.
-//!
-//! A *probe* is a request that only tests whether the venue answers. The *elected node* is the Raft leader.
 
 use crate::LogTime;
 use crate::digest::Hasher;
@@ -107,8 +105,7 @@ impl Breaker {
     }
 
     /// Returns whether a protected exit may pass: requests have failed, but the venue is reachable and has
-    /// demanded no pause. An exit is an order that makes a position smaller; `protect_positions` protects
-    /// those of a strategy.
+    /// demanded no pause. `protect_positions` protects the exits of a strategy.
     pub fn admits_exits(&self) -> bool {
         matches!(self.phase, Phase::Open | Phase::HalfOpen) && !self.is_unreachable()
     }

@@ -8,10 +8,6 @@
 //! The check must never change the state. The order of its reasons is replicated state, so the steps must
 //! keep their order.
 //!
-//! An *exit* makes its strategy's position smaller, a *protective stop* is an exit that waits for a stop
-//! price, and any other order is an *entry*. An *intent* is an order as its bot requested it. The *feature
-//! level* is the version of the rules that all nodes apply.
-//!
 //! `check_stops` is about stops of trading, such as kill switches and circuit breakers, and not about stop
 //! orders.
 
@@ -322,8 +318,8 @@ fn check_expiry(intent: &Intent, wall_ms: i64) -> Option<Reason> {
     Some(Reason::Invalid(Field::ExpiresAt, fault))
 }
 
-/// Refuses a request that is meant for the other kind of account: the cluster sends the orders of a *gateway*
-/// account, and bots those of a *direct* one. An unknown account gives no reason here.
+/// Refuses a request that is meant for the other kind of account, gateway or direct. An unknown account gives
+/// no reason here.
 fn check_account_mode(account: Option<&Account>, request: &CheckContext<'_>) -> Option<Reason> {
     (account?.mode != request.mode).then_some(Reason::AccountMode)
 }

@@ -2,9 +2,6 @@
 //!
 //! They come through the log, from an operator or from the elected node. A rejected command must change
 //! nothing.
-//!
-//! The *elected node* is the Raft leader. A *finding* is a lasting difference between the log and the venue.
-//! A *rest* is the residual position that a kill switch could not close.
 
 use std::collections::BTreeMap;
 

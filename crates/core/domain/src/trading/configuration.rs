@@ -1,8 +1,8 @@
 //! Configuration of a desk: all venues, accounts and strategies. It is validated and replaced as a whole. A
 //! draft with a problem changes nothing, and every problem is reported at once.
 //!
-//! A configuration is known by its *revision*, a hash of its content. The hash is part of the format of the
-//! log, and must never change for an existing configuration.
+//! A configuration is known by its [`Revision`]. That hash is part of the format of the log, and must never
+//! change for an existing configuration.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -82,8 +82,8 @@ impl fmt::Display for Problem {
 
 impl std::error::Error for Problem {}
 
-/// Hash of a configuration: equal configurations have equal revisions, different ones have different
-/// revisions. A configuration that is set back has its old revision again.
+/// A *revision* is the hash of a configuration: equal configurations have equal revisions, different ones
+/// have different revisions. A configuration that is set back has its old revision again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Revision(pub u128);
 
@@ -215,7 +215,8 @@ impl Configuration {
         self.account(account).map(Account::market).unwrap_or_default()
     }
 
-    /// Returns the strategy that trades a symbol on a futures account. A spot account has no owners.
+    /// Returns the *owner* of a symbol on a futures account: the one strategy that may trade it. A spot
+    /// account has no owners.
     pub fn owner_of(&self, account: &AccountId, symbol: &Symbol) -> Option<&StrategyId> {
         if self.market_of(account) == Market::Spot || self.instrument_of(account, symbol).is_none() {
             return None;

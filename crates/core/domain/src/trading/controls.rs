@@ -12,11 +12,14 @@ use crate::words::words;
 /// Effect of an order on the position of its strategy. It is judged from the present state, and never stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
-    /// Any order that is no exit.
+    /// An *entry* is any order that is no exit, such as one that opens or enlarges a position.
     Entry,
-    /// The order makes the position smaller, even if all other open orders on its side are filled too.
+    /// An *exit* makes its strategy's position smaller, even if all other open orders on its side are filled
+    /// too. Suppose that a strategy holds 1 BTC and already offers 0.6: a further sale of 0.4 is an exit, and
+    /// one of 0.5 is an entry. Exits pass many controls, so that no limit traps a trader in a position.
     Exit,
-    /// An exit that waits for a stop price.
+    /// A *protective stop* is an exit that waits for a stop price, such as a stop-loss at 95 for coins that
+    /// were bought at 100.
     ProtectiveStop,
 }
 

@@ -4,9 +4,6 @@
 //! Reports arrive in any order, so no counter may depend on it: positions and notionals are sums, and the
 //! last trade is the greatest. The caller must count each fill once; it passes the difference between two
 //! versions of an order.
-//!
-//! A *bust* is the venue's reversal of a trade. A *restored* order is one that the log has lost in a restore,
-//! and that was found at the venue.
 
 use std::collections::BTreeMap;
 

@@ -3,9 +3,6 @@
 //!
 //! A delayed switch engages, because its operator was promised that. It must never cancel orders after an
 //! operator has ended the incident: they can be the stops of new positions.
-//!
-//! A *serial* is the sequence number of a command. A *scope* (`Subject`) is what a switch covers: everything,
-//! or one venue, account, strategy, trader or symbol.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,8 @@
 //! Executions: the fills of an order as positions and balances count them, and their difference between two
 //! versions of the order.
 //!
-//! Only that difference is counted when an order changes, so a fill never counts twice. A *bust* is the
-//! venue's reversal of a trade. A *booking* is executed quantity for which the order keeps no fill. A
-//! *hinted* fill is one that only an untrusted bot has reported.
+//! Only that difference is counted when an order changes, so a fill never counts twice. A *hinted* fill is
+//! one that only an untrusted bot has reported.
 //!
 //! The code under `planted::is_active` is a deliberate bug that the checkers must find. It is absent from the
 //! product.

@@ -1,18 +1,12 @@
 //! Room for exits: the quantity that closes a strategy's position, and the class of an order that follows
 //! from it.
 //!
-//! An *exit* makes its strategy's position smaller, even if all other open orders on its side are filled too.
-//! *Unassigned* trades belong to no strategy: they were made by hand, or by orders that the log has lost in a
-//! restore.
-//!
 //! Exits pass limits, so the room must never be greater than the coins that the strategy really has. Whatever
 //! is in doubt is taken off it. A futures account needs no such room: its venue enforces that an exit
 //! reduces.
 //!
-//! A position is *held by* a strategy, by the trades by hand, or by the *restored* orders, those lost in a
-//! restore. Coins in no position are the account's *holdings*. The *fee allowance* lets a bot sell all that
-//! it has bought, although fees in the base asset have left it a little less. The *feature level* is the
-//! version of the rules that all nodes apply.
+//! The *fee allowance* lets a bot sell all that it has bought, although fees in the base asset have left it a
+//! little less.
 
 use crate::limits::EXIT_EXCESS_BPS_MAX;
 use crate::orders::intent::{Intent, Side};

@@ -4,12 +4,7 @@
 //! snapshot. The caller removes an order as it was before a change, and adds it as it is after the change. It
 //! must never remove an open order that was not added: that panics, which ends the process.
 //!
-//! *Alternatives* are orders of which the venue fills at most one: the legs of an OCO list, and an order with
-//! its conditional replacements. They count with the greatest of them. The *terms* of an order are a hash
-//! that identical orders share.
-//!
-//! A *restored* order is one that the log has lost in a restore, and that was found at the venue. An
-//! *external* order was not submitted here.
+//! The venue fills at most one of several alternatives, so they count with the greatest of them.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,7 +71,8 @@ pub struct Exposures {
     authorised: BTreeSet<(u128, LogTime, OrderId)>,
 }
 
-/// Orders of which the venue fills at most one.
+/// *Alternatives* are orders of which the venue fills at most one: the legs of an OCO list, or an order with
+/// its conditional replacements.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Alternatives {
     /// Legs of an external order list.

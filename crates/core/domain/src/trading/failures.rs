@@ -1,10 +1,9 @@
 //! Streaks of valid orders that have failed for a reason that is not their bot's.
 //!
-//! A *streak* is a series of failures without a success between them. An account has one for all its orders,
-//! and one for each *kind*, a symbol with an order type: limit orders that pass must not hide that every stop
-//! fails. No decision about an order depends on them.
+//! An account has one streak for all its orders, and one for each [`OrderKind`]: limit orders that pass must
+//! not hide that every stop fails. No decision about an order depends on them.
 //!
-//! A streak that has enough failures over enough time is a *stop*: a time in which trading did not work.
+//! A streak that has enough failures over enough time is recorded as a halt of trading.
 
 use std::collections::BTreeMap;
 
@@ -14,14 +13,15 @@ use crate::orders::intent::OrderType;
 use crate::orders::report::Text;
 use crate::{AccountId, LogTime, Symbol};
 
-/// Kind of orders whose failures are counted apart.
+/// A *kind* of orders is a symbol with an order type. The failures of each kind are counted apart.
 pub type OrderKind = (Symbol, OrderType);
 
 /// Streaks of each account that has any. That of all its orders is under `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Failures(pub BTreeMap<AccountId, BTreeMap<Option<OrderKind>, Streak>>);
 
-/// Failures in a row: the times of the first and the last, and their number.
+/// A *streak* is a series of failures without a success between them. It has the times of the first and the
+/// last, and their number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Streak {
     pub first: LogTime,

@@ -1,10 +1,10 @@
 //! Flatten: the progress of a kill switch that also closes the positions of its scope, after it has canceled
 //! their orders.
 //!
-//! The Raft leader closes each position in *rounds* of market orders, and ends each account with its *rests*:
-//! the residual positions that it could not close. The log has the rounds, so the next leader goes on from
-//! there. A closing order must never reverse a position: on futures the venue enforces that, and on a spot
-//! market `apply` does.
+//! The leader closes each position in rounds of market orders, and ends each account with the residual
+//! positions that it could not close. The log has the rounds, so the next leader goes on from there. A
+//! closing order must never reverse a position: on futures the venue enforces that, and on a spot market
+//! `apply` does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,12 +16,13 @@ use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
 use crate::{AccountId, Serial, Symbol};
 
-/// Progress of closing the positions of one kill switch.
+/// Progress of a *flatten*: a kill switch that cancels the orders in its scope, and then closes the positions
+/// there with market orders. An operator asks for it with `--flatten`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Flatten {
     /// Gateway accounts of the scope that have not ended yet.
     pub pending: BTreeSet<AccountId>,
-    /// Last round of each position that has had one.
+    /// Last round of each position that has had one. A *round* is one attempt to close a position.
     pub rounds: BTreeMap<PositionKey, u32>,
     /// Number of closing orders.
     pub orders: u64,
@@ -29,7 +30,7 @@ pub struct Flatten {
     pub rests: BTreeMap<AccountId, Vec<Rest>>,
 }
 
-/// Part of a position that was not closed.
+/// Part of a position that a flatten could not close, for example because it is below the minimum order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rest {
     pub symbol: Symbol,
@@ -51,8 +52,8 @@ pub enum RestKind {
     Retried,
 }
 
-/// Spot stop that the cluster has *lifted*: canceled to free its coins for a sale. If the position remains,
-/// the cluster *reinstates* the stop as a new order, which takes over this record.
+/// Spot stop that the cluster has *lifted*: canceled to free its coins for a sale, because a stop locks them.
+/// If the position remains, the cluster *reinstates* the stop as a new order, which takes over this record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LiftedStop {
     /// Position that the stop protects. A restored stop does not name it.

@@ -1,4 +1,7 @@
-//! Holdings: the coins of an account that are in no position, and the sales by hand that they cover.
+//! The holdings of an account, and the sales by hand that they cover.
+//!
+//! *Holdings* are the coins of an account that are in no position. If an account had 5 BTC before its bot
+//! bought 1, the position is 1 and the holdings are 5.
 //!
 //! An owner who sells long-term coins at the exchange is not short afterwards. Such a sale stays in the
 //! position `by hand` until an operator assigns it, but it must neither use `position_max` nor gain or lose

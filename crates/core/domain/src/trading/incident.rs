@@ -1,5 +1,4 @@
-//! Incidents: events about a position that must be reported to an operator, and that nothing else in the
-//! state would show.
+//! The incidents of positions, kept so that they can be reported to an operator.
 //!
 //! A position keeps only its last incident of each kind. That an incident is kept does not mean that it is
 //! still a problem.
@@ -12,7 +11,8 @@ use crate::orders::reason::{Limit, LimitScope};
 use crate::trading::scope::PositionKey;
 use crate::{Decimal, LogTime};
 
-/// Last incidents of one position.
+/// Last incidents of one position. An *incident* is an event that an operator must hear of, and that nothing
+/// else in the state would show, such as a refused exit or a failed stop.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Incidents {
     /// Limit that has refused an exit because `limit_exits` is true.

@@ -3,8 +3,7 @@
 //! A bot that crashes right after each start holds the lease again and again. It must not keep its orders
 //! alive by that, so only a grant that lasts, or that is released in good order, restarts the timer.
 //!
-//! A *grant* is the time for which one bot holds the lease under one fencing token. When the timer is due,
-//! the leader cancels the strategy's orders.
+//! When the timer is due, the leader cancels the strategy's orders.
 
 use planted::Bug;
 
@@ -20,7 +19,8 @@ pub struct LeaseLoss {
     pub grant: Option<Grant>,
 }
 
-/// Grant of the strategy's lease: its fencing token, and when it began.
+/// A *grant* is one holding of a lease, under one fencing token. A renewal continues it, but a bot that loses
+/// the lease and acquires it again has a new one. This record has its token, and when it began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Grant {
     pub token: Token,

@@ -3,9 +3,6 @@
 //! The elected node records them while it reconciles an account. A fact that contradicts a known one is
 //! ignored, so that an API key of another account is never traded with. A number is replaced only by an entry
 //! that names it.
-//!
-//! The *elected node* is the Raft leader. A *cursor* is a place in the venue's list of the trades in one
-//! symbol.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +17,8 @@ use crate::{AccountId, AccountNumber, FeatureLevel, Symbol, TradeCursor, VenueId
 pub struct Ledger {
     /// Account number at the venue. An API key that belongs to another number is not traded with.
     pub number: Option<AccountNumber>,
-    /// Cursor of each symbol up to which the log has every trade, also those of orders placed by hand.
+    /// The *cursor* of each symbol: the place in the venue's list of trades up to which the log has every
+    /// trade, also those of orders placed by hand.
     pub read_to: BTreeMap<Symbol, TradeCursor>,
 }
 

@@ -1,8 +1,7 @@
 //! Pre-trade limits. Accounts and strategies each have a set of limits, and one more for each symbol that
 //! they name. An order must pass every set that covers it.
 //!
-//! Price collars are in basis points: 100 of them are 1 %. An *exit* is an order that makes its strategy's
-//! position smaller.
+//! Price collars are in basis points: 100 of them are 1 %.
 
 use std::collections::BTreeMap;
 

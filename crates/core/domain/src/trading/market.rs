@@ -6,9 +6,7 @@
 //! Without any price, an order that a limit needs one for is rejected. From feature level 6 on, a bot's
 //! report must never set the price for another account.
 //!
-//! A *price collar* limits the distance of an order's price from the reference price. A *linear* instrument
-//! is a perpetual future, and its *mark price* is the one at which the venue values positions. The *elected
-//! node* is the Raft leader.
+//! A *linear* instrument is a perpetual future.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +26,8 @@ use crate::trading::switch::SwitchResult;
 use crate::trading::venue::Market;
 use crate::{AccountId, Decimal, Symbol, VenueId};
 
-/// Price that a venue reported.
+/// Price that a venue reported. For a perpetual future it is the *mark price*: an average over several
+/// exchanges, at which the venue values and liquidates positions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MarketPrice {
     pub price: Decimal,

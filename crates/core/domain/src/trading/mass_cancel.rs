@@ -5,9 +5,9 @@
 //! ```
 //!
 //! The Raft leader logs the stages. A mass cancel is never `canceled` while it has an open order, and it ends
-//! with the release of the kill switch. The operator can keep *protective stops*: stop orders that make a
-//! position smaller. Those of futures accounts always stay, until a [`Flatten`] has closed their positions.
-//! On Spot a flatten cancels each right before its sale.
+//! with the release of the kill switch. The operator can keep protective stops. Those of futures accounts
+//! always stay, until a [`Flatten`] has closed their positions. On Spot a flatten cancels each right before
+//! its sale.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,9 @@ use crate::orders::status::Status;
 use crate::trading::flatten::Flatten;
 use crate::words::words;
 
-/// Progress of one mass cancel: the orders that are left, and how the others were closed.
+/// A *mass cancel* cancels all open orders in the scope of a kill switch, or of a strategy that has lost its
+/// lease. This is the progress of that of a kill switch: the orders that are left, and how the others were
+/// closed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MassCancel {
     pub stage: Stage,
@@ -32,8 +34,8 @@ pub struct MassCancel {
     /// Whether the latest command keeps the protective stops of spot accounts. Never set below feature
     /// level 7.
     pub keeps_stops: bool,
-    /// Protective stops that stay, as long as they fit their positions. The stop leg of an OCO list keeps the
-    /// whole list.
+    /// The *kept stops*: protective stops that the mass cancel leaves at the venue, as long as they fit their
+    /// positions. The stop leg of an OCO list keeps the whole list.
     pub kept_stops: BTreeSet<OrderId>,
     /// Number of protective stops among the orders to cancel.
     pub canceled_stops: u64,

@@ -3,9 +3,6 @@
 //! A bot buys 1 BTC, gets 0.999 after the fee, and sells 1. Its position is then −0.001, and after a hundred
 //! round trips its next purchase would look like 0.9. So the controls add old fees back. The books never do:
 //! the coins are gone.
-//!
-//! An *exit* is an order that makes its strategy's position smaller. The *holdings* are the coins of an
-//! account that are in no position.
 
 use crate::trading::exposure::update_or_remove;
 use crate::trading::records::Trading;

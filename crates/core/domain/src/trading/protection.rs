@@ -1,8 +1,5 @@
 //! Records that the protection of positions needs, and that the orders in memory do not show. They are empty
 //! below feature level 7.
-//!
-//! *Cover* is the part of a position that confirmed stop-loss orders would close. An *exit* is an order that
-//! makes a position smaller. The *holdings* are the coins of an account that are in no position.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +24,8 @@ pub struct Protection {
     pub entered_beside_exits: BTreeMap<SymbolSide, Total>,
 }
 
-/// Recent history of the stops and exits of one open position.
+/// A *watch* is the recent history of the stops and exits of one open position, such as how its last stop has
+/// ended. The orders in memory do not show that, because closed ones move to the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Watch {
     /// Side that closes the position. A position that has changed its side is a new one.

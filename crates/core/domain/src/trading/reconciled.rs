@@ -2,11 +2,9 @@
 //! their trading blocks.
 //!
 //! An account that must be reconciled never takes an order before it is. The leader first blocks the symbols
-//! that differ from the log, and then records the account as reconciled. Only *gateway* accounts, whose
-//! orders the cluster sends, have blocks.
+//! that differ from the log, and then records the account as reconciled. Only gateway accounts have blocks.
 //!
-//! A *block* closes an account or one of its symbols to new orders. A *pause* is a block of an account that
-//! ends by itself.
+//! A *pause* is a block of an account that ends by itself.
 
 use std::collections::BTreeMap;
 
@@ -16,8 +14,8 @@ use crate::trading::block::{TradingBlock, TradingBlocks};
 use crate::trading::configuration::Configuration;
 use crate::{AccountId, Symbol, VenueId};
 
-/// Last term in which each account was reconciled. A change of leadership is a new term: every account must
-/// then be reconciled again.
+/// Last term in which each account was *reconciled*: its orders and trades were compared with the venue. A
+/// change of leadership is a new term: every account must then be reconciled again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reconciled {
     pub terms: BTreeMap<AccountId, u64>,

@@ -1,12 +1,7 @@
 //! Trading records: everything that the log decides about who may trade.
 //!
 //! They are replicated state, so only an applied command may change them. In the methods that follow a change
-//! of the configuration, `before` is the one that was replaced. A *finding* is a lasting difference between a
-//! balance in the log and at the venue.
-//!
-//! An account is *reconciled* once its orders and trades were compared with the venue, and *followed* if the
-//! leader does that. The cluster sends the orders of a *gateway* account. A *block* closes an account or a
-//! symbol to new orders.
+//! of the configuration, `before` is the one that was replaced.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

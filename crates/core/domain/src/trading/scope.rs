@@ -15,7 +15,8 @@ use crate::{AccountId, StrategyId, Symbol, TraderId, VenueId};
 /// one position for them.
 pub type SymbolSide = (AccountId, Symbol, Side);
 
-/// Scope of a kill switch or a trading mode.
+/// A *subject* is the *scope* of a kill switch or a trading mode: everything, or one venue, account,
+/// strategy, trader or symbol.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     All,
@@ -76,7 +77,8 @@ pub struct PositionKey {
     pub holder: Holder,
 }
 
-/// Holder of a position within an account.
+/// The *holder* of a position within an account. Each holder has its own position in a symbol, so that a
+/// trade by hand does not change that of a strategy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Holder {
     /// Orders that were not placed through this cluster.
@@ -87,7 +89,8 @@ pub enum Holder {
     Strategy(StrategyId),
 }
 
-/// Holder whose trades an operator can assign to a strategy.
+/// Holder of *unassigned* trades, which belong to no strategy: they were made by hand, or by restored orders.
+/// An operator can assign them to a strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unassigned {
     ByHand,
@@ -171,7 +174,7 @@ impl Holder {
     }
 }
 
-/// Owner of a limit.
+/// The *owner* of a limit: the account or the strategy for which it is set.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Owner {
     Account(AccountId),

@@ -3,9 +3,6 @@
 //! A switch holds until a person releases it, through every change of leadership and every restart. It
 //! records its scope, who set it, and why. The number of switches is limited, but the kill switch and the
 //! mode that cover everything must never be refused for lack of room.
-//!
-//! A *mass cancel* cancels the open orders in the scope of a kill switch, and a *flatten* then closes its
-//! positions. A *protective stop* is a stop order that makes a position smaller.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +38,8 @@ pub enum SwitchResult {
     Full,
 }
 
-/// Switches that are not in their default position.
+/// Switches that are not in their default position. A *switch* is a kill switch, a trading mode, or a circuit
+/// breaker that an operator has forced open.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Switches {
     /// Engaged kill switches: they reject every order.

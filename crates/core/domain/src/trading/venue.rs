@@ -65,8 +65,9 @@ pub struct Instrument {
     pub contract_size: Decimal,
 }
 
-/// Price that turns a quantity into a notional. An order keeps the valuation of its authorisation: it counts
-/// for the same notional as long as it is open, whatever is traded or configured later.
+/// A *valuation* is the price at which an order counts towards limits on notionals. An order keeps the
+/// valuation of its authorisation: it counts for the same notional as long as it is open, whatever is traded
+/// or configured later.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Valuation {
     pub price: Decimal,

@@ -12,8 +12,7 @@
 //! `None` is a closed breaker without a record, and returns the transition that the caller must log. The
 //! counts are not in the log: a new leader begins at zero.
 //!
-//! A *probe* is a request that only tests whether the venue answers. *Trial orders* are the few that a
-//! half-open breaker lets pass.
+//! *Trial orders* are the few that a half-open breaker lets pass.
 
 use std::collections::VecDeque;
 

@@ -3,8 +3,6 @@
 //!
 //! Only the venue knows the quantity, once the order is filled. A bot's estimate can raise the one that
 //! counts, but must never lower it: the bot would choose its own limit.
-//!
-//! The *price collar* is a limit on the distance of an order's price from the market price, in basis points.
 
 use crate::Decimal;
 use crate::orders::intent::Intent;

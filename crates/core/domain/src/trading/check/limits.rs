@@ -5,13 +5,11 @@
 //! and for the order's. Each limit that the order exceeds gives a reason. If a limit needs a price and none
 //! is known, that is a reason, too.
 //!
-//! [`Objections`] drops the reasons of the limits that an *exit* passes: an order that makes its strategy's
-//! position smaller. The order of the reasons is replicated state, and must never change.
+//! [`Objections`] drops the reasons of the limits that an exit passes. The order of the reasons is replicated
+//! state, and must never change.
 //!
-//! An [`Intent`] is the requested order. Its [`Overlap`] is its relation to an order that it replaces or
-//! amends, or to the other leg of its OCO list: limits must not count twice what cannot be filled twice. A
-//! *waiver* is a control that an exit passes as an exception. An order *by amount* spends a sum of the quote
-//! asset, and a *reducing* one is kept within the position by the venue.
+//! An order's [`Overlap`] is its relation to an order that it replaces or amends, or to the other leg of its
+//! OCO list: limits must not count twice what cannot be filled twice.
 
 use super::objections::Objections;
 use super::request::Overlap;

@@ -1,8 +1,6 @@
 //! Objections: the reasons against one order, filtered by the table of controls.
 //!
-//! An order's [`Class`] is *exit* if it makes its strategy's position smaller, *protective stop* if such an
-//! order waits for a stop price, and otherwise *entry*. A [`Control`] that does not apply to the class must
-//! never refuse the order.
+//! A [`Control`] that does not apply to an order's [`Class`] must never refuse the order.
 
 use super::request::Waivers;
 use crate::orders::reason::Reason;

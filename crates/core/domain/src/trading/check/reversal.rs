@@ -1,7 +1,6 @@
 //! Part of `position_max` for futures in one-way mode, where an entry against a position can reverse it.
 //!
-//! A *reducing* order is one that the venue keeps within the position, and any other is an *entry*. Reducing
-//! orders pass the limit, but they can take away the position that an entry was set against. With
+//! Reducing orders pass the limit, but they can take away the position that an entry was set against. With
 //! `protect_positions` the limit must hold whenever they are filled, even if the log has not learned of it.
 
 use crate::orders::intent::{Intent, Side};

@@ -1,12 +1,8 @@
 //! Part of the pre-trade check that stops trading: kill switches, modes, circuit breakers, and trading
 //! blocks.
 //!
-//! [`Objections`] drops the reasons of the controls that an *exit* passes: an order that makes its strategy's
-//! position smaller. The order of the reasons is replicated state, and must never change.
-//!
-//! A *block* closes an account or one of its symbols for a cause that the leader has found. A *waiver* lets
-//! an exit of a strategy with `protect_positions` pass a control. A *restored* order is one that the log has
-//! lost in a restore, and that was found at the venue.
+//! [`Objections`] drops the reasons of the controls that an exit passes. The order of the reasons is
+//! replicated state, and must never change.
 
 use super::objections::Objections;
 use super::request::{CheckContext, Waivers};

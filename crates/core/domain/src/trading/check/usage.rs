@@ -1,9 +1,7 @@
 //! Use of the limits that add up: positions, open orders, and the notional and the loss of the day.
 //!
-//! The *owner* of a limit is an account or a strategy. *Restored* orders are those that the log has lost in a
-//! restore, and that were found at the venue. Their strategy is unknown, so they count for every strategy of
-//! their account, but must never loosen a limit. *Holdings* are the coins of an account that are in no
-//! position.
+//! The strategy of restored orders is unknown, so they count for every strategy of their account, but must
+//! never loosen a limit.
 
 use crate::orders::intent::{PositionSide, Side};
 use crate::orders::reason::{Limit, LimitScope};

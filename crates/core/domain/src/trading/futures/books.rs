@@ -1,14 +1,9 @@
 //! Books of a futures account: what the elected node has learned at the venue, beside the wallet.
 //!
-//! A *finding* is a fact about a symbol that needs an operator: its position differs from the venue's, the
-//! venue has closed it by force, or trades may be lost. Each limits its symbol to reducing orders, as a
-//! setting does that differs from the desk file.
+//! Each finding limits its symbol to reducing orders, as a setting does that differs from the desk file.
 //!
 //! The venue's positions decide whether the log is right, but must never book a fill. They change the log
 //! only at its opening, and when an operator accepts a finding.
-//!
-//! The *elected node* is the Raft leader. The *owner* of a symbol is the one strategy that may trade it on
-//! the account. A *reducing* order is one that the venue keeps from opening or enlarging a position.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -44,7 +39,8 @@ pub struct FuturesBooks {
     pub margins: Margins,
 }
 
-/// Finding about a symbol.
+/// Finding about a symbol, which needs an operator: its position differs from the venue's, the venue has
+/// closed it by force, or trades may be lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SymbolFinding {
     pub symbol: Symbol,

@@ -3,8 +3,6 @@
 //! The figures are the venue's own, from its last comparison with the log. They are shown, and never compared
 //! or computed: they depend on rules of the venue that change without notice. No order is checked against
 //! them.
-//!
-//! The *mark price* is the price at which the venue values and liquidates positions.
 
 use std::collections::BTreeMap;
 

@@ -7,8 +7,8 @@
 //! * [`income`] counts funding and every other change of the wallet that is no fill.
 //! * [`margin`] has the venue's margin figures, and the distance to liquidation.
 //!
-//! The venue has one position for each symbol and position side, so one strategy *owns* each symbol of an
-//! account. A *reducing* order is one that the venue itself keeps from opening or enlarging a position.
+//! The venue has one position for each symbol and position side, so one strategy owns each symbol of an
+//! account.
 
 pub mod books;
 pub mod income;

@@ -18,8 +18,8 @@ pub struct FuturesSettings {
     /// Leverage and margin type of every symbol that has none of its own.
     pub margin: MarginSettings,
     pub symbols: BTreeMap<Symbol, MarginSettings>,
-    /// Time without a leader after which the venue cancels all orders in the account's symbols. `None`: it
-    /// never does.
+    /// The *countdown* is the venue's dead man's switch, which the leader keeps renewing. After this time
+    /// without a leader, the venue cancels all orders in the account's symbols. `None`: it never does.
     pub countdown_ms: Option<u64>,
     /// Distance between the mark price and the liquidation price below which a position is a problem in
     /// `status`.

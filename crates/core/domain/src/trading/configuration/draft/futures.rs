@@ -1,8 +1,7 @@
 //! Validation of futures accounts. A draft without one has none of these problems.
 //!
-//! The exchange has one position in each symbol, so only one strategy may trade it: its *owner*. A
-//! *countdown* makes the exchange cancel the orders in a symbol unless the leader renews it in time. The
-//! parameters and variables named `at` are the paths of problems, such as `accounts.main`.
+//! The exchange has one position in each symbol, so only one strategy may trade it. The parameters and
+//! variables named `at` are the paths of problems, such as `accounts.main`.
 
 use std::collections::BTreeMap;
 
