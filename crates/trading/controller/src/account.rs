@@ -1,8 +1,8 @@
 //! One account at this node: its adapter, its faults, and the signals between sending and reconciliation.
 //!
 //! A fault of an account stops its orders at this node at once. The reconciler then logs it as a
-//! [`TradingBlock`], so that every node refuses them with the cause. The *take-over* is the first
-//! reconciliation in a term or with a new key; no order may leave before it ends.
+//! [`TradingBlock`], so that every node refuses them with the cause. No order may leave before the take-over
+//! ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -82,7 +82,7 @@ pub(crate) struct Faults {
 }
 
 /// The leader's knowledge of an account's count of orders. Where the first fill of an order lowers the count,
-/// it ends the pause, and one order *probes* whether the exchange takes orders again.
+/// it ends the pause, and one order probes whether the exchange takes orders again.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct OrderCount {
     /// Whether an answer has shown a limit reached, and the limits were not queried since.

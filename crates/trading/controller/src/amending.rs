@@ -1,8 +1,7 @@
 //! Sends the amendments that the log has authorised, and records their outcomes.
 //!
-//! An *amendment* changes the quantity or the price of a resting limit order, which keeps its ids. It must
-//! never be sent twice. If its outcome is unknown, the reconciler queries the order, and the terms in the
-//! answer decide.
+//! An amendment must never be sent twice. If its outcome is unknown, the reconciler queries the order, and
+//! the terms in the answer decide.
 
 use domain::Serial;
 use domain::orders::amendment::{AmendOutcome, Amendment};

@@ -11,8 +11,8 @@
 //! The exchange's wallet has rate limits of its own. Its pause holds back only reads of the wallet, and is
 //! not logged.
 //!
-//! A *probe* is the query for the exchange's time. `Throttled` follows a rate limit or a firewall's refusal,
-//! `Banned` a ban of the address, and `Open` a series of failures. `HalfOpen` lets a few *trial* orders pass.
+//! `Throttled` follows a rate limit or a firewall's refusal, `Banned` a ban of the address, and `Open` a
+//! series of failures. `HalfOpen` lets a few *trial* orders pass.
 
 use std::sync::Arc;
 use std::time::Duration;

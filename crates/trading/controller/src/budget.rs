@@ -1,6 +1,6 @@
-//! Rate limit for this node's queries to one exchange. Each query has a *weight*, of which the exchange
-//! allows so much in a *window* of its clock, a minute at Binance. A query for which there is no room is not
-//! sent, and a later round tries again.
+//! Rate limit for this node's queries to one exchange. The exchange allows so much request weight in each
+//! window of its clock, a minute at Binance. A query for which there is no room is not sent, and a later
+//! round tries again.
 //!
 //! Exchanges count the requests of an address, whatever account they are about, and block an address that
 //! asks too much. Orders and cancels are never held back here. Each [`Priority`] may fill the window's limit

@@ -1,8 +1,8 @@
 //! The order in which a mass cancel sends its cancels. It reads no clock and no state.
 //!
-//! A *mass cancel* cancels all orders of a kill switch or of a lost lease. A cancel is *unconfirmed* while
-//! its order still rests. Symbols take turns, and a symbol with fewer unconfirmed cancels goes first. So a
-//! symbol whose cancels fail or hang never takes the place of one whose cancels pass.
+//! A cancel is *unconfirmed* while its order still rests. Symbols take turns, and a symbol with fewer
+//! unconfirmed cancels goes first. So a symbol whose cancels fail or hang never takes the place of one whose
+//! cancels pass.
 
 use std::collections::{BTreeMap, VecDeque};
 

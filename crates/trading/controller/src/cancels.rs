@@ -2,7 +2,6 @@
 //! or was not sent.
 //!
 //! It runs for each account while this node leads, and must never wait for a query or for the reconciliation.
-//! A *mass cancel* is that of a kill switch or of a lost lease.
 //!
 //! A bot's cancel of a stop is repeated only while that bot could place the next one.
 //!
@@ -101,8 +100,8 @@ impl Controller {
     }
 
     /// Returns the orders whose cancel must be repeated now. Those of a mass cancel go through `queue`, a few
-    /// at a time. One of them that is in flight or has just been repeated is *unconfirmed*, and takes room
-    /// from the others.
+    /// at a time. One of them that is in flight or has just been repeated counts as unconfirmed, and takes
+    /// room from the others.
     fn due_cancels(
         &self,
         handle: &AccountHandle,
@@ -170,8 +169,7 @@ impl Controller {
         let blocks = state.trading().reconciled.blocks.get(&handle.account);
         let mut uncanceled = BTreeMap::new();
         for order in state.orders().pending(&handle.account) {
-            // A *firm* cancel must be repeated until its order is closed. A *forgotten* order is one that the
-            // exchange no longer finds, and needs an operator.
+            // A firm cancel must be repeated until its order is closed. A forgotten order needs an operator.
             if !state.has_firm_cancel(order) || order.flags().forgotten {
                 continue;
             }

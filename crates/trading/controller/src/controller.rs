@@ -1,9 +1,7 @@
 //! Life cycle of the controller: standby until this node leads, then one reconciler for each account, until
 //! another node leads.
 //!
-//! The *desk* is the trading configuration in the log. The cluster sends the orders of its *gateway*
-//! accounts. The bots of a *direct* account send their own, and the leader reconciles it only if it is
-//! *watched*.
+//! The leader reconciles every gateway account, and a direct one only if the desk sets `watch` for it.
 //!
 //! A node that no longer leads must send no order. The next leader resolves the orders that have no answer by
 //! then.

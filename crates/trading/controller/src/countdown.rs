@@ -1,14 +1,11 @@
-//! The countdown: the exchange's dead-man switch, which cancels all orders of a symbol unless it is renewed
-//! in time.
+//! Keeps the countdown from canceling a futures account's orders while the cluster has a leader.
 //!
-//! The leader renews it for each symbol that a strategy of the account owns. Each renewal follows a quorum
-//! round, so a leader that is cut off from the cluster cannot keep the orders alive. A new leader renews at
-//! once, so a failover cancels nothing.
+//! The leader renews the countdown for each symbol that a strategy of the account owns. Each renewal follows
+//! a quorum round, so a leader that is cut off from the cluster cannot keep the orders alive. A new leader
+//! renews at once, so a failover cancels nothing.
 //!
 //! The log does not show whether a leader has ended a countdown that has left the desk. So every node notes
 //! until when each can still run, and a new leader ends those once more.
-//!
-//! The *desk* is the trading configuration. The *take-over* is a leader's first reconciliation of an account.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

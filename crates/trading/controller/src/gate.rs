@@ -2,8 +2,6 @@
 //!
 //! The log has authorised the order, but leadership, the lease or the desk can have changed since. An order
 //! that fails the check must never leave, and is recorded as not sent.
-//!
-//! The *desk* is the trading configuration. The cluster sends the orders of its *gateway* accounts.
 
 use domain::orders::order::{Authorization, Order, TermAndTime};
 use domain::orders::reason::Reason;

@@ -1,12 +1,10 @@
-//! Protects the Spot positions whose stops the cluster has *lifted*: canceled to free their coins for a sale.
+//! Protects the Spot positions whose stops the cluster has lifted for a sale.
 //!
 //! A flatten places such a stop again if its sale fails. This covers every other case: the kill switch was
 //! released, the flatten is stuck, the exchange has refused the new stop, or a stop has given way to an order
 //! that failed. It must never wait for a query.
 //!
-//! A *flatten* is a kill switch that also closes positions. To *reinstate* a stop is to place it again. A
-//! reinstated stop, or one *restored* after a backup, *gives way*: the cluster cancels it when its bot sells
-//! the coins.
+//! A reinstated or restored stop *gives way*: the cluster cancels it when its bot sells the coins.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

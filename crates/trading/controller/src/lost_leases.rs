@@ -3,8 +3,8 @@
 //! The log times each loss. A new leader waits the whole delay again, so that a failover cancels nothing:
 //! bots could not reach the cluster during it.
 //!
-//! A *protective* stop is one of the oldest stops against a position that together do not exceed it. On
-//! futures every reducing stop is one.
+//! The stops that count as protective are the oldest against a position that together do not exceed it. On
+//! futures every reducing stop counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,11 +5,10 @@
 //! [`CancelQueue`]. Repeats are left to [`Controller::repeat_cancels`]. The log has the progress, so the next
 //! leader goes on from there.
 //!
-//! A *firm* cancel is one that must be repeated until its order is closed. A *protective* stop is one that
-//! fits its position, and a *reducing* stop one that the exchange lets only reduce it.
+//! A stop counts as protective if it fits its position.
 //!
-//! A kill switch has three *stages*: `Engaged`, `Drained` once no order of its scope is being sent, and
-//! `Canceled` once none is open.
+//! A kill switch is first `Engaged`, then `Drained` once no order of its scope is being sent, and `Canceled`
+//! once none is open.
 
 use std::collections::BTreeSet;
 use std::mem::take;

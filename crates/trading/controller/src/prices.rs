@@ -2,9 +2,8 @@
 //! its mark price.
 //!
 //! The leader queries each exchange every 5 s. It records a price only if the logged one is old, or off by
-//! more than the symbol's *tolerance*, in basis points. An exchange that does not answer must never stop
-//! trading: its last price counts until there is a newer one, and `status` warns of the limits that rest on
-//! it.
+//! more than the symbol's tolerance. An exchange that does not answer must never stop trading: its last price
+//! counts until there is a newer one, and `status` warns of the limits that rest on it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! Reconciliation of one account in one term: brings the log and the exchange into agreement, opens the
 //! account symbol by symbol, and keeps comparing.
 //!
-//! The *take-over* is the first part of that work: a new leader learns what happened at the exchange before
-//! it lets the account trade. A symbol must never open before the log has its fills. The *read lag* is the
-//! longest time by which the exchange's queries lag behind its matching engine.
+//! The *take-over* is the first part of that work, in each term and with each new API key: the leader learns
+//! what happened at the exchange before it lets the account trade. A symbol must never open before the log
+//! has its fills.
 //!
 //! A reconciler consists of loops that run concurrently and share their [`Progress`], so that a slow query
 //! delays nothing but its own symbol:
@@ -21,8 +21,6 @@
 //! | [`key`] | checks that the API key may trade |
 //! | [`order_limits`] | queries the account's limits of orders once it has reached one |
 //! | [`opening`] | logs which symbols are blocked and why, and opens the account |
-//!
-//! The *desk* is the trading configuration. The cluster sends the orders of a *gateway* account itself.
 
 mod balances;
 mod closing;
@@ -94,7 +92,8 @@ struct Reconciler<'a> {
 #[derive(Default)]
 struct Progress {
     stream: Stream,
-    /// Whether events may have been missed since the last comparison began.
+    /// Whether there was a *gap* since the last comparison began: a time in which events may have been
+    /// missed.
     has_gap: bool,
     /// End of the first comparison. Nothing else is read or recorded before, because it also confirms the
     /// account of the key.
@@ -102,8 +101,8 @@ struct Progress {
     /// Reason why the first comparison has failed so far.
     obstacle: Option<TradingBlock>,
     symbols: Symbols,
-    /// Orders that rest in the log, and that the exchange's last list of open orders did not have, or that
-    /// may have left the book since.
+    /// The *unlisted* orders: they rest in the log, but the exchange's last list of open orders did not have
+    /// them, or they may have left the book since.
     unlisted: BTreeSet<OrderId>,
     /// Orders from before the take-over that were queried at the exchange, whatever the answer.
     queried: BTreeSet<OrderId>,

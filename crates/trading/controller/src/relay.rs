@@ -1,7 +1,5 @@
 //! Relays signed reads and balance events to the exchange ports of bots, which have no API key.
 //!
-//! An *exchange port* offers one bot the exchange's own API, as a client of the cluster.
-//!
 //! Only the leader relays, so that one rate limit covers all reads. A refused read was not sent.
 
 use std::sync::Arc;

@@ -2,8 +2,8 @@
 //!
 //! Each is computed from the present desk, so it ends as soon as the desk file is corrected.
 //!
-//! The *desk* is the trading configuration. In the exchange's rules, a symbol is missing until they are read,
-//! and has `None` if the exchange does not list it.
+//! In the exchange's rules, a symbol is missing until they are read, and has `None` if the exchange does not
+//! list it.
 
 use domain::trading::venue::{Instrument, Venue};
 use domain::{Asset, Decimal, Symbol};

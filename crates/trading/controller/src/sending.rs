@@ -6,7 +6,7 @@
 //!
 //! A request about one leg of an OCO list concerns both, so its outcome is recorded for both.
 //!
-//! The *gate* of a request is its last check. The adapter calls it right before the first byte leaves.
+//! The adapter calls the gate of a request right before the first byte leaves.
 
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -367,8 +367,7 @@ pub(crate) fn cluster_report(order: &Order, fact: Fact) -> Report {
 }
 
 /// Returns the names by which the exchange knows an order. An exchange that was reset gives its ids to new
-/// orders, so an id that may mean another order is left out. That includes the id of a *forgotten* order, one
-/// that the exchange no longer finds.
+/// orders, so an id that may mean another order is left out. That includes the id of a forgotten order.
 pub(crate) fn order_ref(state: &State, order: &Order) -> OrderRef {
     names(state, order, !order.flags().forgotten)
 }

@@ -1,7 +1,7 @@
 //! One exchange, as all accounts of this node share it: its clock, its rate limit and its circuit breaker.
 //!
-//! A *probe* is the query for the exchange's time, which measures the clock. A new leader must send no other
-//! query before a probe is answered. The same holds after a pause or an outage.
+//! A new leader must send no other query before a probe has measured the clock. The same holds after a pause
+//! or an outage.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

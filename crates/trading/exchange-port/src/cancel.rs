@@ -1,9 +1,6 @@
 //! Cancels orders and lists. The cluster repeats an authorised cancel by itself, so the port only waits for
 //! the exchange's evidence. Without that evidence a cancel never succeeds, and never reports its order as
 //! gone. The cancel of a leg cancels its whole list.
-//!
-//! A *group* is a single order, or both legs of an OCO list. The *view* is the port's copy of the strategy's
-//! orders, which can lag behind the log.
 
 use std::sync::Arc;
 

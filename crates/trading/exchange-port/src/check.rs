@@ -2,8 +2,6 @@
 //!
 //! The exchange is not asked. So an order that passes can still be refused there, for example for its
 //! balance.
-//!
-//! The *desk* is the cluster's configuration of accounts, strategies and their limits.
 
 use tenure_client::{Client, ORDER_OPTIONS_LEVEL, v1};
 use tokio::time::sleep;

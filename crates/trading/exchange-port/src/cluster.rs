@@ -1,8 +1,8 @@
 //! Reads of the cluster, each within the deadline of the bot's request, and the watch that keeps the view
 //! current.
 //!
-//! The view is the port's copy of the strategy's orders. On futures they include the external orders in its
-//! symbols. It must never get an order of another strategy or account.
+//! On futures the view includes the external orders in the strategy's symbols. It must never get an order of
+//! another strategy or account.
 
 use std::sync::Arc;
 use std::time::Duration;

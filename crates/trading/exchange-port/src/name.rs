@@ -11,8 +11,8 @@ use tenure_client::v1::ForcedCause;
 /// Digits of the timestamp with which an order key begins.
 const KEY_TIME_DIGITS: usize = 13;
 
-/// An id by which the bot finds an order, beside that of the log. At most one open order or list has an id
-/// that the bot has chosen.
+/// A *name* is an id by which the bot finds an order, beside that of the log: one that the bot has chosen, or
+/// a former id. At most one open order or list has an id that the bot has chosen.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Name {
     Order {

@@ -13,11 +13,8 @@
 //! failover, and none follows an order whose commit is unknown.
 //!
 //! The cluster *holds* an order that it cannot authorise yet, and checks it again when it is submitted again.
-//! A *disowned* order is one that the port cancels if it ever appears. The bot must never get an error for an
-//! order that may be at the exchange.
-//!
-//! A *name* is an id that the bot has chosen for an order or a list. A *group* is a single order, or both
-//! legs of a list. The *view* is the port's copy of the strategy's orders.
+//! The port cancels a disowned order if it ever appears. The bot must never get an error for an order that
+//! may be at the exchange.
 
 use std::collections::HashMap;
 use std::iter::once;
@@ -509,7 +506,7 @@ impl Port {
         // `reveal` returns the group if it is at the exchange, or may be, or if the bot has seen it as `NEW`.
         // Such an order cannot fail any more: it expires.
         if let Some(group) = self.view.reveal(id, placement.terms()) {
-            // Bots have no status *unknown*, and *open* is the safe side.
+            // Bots have no status *unknown*, and open is the safe side.
             if group.first().stage == Stage::Sent {
                 tracing::warn!(
                     order = id,

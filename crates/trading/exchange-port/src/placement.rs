@@ -1,6 +1,4 @@
 //! A *placement*: the bot's request for a new order, a replacement or a list, once it is parsed.
-//!
-//! A *list* is an OCO order: a stop leg and a target leg, of which one cancels the other.
 
 use std::iter::once;
 

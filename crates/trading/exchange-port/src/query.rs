@@ -1,11 +1,10 @@
 //! Finds orders, lists and trades for queries. These show only the strategy's own, and never ask the
 //! exchange.
 //!
-//! Open and recent orders come from the *view*, the port's copy of them in memory, so their queries need no
-//! leader. Older ones are read from the cluster's log.
+//! Open and recent orders come from the view, so their queries need no leader. Older ones are read from the
+//! cluster's log.
 //!
-//! A *group* is a single order, or both legs of an OCO list. The bot knows an adopted or a restored order
-//! under a *former id*, which is not its id in the log.
+//! The bot knows an adopted or a restored order under its former id.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! `exchangeInfo`: the exchange's rules of each symbol, tightened by those of the desk, which is the
-//! cluster's configuration of trading. Binance calls such a rule a *filter*.
+//! `exchangeInfo`: the exchange's rules of each symbol, tightened by those of the desk. Binance calls such a
+//! rule a *filter*.
 //!
 //! A bot rounds prices and quantities by this answer. Its order must pass the desk and then the exchange, so
 //! the answer has the stricter of each rule. It never loosens one, and an answer that needs no change is

@@ -1,5 +1,4 @@
-//! Starts the port: checks its settings against the desk, finds the exchange, and reads the open orders. The
-//! *desk* is the cluster's configuration of venues, accounts and strategies.
+//! Starts the port: checks its settings against the desk, finds the exchange, and reads the open orders.
 //!
 //! The port has a thread and connections of its own, so that no request of the bot delays a renewal of the
 //! lease. It ends with the process.

@@ -1,16 +1,14 @@
 //! The view: the strategy's orders in memory, all open ones and those that were closed last. It is a cache of
 //! the log.
 //!
-//! A *version* is an order as of one sequence number. The view notes the version that the bot's events have
-//! reached, and publishes the difference to the newest one.
+//! The view notes the version that the bot's events have reached, and publishes the difference to the newest
+//! one.
 //!
 //! An order is *visible* to the bot from its `NEW` on. Until then it has no events and is in no list of the
 //! view, because the bot may still get an error for it. The legs of a list become visible together, and have
 //! no events while one of them is missing here.
 //!
-//! A *group* is a single order, or both legs of an OCO list. A *name* is an id that the bot has chosen, or
-//! the former id of an adopted or restored order. A *key* is the idempotency key that the port makes of a
-//! chosen name.
+//! A *key* is the idempotency key that the port makes of a chosen name.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::sync::Arc;

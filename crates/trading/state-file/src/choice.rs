@@ -1,9 +1,5 @@
 //! Decides whether a bot starts with the file on its machine, or with the cluster's version. Without I/O.
 //!
-//! The *head* describes the cluster's version, with the fencing token of the grant that has saved it. The
-//! *marker* lies beside the local file, with the token of the last grant on this machine. Both name a
-//! *lineage*, which all versions of one file share.
-//!
 //! A marker and a head of one lineage are ordered by their tokens, which grow with every grant, also across a
 //! *restore* of the cluster from a backup.
 

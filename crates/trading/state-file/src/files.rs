@@ -1,9 +1,7 @@
 //! All state files of a lease before its bot starts: whether this machine could start it, and the start
 //! itself.
 //!
-//! The cluster has one *version* of each file, which a *head* describes. The *marker* beside a local file
-//! records under which grant of the lease this machine has used it. Both name a *lineage*, which all versions
-//! of one file share. A file is *set aside* by a rename: none is ever overwritten.
+//! A local file is never overwritten, only set aside.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -1,10 +1,6 @@
 //! A state file on this machine: its marker, and the ways to replace it that destroy nothing.
 //!
-//! The *marker* is a small file beside it, `NAME.tenure`. It records under which grant this machine's bot has
-//! last run on the file.
-//!
-//! A *head* describes the cluster's version of the file. To *set a file aside* is to rename it to
-//! `NAME.aside-TIME`.
+//! To *set a file aside* is to rename it to `NAME.aside-TIME`.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
@@ -34,7 +30,8 @@ pub(crate) struct LocalFile {
     pub(crate) name: String,
 }
 
-/// The contents of a marker, stored as JSON.
+/// The *marker* is a small JSON file beside a state file, `NAME.tenure`. It records the file's lineage, and
+/// under which grant this machine's bot has last run on the file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Marker {
     pub(crate) lease: String,

@@ -1,9 +1,8 @@
 //! The thread that saves state files. Each *round* reads the changed files, uploads them, and claims the
 //! orders that they follow.
 //!
-//! To *claim* an order is to record in the cluster that the saved files can contain it. An order that stays
-//! unclaimed blocks the entries in its symbol, because the next bot may not know of it. A file is *dirty* if
-//! it may have a change that no round has read.
+//! An order that stays unclaimed blocks the entries in its symbol, because the next bot may not know of it. A
+//! file is *dirty* if it may have a change that no round has read.
 
 use std::sync::Arc;
 

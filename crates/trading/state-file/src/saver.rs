@@ -2,8 +2,7 @@
 //!
 //! The *generation* counts the changes that polls of the files have found. An order whose answer came in an
 //! earlier generation is followed by a change, so the bot may have written the order down. The save of that
-//! change *claims* the order: it records in the cluster that the next bot can know of it. A *round* is one
-//! save of all changed files, by a thread of its own.
+//! change *claims* the order: it records in the cluster that the next bot can know of it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,6 +1,6 @@
 //! One file in the cluster: downloads its version, and uploads the next.
 //!
-//! A version is stored in the state of the lease: one value for each *block* of the file, and a *head*, which
+//! A version is stored in the state of the lease: one value for each block of the file, and a head, which
 //! names the blocks that belong to it.
 //!
 //! Every write also sets the head, on the condition that its revision is the known one. So the writes form a
@@ -97,8 +97,7 @@ impl Stored {
             .map_err(|why| Error::DamagedVersion { name: self.name.clone(), why: why.clone() })
     }
 
-    /// Makes these contents the file's version. The write that makes it appear also *claims* the orders: it
-    /// records that the file can contain them. `lineage` is the name that all versions of the file share.
+    /// Makes these contents the file's version. The write that makes it appear also claims the orders.
     pub(crate) async fn upload(
         &mut self,
         grant: &Grant,

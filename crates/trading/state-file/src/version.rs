@@ -1,4 +1,4 @@
-//! A version of a file as values of its lease: a *head*, which describes it, and one value for each block.
+//! A version of a file as values of its lease: a head, which describes it, and one value for each block.
 //! Without I/O.
 //!
 //! Each block has two *slots*, and the head says which of them belongs to the version. A changed block goes
@@ -26,10 +26,10 @@ pub(crate) struct Contents {
     pub(crate) mode: u32,
 }
 
-/// The description of a version. Its JSON is stored, so fields can only be added.
+/// The *head* describes the cluster's version of a file. Its JSON is stored, so fields can only be added.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
-    /// Random name that all versions since the file's first upload share.
+    /// The *lineage*: a random name that all versions since the file's first upload share.
     pub(crate) lineage: String,
     /// Fencing token of the grant that has saved it.
     pub(crate) token: u64,

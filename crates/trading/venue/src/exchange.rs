@@ -5,9 +5,7 @@
 //! [`Outcome::Unknown`], and [`Queries::resolve`] finds out what happened to the order. A read that fails
 //! returns [`ReadError`] and has changed nothing.
 //!
-//! An *authorisation* is the log entry that allows an order or a cancel, and its *serial* is its sequence
-//! number. A *standby* is a node that does not lead, and a *take-over* is the work with which a new leader
-//! opens the accounts.
+//! A *standby* here is a node that does not lead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -162,8 +160,8 @@ pub enum Event {
     MarginCall(Vec<PositionName>),
 }
 
-/// The last check before the first byte of a request leaves the process. If it fails, the request is not
-/// sent.
+/// The *gate* is the caller's last check before the first byte of a request leaves the process. If it fails,
+/// the request is not sent.
 pub type Gate<'a> = dyn Fn() -> Result<(), NotSentReason> + Send + Sync + 'a;
 
 /// The reason, for people, why a request was not sent.
@@ -238,8 +236,8 @@ pub struct Prices {
     pub by_symbol: BTreeMap<Symbol, Decimal>,
 }
 
-/// The rate limit of an address: request weight per minute of the exchange's clock, in the exchange's own
-/// unit.
+/// The rate limit of an address, per minute of the exchange's clock. Its unit is *request weight*: the cost
+/// that the exchange assigns to each request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WeightBudget {
     pub weight_per_minute: u32,

@@ -1,7 +1,7 @@
 //! HTTP connections that carry one request at a time and never send a request twice.
 //!
 //! A [`ConnectionPool`] has a fixed number of connections. If all of them stay busy for 2 s, the request is
-//! not sent. Each connection belongs to a *route*: one of the exchange's URLs.
+//! not sent. Each connection belongs to one route.
 //!
 //! hyper's single connection has no pool, no redirect and no retry, and it returns a request of which it has
 //! not sent a byte. That separates [`Failure::NotSent`] from [`Failure::Unknown`]: after the first byte, a

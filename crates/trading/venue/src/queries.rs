@@ -68,7 +68,8 @@ pub trait Queries: Send + Sync + 'static {
     /// [`Signal::OrderCount`](crate::Signal::OrderCount).
     fn learn_order_limits(&self) -> Read<'_, ()>;
 
-    /// Returns the longest time by which queries lag behind the matching engine.
+    /// Returns the *read lag*: the longest time by which queries lag behind the matching engine. For that
+    /// long after a fill, a query can still show the old balance.
     fn read_lag(&self) -> Duration;
 
     /// Returns the age from which an order can vanish from all queries at the moment when it closes; `None`

@@ -1,9 +1,8 @@
 //! Reads and events in the exchange's own format, for bots behind the exchange port. Nothing here is parsed
 //! or recorded.
 //!
-//! The *exchange port* offers a bot the exchange's API without giving it the API key, so the leader signs
-//! reads for it. Each adapter has a list of the allowed paths and parameters. A read that is not listed must
-//! never be signed.
+//! The exchange port has no API key, so the leader signs reads for it. Each adapter has a list of the allowed
+//! paths and parameters. A read that is not listed must never be signed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -73,7 +73,7 @@ pub(crate) struct Routes {
     in_use: AtomicUsize,
 }
 
-/// One of the [`Routes`].
+/// A *route* is one of an exchange's URLs, here by its place in the [`Routes`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Route(usize);
 

@@ -1,9 +1,8 @@
 //! Compares the balances of an account with the log, and logs a finding for each difference that lasts.
 //!
-//! A [`Statement`] has the balances in one answer of the exchange. Queries lag by up to the *read lag*, so a
-//! statement can mean several differences from the log. If none of them is expected, the asset has a
-//! *mismatch*, which only this leader knows. A mismatch that neither a trade nor the [`Wallet`] explains
-//! becomes a *finding*, which is logged for an operator.
+//! Queries lag by up to the read lag, so a [`Statement`] can mean several differences from the log. If none
+//! of them is expected, the asset has a mismatch, which only this leader knows. A mismatch that neither a
+//! trade nor the [`Wallet`] explains becomes a finding, which is logged for an operator.
 //!
 //! ```text
 //!              no moment of the read lag               its symbols are read after the lag,
@@ -14,9 +13,6 @@
 //! A fill that has not reached the log yet must never become a finding. So a mismatch is judged by the
 //! statement that raised it, once the log has every trade up to then. That also works for an account that
 //! trades all the time.
-//!
-//! The *opening* balances are those of an account's first statement, from which the log counts on. *Flows*
-//! are the recent fills and transfers that a statement may not show yet.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,12 +1,12 @@
 //! The plan of one pass of a flatten: which market orders close the positions of an account, which positions
-//! must wait, and which remain as *rests*. Nothing here does I/O or reads a clock.
+//! must wait, and which remain as rests. Nothing here does I/O or reads a clock.
 //!
-//! A closing order must never reverse a position, or sell *holdings*: coins that are in no position. A
-//! futures exchange enforces that, so there its own positions decide. On Spot nothing does, so the log
-//! decides, once it agrees with the exchange's balance.
+//! A closing order must never reverse a position, or sell holdings. A futures exchange enforces that, so
+//! there its own positions decide. On Spot nothing does, so the log decides, once it agrees with the
+//! exchange's balance.
 //!
-//! A *flatten* is a kill switch that also closes positions. It repeats its *passes* until nothing is left to
-//! do, and gives each position a limited number of *rounds* of closing orders.
+//! A flatten repeats its passes until nothing is left to do, and gives each position a limited number of
+//! rounds of closing orders.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,16 +1,10 @@
 //! Compares an account's open orders, balances and positions with the log, and marks the symbols that differ,
 //! so that their trades are read.
 //!
-//! Two queries answer for all symbols, so a take-over costs only what has changed. The *read lag* is the
-//! longest time by which queries lag behind the matching engine. A *gap* is a time in which events of the
-//! exchange may have been missed.
+//! Two queries answer for all symbols, so a take-over costs only what has changed.
 //!
 //! A comparison never moves a cursor of trades. With the key of another account it must record nothing, and
 //! the account stays closed.
-//!
-//! The *take-over* is a leader's first reconciliation of the account. A *mismatch* is a difference of a
-//! balance or position that a late trade may still explain. An *unlisted* order rests in the log, but is
-//! missing from the exchange's list of open orders.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
@@ -297,7 +291,6 @@ impl Reconciler<'_> {
         }
         self.record(new_reports).await?;
 
-        // A *planted* bug is one that only the simulation switches on, to show that its checks find it.
         if is_first && planted::is_active(Bug::OpenedUnseen) {
             unlisted.clear();
         }

@@ -2,14 +2,13 @@
 //!
 //! Each *pass* reads the account at the exchange, and proposes the market orders of its
 //! [plan](super::closing). The flatten ends when a pass finds nothing to close and nothing to wait for, and
-//! then logs the *rests*: the positions that it had to leave. Until then `tenure status` shows why it waits.
-//! On futures the passes go on afterwards, for as long as a rest can still be closed.
+//! then logs the rests: the positions that it had to leave. Until then `tenure status` shows why it waits. On
+//! futures the passes go on afterwards, for as long as a rest can still be closed.
 //!
 //! The log has the orders and the rounds, so the next leader continues. Only timers begin anew.
 //!
-//! A *round* is one attempt to close a position. A *retry* is a further order for a futures position that has
-//! used up its rounds. A Spot stop locks its coins, so it is *lifted*, which means canceled, before their
-//! sale.
+//! A *retry* is a further order for a futures position that has used up its rounds. A Spot stop locks its
+//! coins, so it is lifted before their sale.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,8 +1,6 @@
 //! Queries single orders that no list has resolved, until the exchange shows them or their absence is proven.
 //!
-//! An order is *unresolved* if the outcome of its submission or cancel is unknown, or if fills are missing.
-//! One with an amendment in doubt is queried too. It is *unlisted* if it rests in the log, but was missing
-//! from the exchange's last list of open orders. It is *alive* once the exchange has shown it.
+//! These are the unresolved and the unlisted orders, and those with an amendment in doubt.
 //!
 //! Only evidence from the exchange counts here: a bot's report or a timeout must never resolve an order.
 

@@ -3,8 +3,8 @@
 //!
 //! Nothing here does I/O, or decides when the evidence is complete.
 //!
-//! A *statement* is one answer of the exchange with its balances. It can lag, so it can mean several
-//! *differences* from the log. A difference that lasts becomes a *finding*, which is logged for an operator.
+//! A statement can lag, so it can mean several differences from the log. Only one that lasts becomes a
+//! finding.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,7 +17,8 @@ use domain::{Asset, Symbol};
 use super::statement::{Differences, Flows, Statement};
 use super::wallet::Wallet;
 
-/// A balance or a position that differs from the log, and that a late trade may still explain.
+/// A *mismatch* is a balance or a position that differs from the log, and that a late trade may still
+/// explain.
 pub(super) struct Mismatch {
     /// The statement that raised it.
     pub(super) statement: Arc<Statement>,

@@ -2,7 +2,7 @@
 //!
 //! Events bring fills, cancels and transfers into the log within milliseconds. They are recorded like any
 //! other report. Those about income and settings only prompt a read. Nothing may depend on an event: the
-//! regular comparison with the exchange finds what was missed, and runs at once after a *gap* in the stream.
+//! regular comparison with the exchange finds what was missed, and runs at once after a gap in the stream.
 //!
 //! If the exchange refuses the subscription or ends it, the listener subscribes again after 0.5 s to 60 s. A
 //! refusal stops no trading; `tenure status` warns of it. The same holds for a stream that is
@@ -95,7 +95,7 @@ impl Reconciler<'_> {
                             transfers.push(BalanceEntry::Transfer(transfer));
                         }
                     }
-                    // A list is an OCO order. Its event does not show how each leg has closed.
+                    // The event of a list does not show how each leg has closed.
                     Ok(Event::ListClosed { symbol, legs }) => {
                         closed_legs.extend(
                             legs.into_iter().map(|id| (self.handle.account.clone(), symbol.clone(), id)),

@@ -5,9 +5,6 @@
 //!
 //! The account must never open before the log has the blocks of its symbols. Below feature level 5 there are
 //! no blocks, and it opens with its last symbol.
-//!
-//! The *take-over* is a leader's first reconciliation of an account, and the *desk* is the trading
-//! configuration.
 
 use std::collections::BTreeMap;
 
@@ -115,9 +112,8 @@ impl Reconciler<'_> {
     fn blocking_orders(&self) -> BTreeMap<Symbol, OrderId> {
         let present = self.controller.term_and_time(self.term);
 
-        // An *unlisted* order rests in the log, but was missing from the exchange's list of open orders.
-        // Those are read first: one that leaves them without an outcome is pending from then on, so none is
-        // missed.
+        // The unlisted orders are read first: one that leaves them without an outcome is pending from then
+        // on, so none is missed.
         let unlisted = self.unlisted_orders();
         let mut pending = self.pending_orders();
         // `is_alive` means that the exchange has shown the order. A quarantined one has reports that

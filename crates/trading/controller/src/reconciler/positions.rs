@@ -2,12 +2,9 @@
 //! lasts.
 //!
 //! The exchange's positions decide whether the log is right, but must never book a fill. A position agrees if
-//! it equals the log at some moment of the *read lag*. Otherwise it has a *mismatch*, which is judged like
-//! that of a [balance](super::balances), once the trades of its symbol are read. The sides of a symbol are
-//! never netted.
-//!
-//! A *statement* is one answer of the exchange with its positions, and the *flows* are the recent fills that
-//! it may not show yet.
+//! it equals the log at some moment of the read lag. Otherwise it has a mismatch, which is judged like that
+//! of a [balance](super::balances), once the trades of its symbol are read. The sides of a symbol are never
+//! netted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Schedule of the reads that an event prompts: income, settings and margin figures.
 //!
-//! An event is never booked by itself. It prompts a read at once, and another after the *read lag*, the
-//! longest time by which queries lag behind the matching engine: the first read may not show the change yet.
+//! An event is never booked by itself. It prompts a read at once, and another after the read lag, because the
+//! first read may not show the change yet.
 
 use std::time::Duration;
 

@@ -1,11 +1,9 @@
 //! The Spot part of the [plan](super::closing) of a flatten.
 //!
-//! A stop locks its coins, so it is *lifted* one pass before their sale. That must never happen unless the
-//! sale has passed every other check. A position that remains gets its stop back before the flatten ends.
+//! A stop locks its coins, so it is lifted one pass before their sale. That must never happen unless the sale
+//! has passed every other check. A position that remains gets its stop back before the flatten ends.
 //!
-//! A *flatten* is a kill switch that also closes positions, in repeated *passes*. A check that returns `wait`
-//! leaves the position to a later pass, and one that returns `rest` gives it up. The *holdings* are the
-//! account's coins that belong to no position.
+//! A check that returns `wait` leaves the position to a later pass, and one that returns `rest` gives it up.
 
 use std::collections::BTreeMap;
 

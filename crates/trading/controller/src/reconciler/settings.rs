@@ -4,9 +4,6 @@
 //! A difference is logged with both values, and limits its symbol or the whole account to reducing orders.
 //! Nothing here changes a setting at the exchange: only an operator does. Settings that a take-over cannot
 //! read count as a difference: they must not keep the account closed, or nothing could close its positions.
-//!
-//! The *desk* is the trading configuration, and the *take-over* a leader's first reconciliation of an
-//! account.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,8 @@
 //! A statement: the balances and positions in one answer of the exchange, and the differences from the log
 //! that it can mean.
 //!
-//! The answer can be as old as the exchange's *read lag*, so it shows the account at an unknown moment of
-//! that time, while fills keep coming. It agrees with the log if it equals the expected balance at any such
+//! The answer can be as old as the exchange's read lag, so it shows the account at an unknown moment of that
+//! time, while fills keep coming. It agrees with the log if it equals the expected balance at any such
 //! moment. Example: the log expects 7 after recent fills of +2 and +4. Then 1, 3 and 7 agree, and 6 means a
 //! difference of −1, 3 or 5.
 //!

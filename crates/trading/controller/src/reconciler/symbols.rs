@@ -10,8 +10,7 @@
 //! A symbol never goes back a stage. An open one is read again whenever it differs, but only the exchange
 //! blocks it: by a halt, or by removing it. Nothing here does I/O.
 //!
-//! The *take-over* is a leader's first reconciliation of an account. The *sweep* reads idle symbols in turn,
-//! although nothing suggests a change in them.
+//! The *sweep* reads idle symbols in turn, although nothing suggests a change in them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -2,11 +2,8 @@
 //! book.
 //!
 //! Events and the list of open orders miss an order that is placed by hand and filled at once. The ids of
-//! trades only grow, so the log has a *cursor* for each symbol: the trade up to which it has all of them. The
-//! cursor must never move before every trade of its page is in the log.
-//!
-//! An *unlisted* order rests in the log, but was missing from the exchange's last list of open orders. The
-//! *sweep* reads symbols in turn although nothing suggests a change in them.
+//! trades only grow, so the log has a cursor for each symbol. The cursor must never move before every trade
+//! of its page is in the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 

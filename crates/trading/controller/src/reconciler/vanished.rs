@@ -1,10 +1,9 @@
 //! Decides about a resting order that the exchange does not find.
 //!
-//! Normally that is a fault, and the order is *forgotten* until an operator resolves it. But some exchanges
+//! Normally that is a fault, and the order is forgotten until an operator resolves it. But some exchanges
 //! drop an old order at the moment in which it closes. Such an order has *ended* once two lists of open
 //! orders have lacked it, a read lag apart, and the trades of its symbol were read after both. It must never
-//! end before that: it could have fills that the log lacks. The *read lag* is the longest time by which
-//! queries lag behind the matching engine.
+//! end before that: it could have fills that the log lacks.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,6 @@
 //! Tests of a desk whose assets, tick or step differ from the exchange's.
 //!
-//! The *desk* is the trading configuration. A *note* is an observation of the leader for `tenure status`, and
-//! a *finding* a logged difference between a balance and the log.
+//! A *note* is an observation of the leader for `tenure status`.
 
 use std::time::Duration;
 

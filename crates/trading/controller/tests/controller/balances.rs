@@ -1,8 +1,7 @@
 //! Tests of balances: findings, transfers, and watched direct accounts.
 //!
-//! A *finding* is a logged difference between a balance at the exchange and the one that the log expects. The
-//! simulator reports a deposit only by an event, so one that is made while events are lost has no
-//! explanation. The *read lag* is the time by which the exchange's queries can lag.
+//! The simulator reports a deposit only by an event, so one that is made while events are lost has no
+//! explanation.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,8 +1,7 @@
 //! A fault closes the smallest thing that it concerns, names its cause, and ends.
 //!
-//! A *block* refuses the new orders of one symbol or of the whole account. Many tests kill the leader,
-//! because its successor compares the account with the exchange at once, and must keep each block that still
-//! has a cause. `symbol(n)` is a generated symbol of the exchange.
+//! Many tests kill the leader, because its successor compares the account with the exchange at once, and must
+//! keep each block that still has a cause. `symbol(n)` is a generated symbol of the exchange.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! The circuit breaker of an exchange, through failures, bans and changes of leadership.
 //!
-//! An *open* breaker refuses new orders and lets cancels pass. After its pause it is *half-open*, and closes
+//! An open breaker refuses new orders and lets cancels pass. After its pause it is *half-open*, and closes
 //! when three trial orders have been answered.
 
 use std::time::Duration;

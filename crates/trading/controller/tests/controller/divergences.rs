@@ -4,9 +4,8 @@
 //! `DIVERGENCE_SEEDS=1000` runs more seeds, and `DIVERGENCE_SEED=N` begins with seed N.
 //!
 //! A run takes random steps: orders, trades by hand, lost answers and events, outages and failovers. A
-//! *finding* is a logged difference of a balance. A transfer is *missed* if it has no event but an entry in
-//! the wallet's histories, which explains it. It is *hidden* if it has neither, and must then become a
-//! finding.
+//! transfer is *missed* if it has no event but an entry in the wallet's histories, which explains it. It is
+//! *hidden* if it has neither, and must then become a finding.
 
 use std::collections::BTreeMap;
 use std::env;

@@ -1,7 +1,7 @@
 //! Valid orders that keep failing are a stop with their reason, unless their bot is at fault.
 //!
-//! A *stop* here is a recorded time in which an account could not trade, and no stop order. A *streak* is a
-//! series of failed orders. It becomes a stop once it has three orders and has lasted `ORDERS_FAILING_MS`.
+//! A stop here is a halt of trading, and no order. A streak of failures becomes a halt once it has three
+//! orders and has lasted `ORDERS_FAILING_MS`.
 
 use std::time::Duration;
 

@@ -1,8 +1,7 @@
 //! A kill switch with `--flatten`, on futures and on Spot.
 //!
-//! A *flatten* cancels all orders, and then closes the positions with market orders, in up to five *rounds*.
-//! A *rest* is a position that it has to leave. It must never reverse a position, or sell the *holdings*:
-//! coins of the account that belong to no position. Market orders need a counterpart, so the tests let
+//! A flatten cancels all orders, and then closes the positions with market orders, in up to five rounds. It
+//! must never reverse a position, or sell the holdings. Market orders need a counterpart, so the tests let
 //! another account quote first. On Spot a purchase pays a fee of 0.1 % in the coins.
 
 use std::collections::BTreeMap;

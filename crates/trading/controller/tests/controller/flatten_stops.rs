@@ -1,8 +1,7 @@
 //! A flatten on Spot either sells a position, or leaves it with a stop. The exchange's ledger decides.
 //!
-//! A *flatten* closes the positions for a kill switch. A Spot stop locks its coins, so the flatten *lifts*
-//! it: cancels it just before the sale. If the sale does not happen, the cluster *reinstates* the stop. A
-//! *rest* is a position that the flatten has left. Stops are written as "quantity at stop price".
+//! A Spot stop locks its coins, so the flatten lifts it just before the sale. If the sale does not happen,
+//! the cluster reinstates the stop. Stops are written as "quantity at stop price".
 
 use std::time::Duration;
 

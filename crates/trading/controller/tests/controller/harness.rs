@@ -1,9 +1,8 @@
 //! Test harness: three nodes and one gateway account, at a simulated exchange on which nobody else trades.
 //!
-//! The cluster sends the orders of a *gateway* account itself. The *desk* is the trading configuration: the
-//! account `main`, and the strategy `maker` under the lease `desk`, which the harness holds as its bot. The
-//! *ledger* is the simulator's own record of requests, orders and balances. A *line* is the network between
-//! one node and the exchange. Time is paused, so a wait costs no real time.
+//! The desk has the account `main`, and the strategy `maker` under the lease `desk`, which the harness holds
+//! as its bot. A *line* is the network between one node and the exchange. Time is paused, so a wait costs no
+//! real time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

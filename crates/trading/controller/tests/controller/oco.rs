@@ -1,7 +1,6 @@
 //! OCO lists: one request for both legs, unknown outcomes, cancels, and lists that were placed by hand.
 //!
-//! An OCO list has two *legs*, a stop and a limit order called the *target*. When one is filled or triggered,
-//! the exchange expires the other. The tests trade `symbol(3)`, whose price opens at 100.
+//! The tests trade `symbol(3)`, whose price opens at 100.
 
 use std::time::Duration;
 

@@ -1,6 +1,4 @@
 //! Orders with options, and symbols whose amounts the exchange rounds.
-//!
-//! A *finding* is a logged difference between a balance at the exchange and the one that the log expects.
 
 use std::time::Duration;
 

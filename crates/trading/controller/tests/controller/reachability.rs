@@ -1,6 +1,6 @@
 //! Nodes cannot reach the exchange: all of them, a follower, or the leader.
 //!
-//! Each node *probes* the exchange every 5 s. A `Line` is the network between one node and the exchange. The
+//! Each node probes the exchange every 5 s. A `Line` is the network between one node and the exchange. The
 //! nodes are 1, 2 and 3: so `1 + leader % 3` is a follower, and `6 - a - b` is the node that is neither `a`
 //! nor `b`.
 

@@ -1,7 +1,7 @@
 //! Replacement of an order by another: whatever fails, there are never both.
 //!
-//! An ordinary replacement cancels the old order whatever becomes of the new one. A *conditional* one is
-//! valid only while the old order has no fills, and its cancel is never sent alone.
+//! An ordinary replacement cancels the old order whatever becomes of the new one. A conditional one is valid
+//! only while the old order has no fills, and its cancel is never sent alone.
 
 use std::time::Duration;
 

@@ -1,7 +1,6 @@
 //! The records of an account's stops agree with what its orders meet.
 //!
-//! A *stop* here is a time in which an account or a symbol could not trade, and no stop order. The log
-//! records each with its cause, start and end.
+//! A stop here is a halt of trading, and no order. The log records each with its cause, start and end.
 
 use std::time::Duration;
 

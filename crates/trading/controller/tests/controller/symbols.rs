@@ -1,8 +1,7 @@
 //! Additions to the test harness for many symbols: orders in any of them, blocks, and the requests that the
 //! exchange has counted.
 //!
-//! A *block* refuses the new orders of a symbol or of the whole account. A generated symbol opens at a price
-//! of 100.
+//! A generated symbol opens at a price of 100.
 
 use std::time::Duration;
 

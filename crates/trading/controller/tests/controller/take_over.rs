@@ -1,9 +1,7 @@
 //! A take-over costs what has changed, and misses nothing that has.
 //!
-//! The *take-over* is a new leader's first reconciliation. It compares open orders and balances with the log,
-//! and reads the trades (`myTrades`) only of the symbols that differ. The *read lag* is the time by which
-//! queries can lag, and the *sweep* reads idle symbols in turn. `symbol(n)` is a generated symbol of the
-//! exchange.
+//! A new leader compares open orders and balances with the log, and reads the trades (`myTrades`) only of the
+//! symbols that differ. `symbol(n)` is a generated symbol of the exchange.
 
 use std::time::Duration;
 

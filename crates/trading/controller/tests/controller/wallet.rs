@@ -1,8 +1,7 @@
 //! Changes of the wallet whose events were missed, and a wallet that refuses or fails.
 //!
-//! A *finding* is a logged difference between a balance at the exchange and the one that the log expects.
-//! Before it logs one, the leader reads the *wallet's histories*, and books the entries that explain the
-//! difference as transfers.
+//! Before it logs a finding, the leader reads the *wallet's histories*, and books the entries that explain
+//! the difference as transfers.
 
 use std::time::Duration;
 

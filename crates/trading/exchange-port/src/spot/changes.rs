@@ -3,9 +3,6 @@
 //! A watch of the cluster can merge changes, so they are taken apart here as Binance would send them: `NEW`,
 //! the trigger of a stop, each fill, then the final status. A list has an event before those of its legs, and
 //! one after both have closed.
-//!
-//! A *group* is a single order, or the stop leg and the target leg of an OCO list. A *version* is an order as
-//! of one change.
 
 use std::sync::Arc;
 

@@ -3,8 +3,6 @@
 //!
 //! The log does not know when a stop order is triggered, so such an order counts as working from its first
 //! fill.
-//!
-//! A *group* is a single order, or both legs of an OCO list.
 
 use rust_decimal::{Decimal, RoundingStrategy};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Queries of orders and lists.
 //!
-//! A *list* is an OCO order with two legs. In the log it has the id of its stop leg.
+//! In the log, a list has the id of its stop leg.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

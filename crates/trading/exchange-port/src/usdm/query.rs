@@ -1,7 +1,6 @@
 //! Queries of orders and stops, and which of the two families of routes shows an order of the log.
 //!
-//! Binance has stops in routes of their own, as *algo orders*. From its trigger on, a stop also appears among
-//! the ordinary orders.
+//! From its trigger on, a stop also appears among the ordinary orders.
 
 use std::sync::Arc;
 

@@ -3,8 +3,6 @@
 //!
 //! A request for the value in the desk gets Binance's answer for a value that is set already. Any other is
 //! refused. None is forwarded.
-//!
-//! The *desk* is the cluster's configuration of accounts and strategies.
 
 use std::collections::HashMap;
 use std::fmt::Display;

@@ -1,8 +1,5 @@
 //! The URLs of streams. Binance has three *roots* on futures: `/public` for the book, `/market` for all other
 //! market data, and `/private` for the user data stream. A connection gets only the streams of its root.
-//!
-//! The *listen key* is the secret name of the bot's user data stream, which has the events of its orders and
-//! balances.
 
 use hyper::Uri;
 use percent_encoding::percent_decode_str;

@@ -8,9 +8,9 @@
 //! timestamp ──window 2 s──▶ deadline ──engine 10 s──▶ ──read lag 10 s──▶ settled: "not found" ──2 s──▶ "not found" ▶ absent
 //! ```
 //!
-//! The *window* is the time after its timestamp in which Binance accepts an order. With a window of 2 s the
-//! proof takes 24 s. [`judge`] decides on each "not found". The caller must then also check the open orders,
-//! recent orders and trades. Without a proof the order stays unknown: it is never assumed to be absent.
+//! With a receive window of 2 s the proof takes 24 s. [`judge`] decides on each "not found". The caller must
+//! then also check the open orders, recent orders and trades. Without a proof the order stays unknown: it is
+//! never assumed to be absent.
 
 use std::time::Duration;
 
@@ -49,7 +49,6 @@ pub(super) fn judge(query: &OrderQuery, asked_ms: i64) -> Absence {
     };
 
     let settled_ms = deadline_ms.saturating_add(ENGINE_DELAY_MS + READ_LAG_MS);
-    // A *planted* bug is one that only the simulation switches on, to show that its checks find it.
     if planted::is_active(Bug::NotFoundIsAbsent) {
         return Absence::Proven(AbsenceProof { settled_ms, not_found_ms: [asked_ms; 2] });
     }

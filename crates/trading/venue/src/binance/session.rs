@@ -1,9 +1,7 @@
 //! The signed requests of one account, in either market.
 //!
-//! Binance refuses a signed request that arrives more than its *window* after its timestamp. A new order
-//! carries the timestamp of its *authorisation*, the log entry that allowed it, so the log shows until when
-//! the order can be accepted. The *gate* is the caller's last check, right before the first byte of a
-//! request.
+//! Binance refuses a signed request that arrives after its window. A new order carries the timestamp of its
+//! authorisation, so the log shows until when the order can be accepted.
 //!
 //! A request that changes something must never be sent twice: without a certain answer its outcome is
 //! [`Outcome::Unknown`], and the caller queries the order. Only queries are retried.
@@ -66,7 +64,6 @@ impl Session {
         order_query: fn(&Placement) -> String,
         gate: &Gate<'_>,
     ) -> Result<Reply, Failure> {
-        // A *planted* bug is one that only the simulation switches on, to show that its checks find it.
         let query = || {
             if planted::is_active(Bug::SignedAtSending) {
                 let timestamp_ms = self.transport.clock.now_ms().unwrap_or(placement.timestamp_ms);

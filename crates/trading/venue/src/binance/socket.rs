@@ -1,4 +1,4 @@
-//! WebSocket connections for the events of an account. A *route* is one of the URLs of the event stream.
+//! WebSocket connections for the events of an account.
 //!
 //! A failure of the stream must never count as one of the exchange: trading goes on without events. An error
 //! must never show the path of a connection, which can contain a secret.

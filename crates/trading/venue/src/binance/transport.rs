@@ -4,8 +4,7 @@
 //! breaker after it. Queries are retried up to [`READ_RETRIES`] times. Requests that change something must
 //! never be retried.
 //!
-//! A *route* is one of the exchange's URLs. *Request weight* is the unit of Binance's rate limit for an
-//! address. Orders, cancels and queries have separate connections, so that one kind cannot block another.
+//! Orders, cancels and queries have separate connections, so that one kind cannot block another.
 
 use std::sync::{Arc, OnceLock, Weak};
 

@@ -1,8 +1,8 @@
 //! Tests the event stream of an account.
 //!
 //! `fixture.account` is the Spot adapter, and `fixture.operate` calls the control API of the simulated
-//! exchange behind it. A *standby* is a node that does not lead. It keeps a connection open, so that it can
-//! subscribe at once when it becomes the leader.
+//! exchange behind it. A node that does not lead keeps a connection open, so that it can subscribe at once
+//! when it becomes the leader.
 
 use std::time::Duration;
 

@@ -95,7 +95,7 @@ async fn clear_answers_give_certain_outcomes() {
     assert!(matches!(answer.outcome, Outcome::Refused(_)), "{answer:?}");
 }
 
-/// The gate is the caller's last check before the first byte. If it fails, no request may reach the exchange.
+/// If the gate fails, no request may reach the exchange.
 #[tokio::test(start_paused = true)]
 async fn closed_gate_stops_the_order() {
     let fixture = Fixture::new().await;

@@ -1,7 +1,4 @@
 //! Amendments: each is sent at most once, and one in doubt is resolved by the terms that the exchange shows.
-//!
-//! An amendment changes the quantity and price of a resting order. The *ledger* is the simulator's own
-//! record. The *gate* is the leader's last check before a request leaves.
 
 use std::time::Duration;
 

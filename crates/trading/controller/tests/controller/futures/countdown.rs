@@ -1,7 +1,7 @@
 //! The countdown: the exchange cancels the orders only if the cluster has failed.
 //!
-//! The countdown is a dead-man switch for each symbol. The leader renews it four times in its span, with one
-//! request for each of the desk's five symbols.
+//! The leader renews the countdown four times in its span, with one request for each of the desk's five
+//! symbols.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! Exits that reach the exchange although a control refuses entries.
 //!
-//! An *exit* is an order that only reduces its position. Each test begins with a long position of 1.
+//! Each test begins with a long position of 1.
 
 use domain::orders::reason::Reason;
 use domain::orders::{Side, Status};

@@ -1,8 +1,5 @@
 //! Additions to the test harness for a futures account: its desk, its orders, and the comparison of the log
 //! with the ledger.
-//!
-//! The *desk* is the trading configuration, and the *ledger* the simulator's own record of requests, orders,
-//! trades and balances.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

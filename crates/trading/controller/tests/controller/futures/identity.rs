@@ -1,6 +1,6 @@
 //! The number of a futures account, at an exchange whose `/fapi/v3/balance` has one alias for all accounts.
 //!
-//! Version 0.4.0 has logged that alias, the *former number*.
+//! Version 0.4.0 has logged that alias, the former number.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! Income of a futures account: each row is booked once, and the wallet is exact.
 //!
 //! *Income* is whatever changes the wallet without a trade, such as funding. The leader reads it when an
-//! event announces some, and again after the *read lag*. Some tests first sleep until the reads of the
-//! take-over are over. A *finding* is a logged difference of the balance that nothing explains.
+//! event announces some, and again after the read lag. Some tests first sleep until the reads of the
+//! take-over are over.
 
 use std::time::Duration;
 

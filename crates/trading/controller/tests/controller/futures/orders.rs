@@ -1,8 +1,7 @@
 //! Orders of a futures account: fills, lost answers, replacements, refusals, and orders that the exchange
 //! drops.
 //!
-//! The usual order is a buy of 1 at 99. The *ledger* is the simulator's own record, and a *reducing* order
-//! one that can only make its position smaller.
+//! The usual order is a buy of 1 at 99.
 
 use std::time::Duration;
 

@@ -1,8 +1,6 @@
 //! Positions of a futures account: the opening, findings, forced orders, and margin figures.
 //!
-//! The *opening* is the state that an account has at its first comparison. A *finding* is a logged difference
-//! from the exchange, or a forced order. It limits its symbol to reducing orders until an operator accepts
-//! it.
+//! A finding limits its symbol to reducing orders until an operator accepts it.
 
 use std::time::Duration;
 

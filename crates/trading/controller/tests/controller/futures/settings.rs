@@ -1,7 +1,7 @@
 //! Settings of a futures account that differ from the desk.
 //!
-//! The *desk* is the trading configuration; here it has a leverage of 20, cross margin and one-way mode. A
-//! difference is a *restriction*: only reducing orders pass.
+//! The desk has a leverage of 20, cross margin and one-way mode. A difference is a *restriction*: only
+//! reducing orders pass.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Stops of a futures account: one order in the log, and two ids at the exchange.
 //!
 //! A stop rests under an id of its own. When it triggers, the exchange places an ordinary order under a
-//! second id. The *ledger* is the simulator's own record.
+//! second id.
 
 use std::time::Duration;
 

@@ -1,8 +1,7 @@
 //! The time of a take-over and the request weight of a futures account, under Binance's limit of 2,400 a
 //! minute.
 //!
-//! The *take-over* is a new leader's first reconciliation. It reads the trades only of the symbols whose
-//! orders or positions differ from the log.
+//! A take-over reads the trades only of the symbols whose orders or positions differ from the log.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! Order events and transfers of an account over Binance's WebSocket API: one connection with one
 //! subscription.
 //!
-//! Only the leader subscribes. The other nodes keep a [`Standby`] connection for a *take-over*, the moment
-//! when they become the leader. A *route* is one of the URLs of the event stream.
+//! Only the leader subscribes. The other nodes keep a [`Standby`] connection for the moment when they become
+//! the leader.
 //!
 //! Nothing may depend on these events: any of them can be lost, and Binance closes a connection after at most
 //! a day. The stream ends at the first error, and the caller must then subscribe again and compare the open

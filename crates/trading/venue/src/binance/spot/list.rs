@@ -1,6 +1,6 @@
 //! The JSON of order lists, such as an OCO.
 //!
-//! Each *leg* of a list is an order with reports of its own. The status of a list must never close a leg: it
+//! Each leg of a list is an order with reports of its own. The status of a list must never close a leg: it
 //! does not show which one was filled.
 
 use domain::orders::report::Report;

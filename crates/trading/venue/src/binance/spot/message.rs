@@ -1,10 +1,6 @@
 //! The JSON of Spot's orders, trades and events, and its conversion to reports for the log.
 //!
-//! A *report* is one fact about an order, such as its status or some of its trades. The *terms* of an order
-//! are its side, type, time in force, quantity and price. An *allocation* is a fill from Binance's smart
-//! order routing.
-//!
-//! A *planted* bug is one that only the simulation switches on, to show that its checks find it.
+//! An *allocation* is a fill from Binance's smart order routing.
 
 use std::collections::BTreeMap;
 

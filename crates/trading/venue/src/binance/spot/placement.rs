@@ -1,7 +1,7 @@
 //! The parameters of a new order and of a new OCO list: the authorised values, to the digit, with the
 //! timestamp of the authorisation.
 //!
-//! An OCO list has two *legs*, of which one cancels the other. Binance names them by their place relative to
+//! An OCO list has two legs, of which one cancels the other. Binance names them by their place relative to
 //! the market price.
 
 use domain::orders::intent::Side;

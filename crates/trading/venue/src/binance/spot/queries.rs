@@ -1,9 +1,9 @@
 //! The [`Queries`] of an account at Binance Spot: balances, open orders, and pages of trades and of orders.
 //!
-//! Trades are read from a *cursor*: the id of the last trade that the caller has. A failed read returns
-//! [`ReadError`] and loses nothing, because the caller starts again at the same cursor. A cursor must never
-//! skip a trade that the caller asked for, except one that cannot be parsed: its order then lacks a fill, and
-//! its assets get a finding.
+//! Trades are read from a cursor, which on Spot is the id of the last trade that the caller has. A failed
+//! read returns [`ReadError`] and loses nothing, because the caller starts again at the same cursor. A cursor
+//! must never skip a trade that the caller asked for, except one that cannot be parsed: its order then lacks
+//! a fill, and its assets get a finding.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;

@@ -2,8 +2,6 @@
 //!
 //! The order itself is queried first. "Not found" must hold until Binance can no longer accept or hide the
 //! order, and then the lists are searched too.
-//!
-//! An *allocation* is a fill from Binance's smart order routing.
 
 use super::account::{Account, ORDER};
 use super::errors::{ARCHIVED, NO_SUCH_ORDER, NO_SUCH_SYMBOL};

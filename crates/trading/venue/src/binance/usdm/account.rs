@@ -1,10 +1,6 @@
 //! The [`Exchange`] adapter for one account at USD-M futures.
 //!
 //! An order, a stop and an amendment must never be sent twice.
-//!
-//! Binance keeps stops apart from orders. At its trigger a stop creates an ordinary order, the *triggered
-//! order*, with the stop's client order id. `gate` is the caller's last check, right before the first byte of
-//! a request.
 
 use std::collections::BTreeSet;
 use std::future::ready;

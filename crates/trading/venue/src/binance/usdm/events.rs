@@ -4,9 +4,6 @@
 //! Binance closes a connection after a day. The stream ends at the first error, and the caller must then
 //! subscribe again and compare the open orders. An event must never book income, because it has no id: it
 //! only prompts a query.
-//!
-//! The *listen key* is a secret that the exchange returns to a POST request, and that expires unless it is
-//! posted again.
 
 use domain::AccountId;
 use domain::trading::futures::PositionName;

@@ -3,8 +3,6 @@
 //! An account has one key, which all its programs share. It is valid for 60 minutes, and each POST returns
 //! and extends it. It must never be deleted: that would end the streams of the next leader and of other
 //! programs.
-//!
-//! A *take-over* is the moment when this node becomes the leader, and subscribes to the events.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,6 +25,8 @@ use crate::limits::{
 
 const LISTEN_KEY: &str = "/fapi/v1/listenKey";
 
+/// A *listen key* is the secret that names an account's event stream. The exchange returns it to a POST
+/// request, and it expires unless it is posted again.
 #[derive(Clone, PartialEq, Eq, Deserialize)]
 pub(super) struct ListenKey {
     #[serde(rename = "listenKey")]

@@ -1,7 +1,6 @@
 //! The rules and the prices of contracts: public data, which needs no API key.
 //!
-//! Positions are valued and liquidated at the *mark price*, an average over several exchanges, so the last
-//! price must never stand in for it.
+//! Positions are valued and liquidated at the mark price, so the last price must never stand in for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,9 +1,6 @@
 //! The JSON of an ordinary order, in an answer or an event, and its conversion to reports for the log.
 //!
-//! A *forced* order is one that the exchange has placed to close a position. Its client order id shows the
-//! cause, and is not unique.
-//!
-//! A *report* is one fact about an order, such as its status.
+//! The client order id of a forced order shows the cause, and is not unique.
 
 use domain::orders::PositionSide;
 use domain::orders::amendment::AmendOutcome;

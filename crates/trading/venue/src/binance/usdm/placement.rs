@@ -164,8 +164,7 @@ fn percent(bps: u32) -> String {
     text.strip_suffix('0').unwrap_or(&text).to_owned()
 }
 
-/// Returns the query string with the timestamp and the *window*: the time after it in which Binance accepts
-/// the request.
+/// Returns the query string with the timestamp and the receive window.
 pub(super) fn with_window(mut parameters: Parameters, timestamp_ms: i64, window_ms: u64) -> String {
     parameters.extend([("recvWindow", window_ms.to_string()), ("timestamp", timestamp_ms.to_string())]);
     query(&parameters)

@@ -1,8 +1,5 @@
 //! The [`Queries`] of an account at USD-M futures, with the lists of open orders and the lookup of orders by
 //! their ids.
-//!
-//! Binance keeps stops apart from orders, with ids of their own. At its trigger a stop creates an ordinary
-//! order, the *triggered order*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;

@@ -4,8 +4,7 @@
 //! forgets an unfilled order 3 days after its creation, so from then on "not found" must never prove
 //! anything.
 //!
-//! At its trigger a stop creates an ordinary order, the *triggered order*, with a new id and the stop's
-//! client order id. [`Resolution::BeyondMemory`] means that no query can decide, so an operator must.
+//! [`Resolution::BeyondMemory`] means that no query can decide, so an operator must.
 
 use domain::orders::report::Report;
 use domain::{Decimal, Symbol};

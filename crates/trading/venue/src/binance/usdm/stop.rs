@@ -4,7 +4,7 @@
 //! filled *or* canceled. A stop that fails at its trigger must never be reported as rejected, which would
 //! contradict its acceptance.
 //!
-//! Binance calls a stop an *algo order*. At its trigger it creates an ordinary order, the *triggered order*.
+//! Binance calls a stop an algo order.
 
 use domain::orders::id::ClientOrderId;
 use domain::orders::report::{Fact, Report, Text, VenueStatus};

@@ -1,6 +1,6 @@
 //! The trades of an account, by their cursor or by their order.
 //!
-//! A query covers 7 days, so a *cursor* has a time beside the id of the last trade: the caller has all trades
+//! A query covers 7 days, so a cursor has a time beside the id of the last trade: the caller has all trades
 //! before that time. A cursor must never skip a trade that the exchange keeps, and an empty page must never
 //! become the id 0, which would book old trades.
 

@@ -1,8 +1,8 @@
 //! Tests the event stream with its listen key.
 //!
-//! The *listen key* is the secret in the URL of the stream. It expires an hour after it was last posted.
-//! `fixture.account` is the adapter, and `fixture.operate` and `fixture.set` control the simulated exchange
-//! behind it. `summary` gives each report as a word or two.
+//! The listen key expires an hour after it was last posted. `fixture.account` is the adapter, and
+//! `fixture.operate` and `fixture.set` control the simulated exchange behind it. `summary` gives each report
+//! as a word or two.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Tests the lists by time: trades with their cursor, and income.
 //!
-//! A *cursor* marks the trades that the caller has already. One query covers at most 7 days. `fixture.buy`
-//! makes one trade at the simulated exchange, and [`Canned`] is an exchange that gives prepared answers.
+//! One query covers at most 7 days. `fixture.buy` makes one trade at the simulated exchange, and [`Canned`]
+//! is an exchange that gives prepared answers.
 
 use domain::trading::futures::income::IncomeKind;
 use domain::{Decimal, TradeCursor};

@@ -270,8 +270,7 @@ async fn replacement_waits_for_confirmed_cancel() {
     }
 }
 
-/// The gate is the caller's last check before a request. It closes while the cancel is in flight, so the new
-/// order must not be sent.
+/// The gate closes while the cancel is in flight, so the new order must not be sent.
 #[tokio::test(start_paused = true)]
 async fn gate_runs_again_after_the_cancel() {
     let fixture = Fixture::new().await;

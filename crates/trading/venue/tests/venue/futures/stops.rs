@@ -1,10 +1,9 @@
 //! Tests stops: one order with two ids.
 //!
-//! Binance keeps stops apart from orders. At its trigger a stop creates an ordinary order, the *triggered
-//! order*, with a second id. The flag of `fixture.trigger` makes that fail. `fixture.find` queries an order
-//! until the adapter has found it. `summary` gives each report as a word or two, with "stop" before those
-//! under the stop's id; "Done" is the success of a cancel. [`Resolution::TriggeredOrderLost`] means that an
-//! operator must decide about the stop of a strategy.
+//! The flag of `fixture.trigger` makes the trigger of a stop fail. `fixture.find` queries an order until the
+//! adapter has found it. `summary` gives each report as a word or two, with "stop" before those under the
+//! stop's id; "Done" is the success of a cancel. [`Resolution::TriggeredOrderLost`] means that an operator
+//! must decide about the stop of a strategy.
 
 use domain::Serial;
 use domain::orders::intent::OrderType;
