@@ -1,7 +1,6 @@
 //! Compares the cluster's log with the exchange's ledger, for all accounts and for foreign orders too.
 //!
-//! The *ledger* is the simulated exchange's own record of requests, orders and trades. An order is
-//! *external*, or foreign, if the cluster has found it at the exchange without having sent it.
+//! A foreign order here is an external one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};

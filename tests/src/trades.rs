@@ -3,8 +3,6 @@
 //!
 //! [`judge`] fails at the first order that was authorised without the lease, sent twice or changed, executed
 //! after its window, or recorded with a wrong outcome.
-//!
-//! A *serial* is the sequence number of a command in the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,5 @@
 //! The feature level of the cluster, and the refusal of order fields that it cannot take yet.
 //!
-//! The *feature level* is a number that an operator raises once all nodes are upgraded. New behaviour waits
-//! for it.
-//!
 //! An older node skips fields that it does not know, and would place another order. Such a field must never
 //! be sent before a node has shown the level that it needs. A level never falls, so one answer is enough.
 

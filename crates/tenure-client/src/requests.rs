@@ -1,8 +1,7 @@
 //! Orders and switches. Each method chooses the failover that is safe for its request.
 //!
 //! The cluster sends the orders of a *gateway* account to the exchange. For a *direct* account it only
-//! authorises them, and the bot sends them. *Flatten* closes positions. The *feature level* is a number that
-//! an operator raises once all nodes are upgraded.
+//! authorises them, and the bot sends them. *Flatten* closes positions.
 
 use bytes::Bytes;
 use tenure_proto::level::{AMENDMENT, FUTURES_LEVEL, OCO_LIST, flatten_level_too_low};

@@ -1,7 +1,6 @@
 //! Ledger of the simulated exchange: what it really did with each request, whatever it answered.
 //!
-//! An order's *window* is Binance's `recvWindow`: the time after the request's timestamp within which the
-//! exchange may execute it.
+//! An order's window is Binance's `recvWindow`.
 
 use std::collections::BTreeMap;
 

@@ -31,7 +31,8 @@ pub struct Contexts {
     pub contexts: BTreeMap<String, Context>,
 }
 
-/// One cluster. All paths are absolute.
+/// A *context* is a saved name for one cluster, with its endpoints, its CA and a login. All paths are
+/// absolute.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Context {

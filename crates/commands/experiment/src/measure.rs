@@ -1,6 +1,6 @@
 //! The measurements of a run, each with its limit and its evidence. Pure functions of what the observer has
-//! collected. The *log* is the cluster's record of orders, and the *ledger* is the simulated exchange's. A
-//! *copy* is one running instance of the bot, and a *tenure* is one grant of the lease.
+//! collected. The *log* is the cluster's record of orders. A *copy* is one running instance of the bot, and a
+//! *tenure* is one grant of the lease.
 
 use std::collections::{BTreeMap, BTreeSet};
 

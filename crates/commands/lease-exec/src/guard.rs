@@ -1,6 +1,6 @@
 //! The guard process of `lease exec`: starts the program once the lease is held, and stops it before the
 //! lease expires, even if the keeper dies or hangs. It contacts no node and depends only on the keeper's
-//! messages, its clock and the program. The *keeper* is its parent process, which renews the lease.
+//! messages, its clock and the program.
 //!
 //! It starts after the lease was acquired. If the program cannot be executed, `lease exec` exits with 126
 //! or 127. If the guard itself fails, it exits, and the keeper kills the program.

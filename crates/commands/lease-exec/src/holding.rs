@@ -1,10 +1,8 @@
 //! The keeper while the program runs: passes each renewal on to the guard, and stops the program when it must
 //! end.
 //!
-//! The *keeper* is this process, which renews the lease. The *guard* is its child process: it runs the
-//! program (the *bot*), and ends it by its own clock if no renewal arrives. In a *hand-over* the keeper stops
-//! the bot and releases the lease, so that a standby can take it. A *quiet moment* is one at which a stop
-//! would leave no order that the bot's state files lack.
+//! In a hand-over the keeper stops the bot and releases the lease, so that a standby can take it. A *quiet
+//! moment* is one at which a stop would leave no order that the bot's state files lack.
 //!
 //! A *planned* stop follows a signal or a hand-over. It waits for a quiet moment, and the lease is renewed
 //! until the program has ended. A lost lease or a hung bot is stopped at once, and killed after the grace

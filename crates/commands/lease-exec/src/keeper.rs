@@ -1,7 +1,5 @@
 //! The keeper process of `lease exec`: acquires the lease, puts the state files in place, starts the guard
-//! with the program, and afterwards saves the files and releases the lease. The *guard* is the child process
-//! that runs the program, and ends it if no renewal arrives. The *port* serves the exchange's API to the
-//! program.
+//! with the program, and afterwards saves the files and releases the lease.
 //!
 //! The last check for a signal comes immediately before the program is started.
 //!

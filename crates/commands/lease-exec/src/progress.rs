@@ -2,8 +2,7 @@
 //! to the cluster.
 //!
 //! A fault that all machines share must move nothing. So a bot that waits for its port is not hung, and a
-//! holder without a route gives way only to a standby that has one. The *port* is the local listener that
-//! serves the exchange's API to the bot.
+//! holder without a route gives way only to a standby that has one.
 
 use std::time::Duration;
 

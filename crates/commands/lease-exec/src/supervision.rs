@@ -1,8 +1,7 @@
 //! State machine of the guard: decides when the program is stopped and killed. Without I/O; the time is an
 //! argument.
 //!
-//! Example: a lease of 10 s without a renewal leads to SIGTERM after 6.98 s and SIGKILL after 8.98 s. The
-//! *guard* is the process that runs the program, and the *keeper* renews the lease.
+//! Example: a lease of 10 s without a renewal leads to SIGTERM after 6.98 s and SIGKILL after 8.98 s.
 //!
 //! ```text
 //! Running ── stop_at, or a stop order ──▶ Stopping ── kill_at, or end of the grace period ──▶ Killed

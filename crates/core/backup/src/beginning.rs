@@ -6,8 +6,7 @@
 //! that one made no backup. If the repository cannot be written, the operator passes the greatest token
 //! instead.
 //!
-//! A *serial* is the sequence number of a change of the state, and order ids are made from serials. A token
-//! consists of an *epoch*, which every restore and recovery raises, and a serial.
+//! Order ids are made from serials. A token consists of an epoch and a serial.
 
 use domain::{Epoch, Serial, Token};
 

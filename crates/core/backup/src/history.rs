@@ -3,7 +3,7 @@
 //! The state lists only the latest files. An older one is described by its own head, and the file after it
 //! must continue its chain. A damaged file is an error; the others are still returned.
 //!
-//! A *history file* holds closed orders and audit records, and never changes. The files are numbered from 1.
+//! The files are numbered from 1, and never change.
 
 use bytes::Bytes;
 use domain::{HistoryRecord, State};

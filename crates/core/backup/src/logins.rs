@@ -3,8 +3,7 @@
 //! A restore does this before it sends the state. A revocation after the last restore point is unknown here,
 //! and is lost.
 //!
-//! A *serial* is the sequence number of a change of the state. A user and a token each have the serial at
-//! which they were added.
+//! A user and a token each have the serial at which they were added.
 
 use std::sync::Arc;
 

@@ -4,8 +4,7 @@
 //! On the way, the state is compared with the last restore point at or before the target. A difference is an
 //! error: a wrong state is never restored.
 //!
-//! A *serial* is the sequence number of an applied command or an expiry. One log entry can hold many
-//! commands.
+//! A serial is no log index, because one entry can hold many commands.
 
 use std::collections::BTreeMap;
 

@@ -57,7 +57,6 @@ impl Repository {
         for cluster in self.clusters()? {
             self.verify_points(&cluster)?;
             let state = self.verify_log(&cluster, &mut verified)?;
-            // A *history file* holds closed orders and audit records, and is *sealed*: it never changes.
             verified.history_files += state.sealed_count();
             // The iterator verifies that each file continues the hash chain of the file before it.
             for file in self.history(cluster.id, &state) {

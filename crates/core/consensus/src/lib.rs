@@ -21,12 +21,12 @@
 //! [`ProposeError::Unknown`].
 //!
 //! **The log has a clock.** A lease must expire at the same entry on every node, whatever their wall clocks
-//! show. So the leader gives each batch of commands a *log time*: the last log time before its term, plus a
+//! show. So the leader gives each batch of commands a log time: the last log time before its term, plus a
 //! monotonic stopwatch. Log time stands still while there is no leader, so a failover never shortens a lease.
 //! An idle leader commits ticks, which advance it.
 //!
-//! **A read asks a majority.** Reads use the ReadIndex method, and many share one *quorum round*. There are
-//! no lease reads, because a leader can freeze between its check of the time and its answer. The rounds have
+//! **A read asks a majority.** Reads use the ReadIndex method, and many share one quorum round. There are no
+//! lease reads, because a leader can freeze between its check of the time and its answer. The rounds have
 //! their own requests: openraft can take a delayed acknowledgement for the answer to a newer request.
 //!
 //! **A failover need not wait for the election timeout.** A follower suspects the leader when its port

@@ -1,6 +1,9 @@
 //! Standbys, the clients that wait for a lease, and the reports of holders. They are not in the log, because
 //! each client gives a sign of life every few seconds.
 //!
+//! A *standby* is a second copy of a bot, which takes the lease once it is free. It is *fit* if it could
+//! start its bot.
+//!
 //! A client announces itself at any node, which informs the others. So every node lists them all, also
 //! without a leader, and forgets one that has been silent for [`STANDBY_TIMEOUT`]. No grant of a lease
 //! depends on them.

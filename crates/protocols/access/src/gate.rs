@@ -5,8 +5,7 @@
 //! are not enforced, everything passes, and what would be refused is counted. Without users nothing is
 //! counted either.
 //!
-//! An *edge* is one of the servers for gRPC, HTTP and Redis. The *first users* are those in a node's
-//! config file, who log in until the cluster has users of its own.
+//! An *edge* is one of the servers for gRPC, HTTP and Redis.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

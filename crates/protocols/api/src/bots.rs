@@ -1,8 +1,5 @@
 //! The problems of bots: none runs, they keep failing, one is cut off or cannot save its state, or it has
 //! left orders behind.
-//!
-//! A bot trades under its strategy's lease, and its *successor* is the next holder. An order is *unclaimed*
-//! if its bot ended before it had saved the order in its state files.
 
 use std::collections::BTreeMap;
 

@@ -2,9 +2,6 @@
 //!
 //! All services use them. An error of `consensus` or a refusal by the state is returned as a status for the
 //! client. Nothing is retried here.
-//!
-//! A *serial* is the sequence number of a change of the state. A *quorum round* confirms the leader with a
-//! majority, which makes a read linearizable.
 
 use consensus::{Reading, Replica};
 use domain::trading::command::{TradingAction, TradingAnswer};

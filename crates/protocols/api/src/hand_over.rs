@@ -1,7 +1,5 @@
 //! The planned switch to a standby: an operator's request, and the reports of the holder, whose answers
 //! deliver it.
-//!
-//! A *standby* is a process that waits for the lease. It is *fit* if it could start its bot.
 
 use std::time::Duration;
 

@@ -1,9 +1,6 @@
 //! Reads and writes of the state of a lease, and the warning when it fills up.
 //!
 //! Each limit is checked here as well, because a refusal by the log cannot name the value.
-//!
-//! The *state* of a lease is a set of named values that each holder leaves to the next. A bot *claims* an
-//! order by saving it; one that it has not saved when it ends is *unclaimed*.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,4 @@
 //! The standbys of leases in replies, and the problem of a strategy that has too few.
-//!
-//! A *standby* is a process that waits for a strategy's lease. It is *fit* if it could start its bot;
-//! otherwise its field `unfit` has the reason.
 
 use std::collections::BTreeMap;
 

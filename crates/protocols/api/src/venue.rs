@@ -4,8 +4,7 @@
 //! This crate knows no exchange: the node passes in [`LocalVenues`], [`LeaderRelay`] and [`MarginSender`].
 //! No call is forwarded to the leader, and only the audit records of `configure` and `margin` are proposed.
 //!
-//! An *exchange port* serves the exchange's own API to unchanged bots. The leader *relays* its reads to the
-//! exchange. A *probe* is a series of questions to a test exchange.
+//! A *probe* is a series of questions to a test exchange.
 
 mod configure;
 mod margin;

@@ -1,5 +1,4 @@
-//! The state of a lease, and the requests that change it. The *state* is a set of named values that each
-//! holder leaves to the next.
+//! The state of a lease, and the requests that change it.
 
 use std::collections::BTreeMap;
 

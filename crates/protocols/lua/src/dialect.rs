@@ -7,8 +7,6 @@
 //!   `x41`.
 //! - Operators that only Luau has, such as `+=`, are rejected with the error of Lua 5.1. Luau's keywords are
 //!   not checked: a script that uses them is not valid Lua, and no client sends one.
-//!
-//! The *prelude* is `prelude.lua`, the Lua code that builds the environment of scripts.
 
 use std::fmt::Write;
 

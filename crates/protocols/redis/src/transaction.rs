@@ -7,8 +7,8 @@
 //!   guards: the log applies them only if no key that it read has changed. After a conflict it runs again, up
 //!   to [`TRANSACTION_ATTEMPTS_MAX`] times; then the client gets `TRYAGAIN` and nothing was done.
 //!
-//! A guard has the *serial*, the sequence number of the state, at which its key was read. A watched key is a
-//! guard with an earlier read. If it has changed, `EXEC` returns null.
+//! A guard has the serial at which its key was read. A watched key is a guard with an earlier read. If it has
+//! changed, `EXEC` returns null.
 //!
 //! Nothing here waits while the state is locked, and the replies to writes come only from the log's answers.
 

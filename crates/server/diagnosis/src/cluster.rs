@@ -1,9 +1,8 @@
 //! The problems of the cluster itself: its quorum, its nodes, their versions, and nodes that do not belong to
 //! it.
 //!
-//! The *view* is the diagnosis without its problems. Each problem has a code, a description, and the
-//! operator's next step. One that follows from another is marked with [`caused_by`], so that the operator
-//! sees the cause first.
+//! Each problem has a code, a description, and the operator's next step. One that follows from another is
+//! marked with [`caused_by`], so that the operator sees the cause first.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

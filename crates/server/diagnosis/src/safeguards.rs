@@ -1,8 +1,7 @@
 //! The problems of safeguards that a cluster has had and lost: backups, drills and enforced permissions.
 //!
 //! A safeguard is *expected* if set-up has installed it, or if the log shows it: a job has recurred, or
-//! permissions were enforced. A cluster that never had one, such as that of `tenure dev`, must stay green. A
-//! *job* is a backup or a drill.
+//! permissions were enforced. A cluster that never had one, such as that of `tenure dev`, must stay green.
 
 use text::rfc3339_clamped;
 use wire::v1::{self, JobKind, Problem, Safeguard};

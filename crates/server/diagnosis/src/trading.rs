@@ -1,12 +1,9 @@
 //! The problems of trading: everything that stops orders or would stop them after a failover, and orders with
 //! an unknown outcome.
 //!
-//! The *view* is the diagnosis without its problems. A *trading block* (`Closure` in the API) is the reason
-//! why an account or a symbol takes no orders. A *route* (`Way`) is a node's connectivity to an exchange. A
-//! problem that follows from another is marked with [`caused_by`], so that one fault of an exchange does not
-//! look like many.
-//!
-//! A *verdict* says whether an account can trade, and its *obstacles* are the reasons why it cannot.
+//! In the API, a trading block is a `Closure`, and a node's connectivity to an exchange is a `Way`. A problem
+//! that follows from another is marked with [`caused_by`], so that one fault of an exchange does not look
+//! like many.
 
 use std::collections::BTreeMap;
 
@@ -202,8 +199,7 @@ pub(crate) fn named_symbols<'a>(symbols: impl Iterator<Item = &'a String>) -> St
     }
 }
 
-/// Returns the problem of a *finding*: a difference between the exchange and the log that an operator must
-/// settle. One with a symbol concerns a futures position, and any other a balance.
+/// Returns the problem of a finding. One with a symbol concerns a futures position, and any other a balance.
 fn finding_problem(finding: &v1::Finding) -> Problem {
     let v1::Finding { id, account, since_ms, what, .. } = finding;
     let Some(symbol) = &finding.symbol else { return balance_difference(finding) };

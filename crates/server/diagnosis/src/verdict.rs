@@ -6,8 +6,7 @@
 //! has ordered it.
 //!
 //! Each node makes the verdicts from its state with [`of_state`]. A diagnosis takes the newest, and adds what
-//! only the answers of all nodes show: that the cluster commits nothing. The *desk* is the configured set of
-//! venues, accounts and strategies.
+//! only the answers of all nodes show: that the cluster commits nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;

@@ -2,8 +2,7 @@
 //! network.
 //!
 //! Nothing here can stop the node: a URL that cannot be read is a problem in the status, and a ledger that
-//! cannot be read or written only repeats messages. The *ledger* is this node's record of the incidents, and
-//! of the messages that were delivered.
+//! cannot be read or written only repeats messages.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};

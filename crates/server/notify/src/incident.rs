@@ -1,6 +1,6 @@
 //! An [`Incident`]: one fault, with the facts of its messages, and the message that a receiver needs next.
 //!
-//! Its *topic* is the kind of fault, and its *subjects* are the nodes, accounts or venues that it concerns. A
+//! Its topic is the kind of fault, and its *subjects* are the nodes, accounts or venues that it concerns. A
 //! receiver gets its start, the start again for each new *revision*, and its end. A revision that a later
 //! message has replaced is not sent any more.
 //!

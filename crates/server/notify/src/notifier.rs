@@ -2,8 +2,7 @@
 //! and runs a courier for each receiver.
 //!
 //! These run side by side, and none waits for another: a hanging disk is still reported, and a hanging
-//! receiver holds up only itself. The *ledger* has the incidents and their delivered messages; a *courier*
-//! delivers to one receiver.
+//! receiver holds up only itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -49,7 +49,7 @@ struct Entry {
 }
 
 impl Schedule {
-    /// Whether this node has or wants the *turn*: the sole right to send to the receiver.
+    /// Whether this node has or wants the turn for the receiver.
     pub(crate) fn claims_turn(&self, now: Duration) -> bool {
         self.wants_turn || !self.sending.is_empty() || now < self.limited_until
     }

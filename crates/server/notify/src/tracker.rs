@@ -5,8 +5,7 @@
 //! ends it when no node has seen the symptom for some time. A symptom with a silence begins no incident until
 //! the silence has expired.
 //!
-//! A *symptom* is a *topic* (a kind of problem) with one *subject*, such as a node or an account. The
-//! *aftermath* of an incident is the problems that are usual during the recovery from it.
+//! The *aftermath* of an incident is the problems that are usual during the recovery from it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

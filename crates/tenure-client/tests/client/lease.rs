@@ -1,8 +1,8 @@
 //! The lease guard: its validity, its renewals, and the loss of its lease.
 //!
-//! `cluster` returns a client and scripted nodes. `expect` takes a node's next call, and one that the test
-//! keeps without an answer makes that node *silent*. These tests run in real time, because a guard reads the
-//! boot clock.
+//! `cluster` returns a client and scripted nodes. `expect` takes a node's next call, and the node stays
+//! silent while the test keeps that call without an answer. These tests run in real time, because a guard
+//! reads the boot clock.
 
 use std::time::Duration;
 

@@ -12,7 +12,7 @@ pub(crate) const HIDDEN_FEE_RATE: Decimal = Decimal::from_parts(1, 0, 0, false, 
 /// The decimal places of a quote amount with [`Deviation::CoarseQuoteAmount`].
 pub(crate) const COARSE_PLACES: u32 = 4;
 
-/// A rule of Binance Spot that the exchange breaks.
+/// A *deviation* is a rule of Binance Spot that the exchange breaks on purpose, once a test switches it on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Deviation {

@@ -1,8 +1,9 @@
 //! The orders, fills and balances of all accounts, built from the engine's events, for queries.
 //!
 //! Views are built from events, and the endpoints read them. A [`View`] is current; a [`LaggingView`] shows
-//! events only after a delay, as the memory or the database of a real exchange does. A view never changes the
-//! engine. The oldest closed orders and fills are dropped beyond [`HISTORY_ROWS_MAX`] and counted.
+//! events only after a delay, as the memory or the database of a real exchange does. So there are two of
+//! those, *memory* and *database*, each with a lag of its own. A view never changes the engine. The oldest
+//! closed orders and fills are dropped beyond [`HISTORY_ROWS_MAX`] and counted.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

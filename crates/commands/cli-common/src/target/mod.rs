@@ -1,7 +1,6 @@
 //! The cluster that a command addresses, and its login: from flags, variables and contexts.
 //!
-//! A *context* is a saved name for a cluster, with its endpoints, its CA and a login. The *variables* are
-//! those of the environment.
+//! The *variables* are those of the environment.
 //!
 //! The first source with a value wins: a flag, the context of `--context`, a variable, the context of
 //! `TENURE_CONTEXT` or else the selected one. The token and the client certificate of a context are one

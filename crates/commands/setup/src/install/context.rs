@@ -1,5 +1,4 @@
-//! The context that the operator's folder adds. It is never selected. A *context* is a saved name for a
-//! cluster, with its endpoints, its CA and a login.
+//! The context that the operator's folder adds. It is never selected.
 //!
 //! Under `sudo` both the invoking user and root get it: only root can read the backups, and a restore needs
 //! the context too. The CA's certificate, the token and the folder's history are copied beside the contexts,

@@ -2,8 +2,8 @@
 //! users.
 //!
 //! The state becomes a snapshot whose membership is the new group. This node installs it as if a leader had
-//! sent it, and is then elected by the other initial members (the *founders*), which are empty and receive
-//! the snapshot from it. So no node ever has a part of that state.
+//! sent it, and is then elected by the other founders, which are empty and receive the snapshot from it. So
+//! no node ever has a part of that state.
 //!
 //! Before the snapshot is installed, an error or a crash leaves a node without data, and the operator can
 //! repeat the command. After that, the node completes the initialisation by itself.

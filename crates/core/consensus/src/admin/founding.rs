@@ -5,8 +5,7 @@
 //! be reached or belongs to another cluster, the operator gets the reason, and can repeat the command: it
 //! continues with the same cluster id.
 //!
-//! The *first users* are the users in the config file with which a cluster begins. A fencing token begins
-//! with an *epoch*, so a new epoch makes all new tokens greater than all old ones.
+//! A fencing token begins with an epoch, so a new epoch makes all new tokens greater than all old ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

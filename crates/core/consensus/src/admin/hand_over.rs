@@ -176,8 +176,7 @@ impl Admin {
     pub(crate) fn may_resign(&self) -> bool {
         let Some(tenure) = self.shared.state.read().tenure().cloned() else { return false };
 
-        // The tenure is the logged record of the last change of leader. Until its own is applied, a new
-        // leader still finds that of its predecessor.
+        // Until its own tenure is applied, a new leader still finds that of its predecessor.
         let leads = self.shared.as_leader.clock.stamp().is_some_and(|stamp| stamp.term == tenure.term);
 
         let led_for = Duration::from_millis(self.shared.environment.clock.wall_ms().abs_diff(tenure.wall_ms));

@@ -1,7 +1,6 @@
 //! The memory limits of other members: keeps them across restarts, and refuses a voter that is too small.
 //!
-//! The *capacity* is the size of the state from which new data is refused. It follows from the smallest
-//! voter's memory.
+//! The capacity of the state follows from the smallest voter's memory.
 
 use domain::NodeId;
 use store::Note;

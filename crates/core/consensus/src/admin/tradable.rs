@@ -2,9 +2,8 @@
 //! has named.
 //!
 //! An account is *tradable* at a node if that reaches the account's exchange, has a key that works, and has
-//! the kind of venue that the desk (the trading configuration) names. Only *gateway accounts* count: those
-//! whose orders the cluster sends itself. A node before 0.5.0 reports only its exchanges, so its keys are
-//! taken to work, but not to be better than the leader's.
+//! the kind of venue that the desk names. Only gateway accounts count. A node before 0.5.0 reports only its
+//! exchanges, so its keys are taken to work, but not to be better than the leader's.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -3,8 +3,7 @@
 //! A call searches at most 16 files, and names the record at which the next page continues. If a file is
 //! missing or damaged here, the client gets an error that advises it to ask another node.
 //!
-//! The newest records are in the state (the *tail*), and all older ones in *sealed* files, numbered from 1. A
-//! record's *serial* is its sequence number.
+//! The newest records are in the state (the tail), and all older ones in sealed files, numbered from 1.
 
 use std::sync::Arc;
 

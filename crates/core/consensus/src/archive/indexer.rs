@@ -8,8 +8,7 @@
 //! A file that cannot be read is tried again after 5 s. A query that needs a file which is not indexed yet
 //! can fail with [`ArchiveError::Indexing`].
 //!
-//! The history is a series of immutable files of closed orders and audit records. The log *seals* a file when
-//! it is full.
+//! The log seals a history file when it is full.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -10,9 +10,8 @@
 //! Modules in reading order: this one (queries); `terms` (what an order can be found by); `writer` (writes
 //! sealed files); `indexer` (keeps the index up to date); `audits` (operators' actions, which have no index).
 //!
-//! A *serial* is the sequence number of a change of the state. An order's id is a serial too (`id.0.0` is its
-//! number), and its `revision` is the serial of its last change. `ANY_TIME` stands in for the present, on
-//! which the status of a closed order does not depend.
+//! An order's id is a serial (`id.0.0` is its number), and its `revision` is the serial of its last change.
+//! `ANY_TIME` stands in for the present, on which the status of a closed order does not depend.
 //!
 //! Invariant: an answer holds everything that was history in its extent, or is an error.
 

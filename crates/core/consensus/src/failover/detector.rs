@@ -1,7 +1,6 @@
 //! The failure detector of a follower. It suspects the leader if its process is gone, or after six heartbeats
 //! of silence. It then asks the other voters, and stands for election if their answers make this node the
-//! *successor*: the fit node with the longest log, if it and a majority suspect the leader. A node is *fit*
-//! if it would stand for election.
+//! *successor*: the fit node with the longest log, if it and a majority suspect the leader.
 //!
 //! A voter that does not answer, or whose build does not know the request, counts as one that trusts the
 //! leader. The detector only starts an election early. It never decides one, so a false suspicion cannot harm

@@ -5,9 +5,6 @@
 //! find room, however many the desk has. Its state can take more, so that it can record a stop. Its stops can
 //! take the most, so that a bot that has canceled its stop can place the next one, even after it has saved
 //! until it was refused.
-//!
-//! An *exit* is an order that makes a position smaller, and a *stop* is a stop-loss order. A bot's *state* is
-//! the data that it saves under its lease.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Notices that this node is cut off: none of its *quorum rounds*, in which a majority confirms the leader,
-//! has succeeded for [`LEADER_WAIT`], or it gets none of the entries that the others commit.
+//! Notices that this node is cut off: none of its quorum rounds has succeeded for [`LEADER_WAIT`], or it gets
+//! none of the entries that the others commit.
 //!
 //! Such a node refuses new requests at once, so that clients move on to another node, and it disconnects its
 //! subscribers, who would wait for messages in vain. Any read is a proof of the quorum, so a busy node makes

@@ -1,6 +1,6 @@
 //! Follows the leadership of the group, and publishes it to the other tasks of this node.
 //!
-//! In each term in which this node leads, it starts the log's clock and proposes the record of its *tenure*:
+//! In each term in which this node leads, it starts the log's clock and proposes the record of its tenure:
 //! the cause of the change of leader, and the duration of each phase. A record that fails is proposed again
 //! until the log has it or the term has ended.
 //!

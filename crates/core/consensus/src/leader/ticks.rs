@@ -61,9 +61,9 @@ fn until_due(shared: &Shared) -> Option<Duration> {
         (state.now(), state.next_end())
     };
 
-    // Leases expire by *log time*, the timestamp of the last entry. Any entry advances it, so a busy log
-    // needs no periodic ticks. A new leader continues from the last entry, and so extends each lease by the
-    // time since then: the shorter interval keeps that small.
+    // Leases expire by log time. Any entry advances it, so a busy log needs no periodic ticks. A new leader
+    // continues from the last entry, and so extends each lease by the time since then: the shorter interval
+    // keeps that small.
     let interval = if next_expiry.is_some() { TICK_LEASES } else { TICK_IDLE };
     let periodic_at = LogTime::from_ns(last_entry_at.as_ns() + interval.as_nanos() as u64);
 

@@ -100,8 +100,9 @@ impl Connection {
         self.shared.route(self.target)
     }
 
-    /// Records that the peer has the log up to `id`. Returns whether the peer is *spare*: a majority had that
-    /// much before it. Returns `None` for a repeated acknowledgement, which shows nothing about its speed.
+    /// Records that the peer has the log up to `id`. Returns whether the peer is spare, because a majority
+    /// had that much before it. Returns `None` for a repeated acknowledgement, which shows nothing about its
+    /// speed.
     fn record_acknowledgement(&self, id: LogId) -> Option<bool> {
         let mut acknowledged = self.shared.as_leader.acknowledged.lock();
         let is_new = acknowledged.insert(self.target, id) != Some(id);

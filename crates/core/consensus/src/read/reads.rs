@@ -1,8 +1,8 @@
 //! Linearizable reads: each waits for a quorum round, which many reads share.
 //!
-//! In a *quorum round* the leader notes its commit index, the *read index*, and has a majority confirm that
-//! it still leads. A follower asks the leader for such a round. A node that has applied the read index has
-//! every write that was acknowledged before the read arrived.
+//! In a quorum round the leader notes its commit index, the *read index*, and has a majority confirm that it
+//! still leads. A follower asks the leader for such a round. A node that has applied the read index has every
+//! write that was acknowledged before the read arrived.
 //!
 //! A read joins only a round whose first message leaves the leader after the read arrived at the node that
 //! serves it. So a round serves every read that waits when it begins, and none that comes later. There are no
@@ -10,8 +10,6 @@
 //!
 //! A read fails if no round succeeds within 3 s, or if too many wait. It never returns an older state
 //! instead.
-//!
-//! *Log time* is the leader's clock by which leases and keys expire. It stands still between two leaders.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -88,8 +86,7 @@ impl Reading {
         if is_later_term { state.now() } else { self.clock.max(state.now()) }
     }
 
-    /// Returns the leader of this term, once the log has its *tenure*: the record that it has finished taking
-    /// over.
+    /// Returns the leader of this term, once the log has its tenure.
     pub fn active(&self) -> Option<NodeId> {
         let state = self.state();
         state.tenure().filter(|tenure| tenure.term == self.term).map(|tenure| tenure.node)

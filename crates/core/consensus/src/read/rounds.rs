@@ -225,7 +225,7 @@ impl Asker {
         }
     }
 
-    /// Records an answer. Returns whether it is *spare*: a majority had confirmed its round before.
+    /// Records an answer. Returns whether it is spare, because a majority had confirmed its round before.
     fn record(&self, ConfirmResponse { term, round: number, follows }: ConfirmResponse) -> bool {
         let round = Round { term, number };
         let is_spare = {

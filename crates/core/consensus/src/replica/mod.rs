@@ -5,9 +5,8 @@
 //! group. A refused proposal was certainly not executed; [`ProposeError::Unknown`] means that it may have
 //! been.
 //!
-//! A *command* is an action with the id that makes it run only once. In a *quorum round* the leader confirms
-//! with a majority that it still leads. A node is *out of service* if it was removed, or its state or its
-//! data has proved faulty.
+//! A *command* is an action with the id that makes it run only once. A node is *out of service* if it was
+//! removed, or its state or its data has proved faulty.
 
 pub(crate) mod backup;
 mod changes;

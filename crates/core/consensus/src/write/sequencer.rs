@@ -9,9 +9,7 @@
 //! drops a proposal, its outcome is unknown, and the sender retries. An entry must never be written in
 //! another term than that of its timestamp.
 //!
-//! A timestamp has the *log time*, by which leases expire. A leader's clock for it runs (`clock_runs`) once
-//! the first entry of its term is applied. A *deduplication entry* keeps the outcome of a command, so that a
-//! retry does not run it again.
+//! A leader's clock for log time runs (`clock_runs`) once the first entry of its term is applied.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Proposes an act until the log has it, however long there is no quorum.
 //!
-//! An *act* is an operator's command that restricts trading, such as a kill switch. It has taken effect at
-//! this node already, so it must never be given up: the other nodes learn of it only through the log.
+//! An act, such as a kill switch, has taken effect at this node already, so it must never be given up: the
+//! other nodes learn of it only through the log.
 
 use domain::{Command, Outcome};
 use tokio::time::sleep;

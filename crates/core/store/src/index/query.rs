@@ -9,8 +9,7 @@
 //! Each request for closed orders runs a query. After 10,000 index entries the page ends early and names the
 //! next id.
 //!
-//! A *posting list* has the ids of all records with one term. A *zone* is the time range of 512 consecutive
-//! records, and a *segment* one file of the index.
+//! A *posting list* has the ids of all records with one term.
 
 use super::segment::{self, Segment, Zone};
 use super::table::Reader;

@@ -11,8 +11,7 @@
 //! A record with five terms takes 121 bytes. Each file gets a segment, and segments are merged. A segment
 //! gets its name only when it is complete and durable.
 //!
-//! A *posting* pairs a search term with the id of a record that has it. A *zone* is the time range of
-//! consecutive records, by which a query skips them.
+//! A *posting* pairs a search term with the id of a record that has it.
 
 use super::table::{Reader, Table};
 use super::{DIRECTORY, IndexHit, IndexedRecord, NO_TIME, Term};
@@ -47,7 +46,8 @@ pub(super) struct Segment {
     pub(super) zone: Zone,
 }
 
-/// Time range of some records, both ends included. It leaves out those with [`NO_TIME`].
+/// A *zone* is the time range of consecutive records, by which a query skips them. It includes both ends, and
+/// leaves out the records with [`NO_TIME`].
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Zone {
     least_ms: i64,

@@ -50,7 +50,8 @@ pub(crate) enum Record {
     /// First record of every segment. It contains the state after all segments before it, so that they can be
     /// removed.
     SegmentHead(Head),
-    /// Proves that all records before it are durable. `closed`: the writer was closed.
+    /// A *mark* has no data, and proves at the next start that all records before it are durable. `closed`:
+    /// the writer was closed.
     Mark {
         closed: bool,
     },

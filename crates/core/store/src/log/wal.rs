@@ -5,8 +5,7 @@
 //! appends wait. A damaged log cannot be opened, and the node does not start. After the writer has stopped,
 //! calls fail with [`Error::Stopped`].
 //!
-//! A *mark* is a record without data, which proves at the next start that the write before it was synced. The
-//! *window* is the log in memory.
+//! The *window* is the log in memory.
 
 use super::options::{AppendCallback, CrashCallback, DiskSpace, OpenReport, WalOptions};
 use super::record::Record;

@@ -7,9 +7,8 @@
 //!
 //! It runs on a thread of its own, from the start of the node until the log is closed.
 //!
-//! A *mark* is a record without data, which proves at the next start that the write before it was synced. The
-//! *commit hint* is the last committed entry, and may be out of date. The *ballast* is a file that only holds
-//! space in reserve.
+//! The *commit hint* is the last committed entry, and may be out of date. The *ballast* is a file that only
+//! holds space in reserve.
 
 use super::ballast::Ballast;
 use super::record::{Chain, Head, Record, WriteBuffer};

@@ -1,8 +1,5 @@
 //! Rights to accounts, for `tenure.v1.AccountService`. A finding of a foreign account looks like one that
 //! does not exist.
-//!
-//! A *foreign* account is one outside the caller's permissions. A *finding* is an unexplained difference from
-//! the exchange, or a liquidation, that waits for an operator.
 
 use access::Caller;
 use domain::access::Subject;

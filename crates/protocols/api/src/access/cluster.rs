@@ -1,8 +1,5 @@
 //! `tenure.v1.ClusterService` with proven actors in the audit history, and without foreign accounts in the
 //! status.
-//!
-//! A *foreign* account is one outside the caller's permissions. A *verdict* states whether an account can
-//! trade, and lists the obstacles if it cannot.
 
 use access::{Caller, ReadScope};
 use consensus::Replica;

@@ -1,8 +1,5 @@
 //! Rights to the desk, for `tenure.v1.ConfigService`. Switches of one account need a right to it; all others,
 //! and the audit history, need a right to all accounts.
-//!
-//! The *desk* is the configuration of venues, accounts and strategies. A *switch* is a kill switch, a trading
-//! mode or a circuit breaker. A *foreign* account is one outside the caller's permissions.
 
 use access::Caller;
 use domain::access::Subject;

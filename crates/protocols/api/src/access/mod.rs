@@ -7,7 +7,8 @@
 //!   `lease`, `order`, `config`, `account`, `cluster`;
 //! * `service`: [`AccessControl`], the service for users.
 //!
-//! The checks wrap the services, for gRPC and for HTTP.
+//! The checks wrap the services, for gRPC and for HTTP. An account is *foreign* if it is outside the caller's
+//! permissions.
 
 mod account;
 mod cluster;

@@ -1,7 +1,5 @@
 //! Rights to accounts, for `tenure.v1.OrderService`. An order of a foreign account looks like one that does
 //! not exist.
-//!
-//! A *foreign* account is one outside the caller's permissions.
 
 use access::Caller;
 use domain::access::Subject;

@@ -3,9 +3,6 @@
 //!
 //! The state is locked for a few positions at a time, and other tasks run in between, so that a large desk
 //! does not hold up the log.
-//!
-//! A position is kept for each *holder* in an account: a strategy, trades by hand, or orders found after a
-//! restore. An *owner* is an account or a strategy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

@@ -1,7 +1,4 @@
 //! Converts the findings of balances and of futures symbols to one message. An operator ends each by its id.
-//!
-//! A *finding* is an unexplained difference between the log and the exchange, an order that the exchange has
-//! forced, or a period whose trades can no longer be read.
 
 use std::collections::BTreeSet;
 

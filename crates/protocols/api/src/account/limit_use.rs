@@ -1,7 +1,6 @@
 //! The most used limit of each kind, for each account and strategy. The pre-trade check computes the use.
 //!
-//! An *owner* is the account or the strategy that has the limit. A *share* is the used part of a limit: 1 at
-//! the limit.
+//! A *share* is the used part of a limit: 1 at the limit.
 
 use std::collections::BTreeMap;
 

@@ -5,7 +5,6 @@
 //! `figures` and `limit_use`, and `sampler` records the figures for the series. A change needs a reason, and
 //! is recorded in the audit history.
 //!
-//! A *finding* is an unexplained difference from the exchange, or a liquidation, that waits for an operator.
 //! An answer of an unexpected kind is that of an earlier request under the same `request_id`.
 
 use access::ReadScope;

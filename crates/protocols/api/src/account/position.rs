@@ -1,8 +1,5 @@
 //! Lists positions, and parses and checks their adjustments. A malformed request is refused as `INVALID`,
 //! with all its errors.
-//!
-//! Each position in an account has a *holder*: a strategy, trades by hand, or restored orders, which were
-//! placed after the backup that the cluster was restored from. The *holdings* are the coins in no position.
 
 use domain::orders::PositionSide;
 use domain::trading::command::Adjustment;
@@ -235,7 +232,6 @@ pub(super) fn all_to_wire(state: &State, positions: Vec<Position>) -> Vec<v1::Po
 }
 
 fn to_wire(state: &State, position: Position) -> v1::Position {
-    // The cover is the part of the position that confirmed stop-loss orders would close.
     let cover = state.cover_of_row(&position);
     let is_futures = state
         .trading()

@@ -3,8 +3,7 @@
 //!
 //! It reads the log alone, and asks no exchange.
 //!
-//! A *finding* is a lasting difference or a liquidation that an operator must accept. A *closed* account or
-//! symbol takes no new orders, or for some causes only reducing ones.
+//! A *closed* account or symbol takes no new orders, or for some causes only reducing ones.
 
 use std::fmt::Display;
 

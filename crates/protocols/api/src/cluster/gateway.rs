@@ -1,9 +1,7 @@
 //! The accounts in a node's status, with their blocks: all gateway accounts, and the direct ones that wait
 //! for a reconciliation.
 //!
-//! The cluster sends the orders of a *gateway* account, and a bot those of a *direct* one. A *block*
-//! (`Closure` in gRPC) is the logged cause for which an account or a symbol takes no new orders, or only
-//! reducing ones.
+//! A block is a `Closure` in gRPC.
 
 use std::collections::BTreeMap;
 

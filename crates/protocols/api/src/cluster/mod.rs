@@ -4,8 +4,7 @@
 //! Without a quorum, `Status`, `Diagnose`, `UpgradeStatus`, `History`, `Availability`, `ListSilences` and
 //! `Watch` still answer, and changes fail.
 //!
-//! A *tenure* is the log's record of one change of leader, which the new leader writes once it can act. A
-//! *drain* prepares a node for a stop: it gives up leadership, and sends its watchers to other nodes.
+//! A *drain* prepares a node for a stop: it gives up leadership, and sends its watchers to other nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -3,8 +3,7 @@
 //!
 //! Time without records is left out, whether the cluster or only the account has none.
 //!
-//! A *stop* here is no order: it is a period in which the account, or a symbol that it uses, took no orders.
-//! It is *planned* if an operator has ordered it.
+//! A stop here is a halt of trading, and no order. Those that an operator has ordered count as planned.
 
 use domain::AccountId;
 use domain::limits::STOP_PRECISION_MS;

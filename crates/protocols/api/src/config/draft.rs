@@ -2,9 +2,6 @@
 //! the state checks what the configuration says.
 //!
 //! If a value is malformed, the client gets a refusal with all errors, and nothing is proposed.
-//!
-//! A `Draft` is a configuration that has not been validated as a whole yet. The cluster sends the orders of a
-//! *gateway* account, and a bot those of a *direct* one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;

@@ -2,8 +2,6 @@
 //! log takes it.
 //!
 //! A flatten must never be kept: hours later it would close positions that were opened after the incident.
-//!
-//! A *flatten* closes the positions in the switch's scope with market orders.
 
 use consensus::ClientRequest;
 use domain::trading::Subject;
@@ -51,8 +49,7 @@ impl Config {
         }
 
         // There is no quorum: keep the switch for later, but never a flatten. `logged_as` is the id for that
-        // later proposal, and `left_out` the end of the message to the client. A planted bug is a deliberate
-        // fault that shows that a test can fail.
+        // later proposal, and `left_out` the end of the message to the client.
         let request = id.parse()?.filter(|_| !planted::is_active(planted::Bug::LateSwitchUnderNewId));
         let (logged_as, kept, left_out) = match set {
             // The client's id stays free for the flatten itself, at the next node.

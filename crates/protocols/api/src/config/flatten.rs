@@ -4,8 +4,7 @@
 //! The list is a forecast from the log. The leader decides on each order after the cancels, by what the
 //! exchange shows then.
 //!
-//! The cluster sends no orders for a *direct* account: its bot does. *Dust* is a quantity below the
-//! exchange's minimum order. `Market::Linear` is futures.
+//! `Market::Linear` is futures.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -133,8 +133,7 @@ pub(super) fn warnings(configuration: &Configuration) -> Vec<String> {
 }
 
 /// Warns of a futures account with a countdown, and of a gateway account at a futures venue without futures
-/// settings. The countdown is the exchange's timer that cancels all orders unless the leader keeps resetting
-/// it.
+/// settings.
 fn warning(configuration: &Configuration, account: &Account) -> Option<String> {
     let id = &account.id;
     if let Some(settings) = &account.futures {

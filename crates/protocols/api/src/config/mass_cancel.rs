@@ -22,8 +22,7 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
         ref flatten,
     } = *state.trading().switches.mass_cancels.get(subject)?;
 
-    // A planted bug is a deliberate fault that shows that a test can fail. This one reports the end as soon
-    // as no order is being sent any more.
+    // The planted bug reports the end as soon as no order is being sent any more.
     let is_early = stage == Stage::Drained && planted::is_active(planted::Bug::DrainedIsCanceled);
     let stage = if is_early { Stage::Canceled } else { stage };
 

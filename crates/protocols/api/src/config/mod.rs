@@ -3,9 +3,6 @@
 //!
 //! Changes that resume trading need a reason. Changes that stop it need none, and an overlong reason is cut
 //! instead of refused.
-//!
-//! The *desk* is the configuration of venues, accounts, strategies and limits, and its *revision* identifies
-//! one content of it. A *flatten* closes the positions in a kill switch's scope.
 
 use consensus::{AuditPage, AuditQuery, Replica};
 use domain::Audit;

@@ -2,8 +2,6 @@
 //!
 //! Only a dry run selects orders. The command itself names them, so that it adopts what the operator has
 //! seen.
-//!
-//! An *external* order was placed by hand, or was lost from the log in a restore.
 
 use std::collections::BTreeSet;
 

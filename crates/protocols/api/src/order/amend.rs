@@ -3,8 +3,7 @@
 //! A refusal by the log is an error. Once the amendment is authorised the call succeeds, and its reply has
 //! the state: an amendment without an outcome must never look applied or refused.
 //!
-//! An amendment is identified by the *serial*, or sequence number, of its authorisation. An order keeps only
-//! its last amendment.
+//! An amendment is identified by the serial of its authorisation. An order keeps only its last amendment.
 
 use std::time::Duration;
 

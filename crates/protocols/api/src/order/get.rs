@@ -3,8 +3,8 @@
 //! Without a quorum the client gets `NO_QUORUM`, and `HISTORY_INCOMPLETE` if the index of this node is
 //! incomplete.
 //!
-//! The *history* holds closed orders that have left the memory, and its *extent* is the part that exists at
-//! one moment. A *tombstone* stays in memory, and maps the idempotency key of such an order to its id.
+//! The *extent* of the history is the part that exists at one moment. The tombstone of an archived order
+//! stays in memory, and maps its idempotency key to its id.
 
 use consensus::archive::HistoryExtent;
 use domain::orders::table::Row;

@@ -1,9 +1,6 @@
 //! Refuses OCO lists and the newer fields of an order by name, until the cluster has their feature level.
 //!
 //! The log would refuse them too, but could not name them.
-//!
-//! The *feature level* is the newest log format that the cluster may use. An operator raises it after an
-//! upgrade.
 
 use std::collections::BTreeSet;
 

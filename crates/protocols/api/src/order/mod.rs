@@ -4,9 +4,7 @@
 //! `request` and `report` parse requests; `view`, `get` and `page` build answers; `watch` streams changes.
 //! Only the state decides whether an order may be sent.
 //!
-//! An *authorised* order may be sent once: by the cluster for a gateway account, by the bot for a direct one.
-//! A *held* one waits for a temporary obstacle to pass. A *denied* one is recorded, and a *refused* one is
-//! not. A *tombstone* keeps the idempotency key of an order that has moved to the history.
+//! An authorised order may be sent once: by the cluster for a gateway account, by the bot for a direct one.
 
 use std::sync::Arc;
 

@@ -1,8 +1,6 @@
 //! Submits or authorises an OCO list: both legs, or neither.
 //!
 //! If the outcome is unknown, the client can repeat the request under the same keys.
-//!
-//! An OCO list is a *stop* leg and a *target* leg, which takes the profit. One cancels the other.
 
 use domain::Answer;
 use domain::orders::command::{OrderAction, SubmitOco};

@@ -4,8 +4,8 @@
 //! Without a quorum a list is refused as `NO_QUORUM`, and with an incomplete index as `HISTORY_INCOMPLETE`. A
 //! page that reaches a limit ends early, and says where the next one begins.
 //!
-//! Open and recent orders are in memory, and older ones in the *history* on disk. A *step* reads both for one
-//! range of ids. An *external* order was not placed through this cluster.
+//! Open and recent orders are in memory, and older ones in the history on disk. A *step* reads both for one
+//! range of ids.
 
 use std::cmp::Reverse;
 

@@ -3,8 +3,6 @@
 //!
 //! It runs after the log has refused or denied a new order. If the time cannot be read, the client gets the
 //! refusal without it.
-//!
-//! An *exit* is an order that makes its strategy's position smaller. Many limits let it pass.
 
 use std::time::Duration;
 

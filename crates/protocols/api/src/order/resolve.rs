@@ -3,8 +3,6 @@
 //! The node refuses a request without a reason, an order whose state is known, and a gateway order that can
 //! still appear at the exchange. Below the feature level of resolutions it can only report that the exchange
 //! does not have the order.
-//!
-//! An order is *unresolved* while its state at the exchange is unknown. A *resolution* ends that doubt.
 
 use std::time::Duration;
 

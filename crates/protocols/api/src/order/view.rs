@@ -1,7 +1,4 @@
 //! Converts orders to the protobuf message that clients see. An unknown value stays empty.
-//!
-//! An order's *intent* is the request of its bot; an *external* order, which was not placed through this
-//! cluster, has none. Its *evidence* is the sum of all reports about it.
 
 use std::collections::{BTreeMap, HashMap};
 

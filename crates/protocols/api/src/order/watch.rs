@@ -4,8 +4,8 @@
 //! Each watch runs in a task of its own. It ends with an error for the client if this node drains, finds no
 //! quorum or cannot read the history. The client can then resume at another node.
 //!
-//! Closed orders move from memory to the *history* on disk, so a watch reads both. A *progress* message has
-//! no order, only the sequence number to resume after.
+//! Closed orders move from memory to the history on disk, so a watch reads both. A *progress* message has no
+//! order, only the sequence number to resume after.
 
 use std::time::Duration;
 

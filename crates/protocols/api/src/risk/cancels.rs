@@ -2,8 +2,8 @@
 //! that the account holds.
 //!
 //! That is more than the positions of strategies. A bot that has left the cluster still relies on its last
-//! stop, and the log cannot tell its coins from the other *holdings*, the coins in no position. So every
-//! `next` that names a cancel or a flatten of a strategy asks here first.
+//! stop, and the log cannot tell its coins from the other holdings. So every `next` that names a cancel or a
+//! flatten of a strategy asks here first.
 
 use domain::State;
 use domain::orders::order::Order;

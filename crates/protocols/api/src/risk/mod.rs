@@ -3,10 +3,6 @@
 //!
 //! Each problem names the command that ends it, or says that it ends by itself. None of these commands may
 //! cancel a stop that the account needs, or close a position twice: see `cancels` and `outside`.
-//!
-//! An *exit* is an order that makes a position smaller. A position is *stranded* if the desk, the
-//! configuration of accounts and strategies, no longer has or allows its names. The *holdings* are the coins
-//! in no position.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};

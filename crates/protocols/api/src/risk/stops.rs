@@ -1,7 +1,4 @@
 //! Messages for the problems of a position that has lost its stop, or whose exits fail.
-//!
-//! An *exit* is an order that makes a position smaller. A *flatten* is a kill switch that closes positions.
-//! The *holdings* are the coins of an account that are in no position.
 
 use domain::limits::UNCOVERED_MS_MAX;
 use domain::orders::{OrderId, PositionSide, explanation};

@@ -50,7 +50,7 @@ pub(super) fn watch(call: &mut Call<'_>) -> Result<Plan, Error> {
     let keys =
         call.arguments.own_keys(call.session.database).inspect_err(|_| watched.lock().failed = true)?;
     Ok(Plan::Read(Box::new(move |view| match view {
-        // The serial is the sequence number of the state. `EXEC` does nothing if a key changes after it.
+        // `EXEC` does nothing if a key changes after this serial.
         Ok(view) => watched.lock().add(&keys, view.state.serial()).map_or_else(Reply::Error, |()| Reply::OK),
         Err(failure) => {
             watched.lock().failed = true;

@@ -4,9 +4,7 @@
 //! A finding is critical if the node could not trade, or if that could not be found out. A check that depends
 //! on a failed one is left out.
 //!
-//! The *desk* is the cluster's configuration of venues, accounts and strategies. The cluster sends the orders
-//! of a *gateway* account; the bots of a *direct* account send their own. A *pause* is a ban or a rate limit
-//! of the exchange.
+//! A *pause* is a ban or a rate limit of the exchange.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,8 +1,7 @@
 //! `VenueService/Configure` at the exchange: compares the settings of a futures account, and sets the
 //! confirmed ones.
 //!
-//! It must never send a value other than the desk's, nor change a setting that the operator has not seen. The
-//! *desk* is the cluster's configuration of accounts and strategies.
+//! It must never send a value other than the desk's, nor change a setting that the operator has not seen.
 
 use std::collections::BTreeSet;
 

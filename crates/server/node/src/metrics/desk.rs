@@ -1,4 +1,4 @@
-//! Metrics of the desk, the cluster's trading configuration: orders, accounts and exchanges.
+//! Metrics of the desk: orders, accounts and exchanges.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -82,7 +82,6 @@ impl DeskData {
                 .strategies()
                 .map(|strategy| (strategy.id.clone(), standbys(strategy)))
                 .collect(),
-            // A gap is a time in which a strategy has no working bot.
             working: state
                 .bot_gaps()
                 .0

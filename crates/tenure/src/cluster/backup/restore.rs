@@ -3,8 +3,7 @@
 //! It computes the wanted state on this machine and sends it to one node, which initialises the cluster with
 //! the others. Nothing is changed before the operator has confirmed. The token epoch of the new cluster is
 //! durable in the directory of the backups before any node gets the state. An interrupted restore can be
-//! repeated. The *epoch* is the high part of a fencing token, and a *serial* is the sequence number of a
-//! change.
+//! repeated.
 
 use std::collections::BTreeSet;
 use std::path::Path;

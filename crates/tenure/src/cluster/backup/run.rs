@@ -2,8 +2,7 @@
 //!
 //! If a node cannot give something, or the connection breaks, the next node is asked; what is stored already
 //! is not fetched again. If the process is killed, the backups of earlier runs stay as they are. With a
-//! quorum the result is recorded in the cluster, a failure too. A *history file* is a sealed file of closed
-//! orders and audit records.
+//! quorum the result is recorded in the cluster, a failure too.
 
 use std::path::Path;
 use std::time::{Duration, Instant};

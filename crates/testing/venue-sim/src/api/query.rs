@@ -3,8 +3,7 @@
 //!
 //! An order that is not in the views is refused with -2013.
 //!
-//! The *memory* view answers queries of single and open orders, and the *database* view answers listings.
-//! Each has a lag of its own.
+//! Single and open orders come from the memory view, and listings from the database view.
 
 use serde_json::Value;
 

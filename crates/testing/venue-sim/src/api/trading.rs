@@ -3,8 +3,6 @@
 //! Parameters, order limits and filters are checked here. Balances, duplicates and matching are the engine's:
 //! it runs the [`EngineStep`] that a handler returns. A refused request changes no order, with one exception:
 //! a cancel-replace can cancel the old order and fail to place the new one.
-//!
-//! A *deviation* is a planted difference from Binance, which a test can switch on.
 
 use serde_json::{Value, json};
 

@@ -14,7 +14,8 @@ use super::resume::Holdings;
 use super::symbol::CREDIT_ASSET;
 use crate::amount::{add, sub};
 
-/// The market maker's account. Its balances may be negative, because they are the other side of all trades.
+/// The *house* is the market maker's account. Its balances may be negative, because they are the other side
+/// of all trades.
 pub const HOUSE: &str = "house";
 
 /// The balances of one account.

@@ -4,8 +4,7 @@
 //! `Engine::examine`. An order that breaks a filter is rejected with the name of the first one. The market
 //! maker is exempt from the limits on open orders.
 //!
-//! A filter is Binance's word for a limit on new orders, such as the tick size. The *house* is the market
-//! maker's account.
+//! A filter is Binance's word for a limit on new orders, such as the tick size.
 
 use rust_decimal::Decimal;
 

@@ -3,8 +3,8 @@
 //! The endpoints and the control API create them, and `Engine::apply` executes them. A rejected command
 //! changes nothing.
 //!
-//! An *algo order* is a futures stop, which waits outside the order book. A *countdown* is Binance's dead
-//! man's switch: it cancels an account's orders on a symbol unless the account renews it.
+//! A *countdown* is Binance's dead man's switch: it cancels an account's orders on a symbol unless the
+//! account renews it.
 
 use rust_decimal::Decimal;
 

@@ -2,8 +2,6 @@
 //!
 //! [`MarketExecutor`] calls them where spot locks and pays balances. A failed check is a [`Rejection`] and
 //! changes nothing.
-//!
-//! `HOUSE` is the market maker's account. A *plan* has the trades that an order would make at once.
 
 use rust_decimal::Decimal;
 

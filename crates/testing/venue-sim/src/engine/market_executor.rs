@@ -3,9 +3,7 @@
 //! The engine creates a [`MarketExecutor`] for each command. A new order passes the filters, then its balance
 //! or margin check, then it trades. A failed check is a [`Rejection`] and changes no balance.
 //!
-//! A *plan* has the trades that an order would make at once. A *list* is an OCO pair of two *legs*. An *algo
-//! order* is a futures stop, which places an order of its own when it triggers. The *house* is the market
-//! maker.
+//! A *list* is an OCO pair of two *legs*.
 
 use std::collections::BTreeMap;
 

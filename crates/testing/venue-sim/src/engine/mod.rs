@@ -3,9 +3,6 @@
 //!
 //! [`Engine::apply`] is the only function that changes anything. It never fails on input: a command that the
 //! exchange would refuse returns a [`Rejection`]. [`Engine::take_events`] returns what has changed, in order.
-//!
-//! The *house* is the account of the market maker. A *deviation* is a planted difference from Binance, which
-//! a test can switch on.
 
 mod account;
 mod algo;

@@ -3,9 +3,6 @@
 //! The recorder of the journal reads the ids, prices and countdowns after each change. `venue::segment`
 //! restores them once, before the first command. Data about an unknown symbol is an error, and the exchange
 //! does not start.
-//!
-//! *Marks* are the values from which an engine continues, apart from orders and accounts: the highest id, the
-//! prices and the countdowns.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +26,8 @@ pub(crate) struct Holdings {
     pub(crate) modes: Modes,
 }
 
-/// The journaled state of an engine apart from orders, balances and positions.
+/// *Marks* are the values from which an engine continues after a restart, apart from orders, balances and
+/// positions: the highest id, the prices and the countdowns.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct EngineMarks {

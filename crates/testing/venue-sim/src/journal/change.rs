@@ -2,9 +2,6 @@
 //!
 //! The recorder gets each event, and the journal takes the collected changes after each request. The market
 //! maker's orders are not recorded.
-//!
-//! *Marks* are the values from which an engine continues, apart from orders and accounts: the highest id, the
-//! prices and the countdowns.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,8 +5,7 @@
 //! fault, [`Venue::execute`] checks and executes it. [`Venue::take_frames`] returns the messages for
 //! WebSocket connections. It never fails on input: a bad request is answered with Binance's error.
 //!
-//! Spot and futures are separate *segments*. The *ledger* records what really happened, whatever a fault made
-//! a client see. The *house* is the market maker.
+//! Spot and futures are separate *segments*.
 
 mod call;
 mod control;

@@ -4,9 +4,6 @@
 //! A segment runs for each of its commands, and whenever the time advances. Each has its own accounts, prices
 //! and limits. The clock, the faults and the API keys are shared. If a journal names an unknown symbol, the
 //! exchange does not start.
-//!
-//! The *house* is the market maker. A *view* holds the orders, fills and balances that the engine's events
-//! have reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,7 +1,6 @@
 //! Tests algo orders: their routes, triggers, failures and limits.
 //!
-//! An algo order is a futures stop. In each test BTCUSDT starts at 60,000. `place_stop` gives its stop the
-//! client id `stop`.
+//! In each test BTCUSDT starts at 60,000. `place_stop` gives its stop the client id `stop`.
 
 use serde_json::json;
 use venue_sim::Venue;

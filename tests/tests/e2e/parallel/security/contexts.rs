@@ -1,6 +1,4 @@
 //! Contexts with the real program. `cli-common` has the table of their precedence.
-//!
-//! A context is a named set of endpoints and credentials in the user's config directory.
 
 use std::path::Path;
 use std::process::Stdio;

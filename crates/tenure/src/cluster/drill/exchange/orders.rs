@@ -2,8 +2,7 @@
 //! window.
 //!
 //! Each places its own orders, so that one deviation fails one check. `trader` sends orders through the
-//! cluster's log. `witness` sends *probes*: requests that a node passes to the exchange outside the log. The
-//! *window* is the time after its timestamp in which the exchange accepts a request.
+//! cluster's log. `witness` sends *probes*: requests that a node passes to the exchange outside the log.
 
 use cli_common::failure::Failure;
 use domain::level::ORDER_LISTS;

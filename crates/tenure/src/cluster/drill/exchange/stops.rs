@@ -3,7 +3,7 @@
 //!
 //! Each stop is a BUY whose order is immediate-or-cancel below the market. So a trigger leaves neither an
 //! order nor a position. `trader` sends orders through the cluster's log, and `witness` asks the exchange
-//! directly. The *countdown* is the exchange's dead man's switch.
+//! directly.
 
 use std::time::Instant;
 

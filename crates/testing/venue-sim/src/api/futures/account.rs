@@ -2,9 +2,6 @@
 //! view, prices are current.
 //!
 //! Only a query for positions can be refused, if its symbol is unknown.
-//!
-//! A *cross* position is covered by the whole wallet, an *isolated* one only by the part that is set aside
-//! for it.
 
 use std::collections::BTreeMap;
 

@@ -4,8 +4,7 @@
 //! order can.
 //!
 //! `algo.stop` has the terms of an algo order, and `algo.triggered` is the order that it has placed. Queries
-//! read one of two views that lag behind the engine: *memory* for open orders, *database* for listings. A
-//! single order is searched in both.
+//! read the lagging views: memory for open orders, database for listings. A single order is searched in both.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};

@@ -4,8 +4,7 @@
 //! and no closed order, trade or income after three months. A listing covers at most seven days, by default
 //! the last seven.
 //!
-//! The *memory* view answers queries of single orders, and the *database* view answers listings. Each has a
-//! lag of its own.
+//! Single orders come from the memory view, and listings from the database view.
 
 use std::ops::RangeInclusive;
 
