@@ -1,4 +1,4 @@
-//! Gateway account of the example desk, whose orders the elected node sends.
+//! Gateway account of the example desk, whose orders the leader sends.
 
 use std::time::Duration;
 

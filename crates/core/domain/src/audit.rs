@@ -1,9 +1,8 @@
 //! The audit record: who changed what, and why. Commands of operators carry one, and the audit history keeps
 //! it.
 //!
-//! The elected node writes records as well, for example when it opens a circuit breaker. A command whose
-//! record has a text that is too long is refused. `State::apply` checks each record and adds it to the
-//! history.
+//! The leader writes records as well, for example when it opens a circuit breaker. A command whose record has
+//! a text that is too long is refused. `State::apply` checks each record and adds it to the history.
 
 use crate::Refusal;
 use crate::limits::TEXT_BYTES_MAX;

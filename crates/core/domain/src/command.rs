@@ -4,8 +4,8 @@
 //! `apply` has no clock and no random numbers. Times and random values are therefore part of the command: the
 //! node or the leader sets them before it proposes the command.
 //!
-//! The edges and the elected node pass their commands to `Replica::propose`. A command that `apply` refuses
-//! changes nothing, and its outcome contains the reason.
+//! The edges and the leader pass their commands to `Replica::propose`. A command that `apply` refuses changes
+//! nothing, and its outcome contains the reason.
 
 use crate::AccessAction;
 use crate::Audit;
@@ -130,7 +130,7 @@ pub enum Action {
     Members { voters: Vec<NodeId>, learners: Vec<NodeId> },
     /// Reserves the id of a future member: the serial of this command.
     ReserveNode { audit: Box<Audit> },
-    /// Records the tenure of a term: the elected node is ready to act.
+    /// Records the tenure of a term: the leader is ready to act.
     RecordTenure(Box<Tenure>),
     /// Accepts that the cluster has fewer voters than it needs to tolerate a failure.
     AcceptFewerVoters { audit: Box<Audit> },

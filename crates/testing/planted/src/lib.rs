@@ -97,7 +97,7 @@ bugs! {
     /// Reports on a closed order are ignored.
     LateFillIgnored = "late-fill-ignored",
 
-    // Orders that the elected node sends.
+    // Orders that the leader sends.
     /// A node sends every order that it applies, whichever node proposed it.
     SentWhileApplied = "sent-while-applied",
     /// A repeated answer starts another send.

@@ -1,4 +1,4 @@
-//! The controller runs on the elected node. It sends the orders and cancels that the log has authorised, and
+//! The controller runs on the leader. It sends the orders and cancels that the log has authorised, and
 //! reconciles each account with its exchange after every change of leadership.
 //!
 //! ```text

@@ -1,5 +1,4 @@
-//! The exchange interface: one trait, [`Exchange`], with the calls that the elected node makes for one
-//! account.
+//! The exchange interface: one trait, [`Exchange`], with the calls that the leader makes for one account.
 //!
 //! A request that changes something must never be sent twice, not even after a timeout: its outcome is then
 //! [`Outcome::Unknown`], and [`Queries::resolve`] finds out what happened to the order. A read that fails

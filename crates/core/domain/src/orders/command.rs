@@ -1,7 +1,7 @@
 //! Commands on orders, and their answers.
 //!
-//! Bots and operators submit, cancel, replace and amend orders; bots and the elected node report what became
-//! of them. Every command goes through the log. A refused command returns all its reasons in the answer.
+//! Bots and operators submit, cancel, replace and amend orders; bots and the leader report what became of
+//! them. Every command goes through the log. A refused command returns all its reasons in the answer.
 //!
 //! The sender signs a timestamp into each request, and the venue accepts the request only for a window after
 //! it. The state machine must never read a clock, so the leader writes that timestamp into the command before
@@ -161,7 +161,7 @@ pub struct Amend {
 }
 
 /// Records and authorises a market order that makes a position smaller, for a kill switch that flattens. Sent
-/// by the elected node.
+/// by the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Close {
     /// Scope of the kill switch.
@@ -176,7 +176,7 @@ pub struct Close {
     pub wall_ms: Option<i64>,
 }
 
-/// Cancels a spot stop for the sale of a flatten, or places it again. Sent by the elected node.
+/// Cancels a spot stop for the sale of a flatten, or places it again. Sent by the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StopStep {
     pub stop: OrderId,

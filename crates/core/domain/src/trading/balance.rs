@@ -2,8 +2,8 @@
 //! where they differ.
 //!
 //! For each asset: opening + fills − fees + transfers + adjustments = the venue's balance. Fills and fees
-//! count as they are logged. The elected node records the rest, and an operator accepts findings, which makes
-//! them adjustments.
+//! count as they are logged. The leader records the rest, and an operator accepts findings, which makes them
+//! adjustments.
 //!
 //! An account never keeps more than [`BALANCE_ASSETS_MAX`] assets: a further one is left out.
 
@@ -76,7 +76,7 @@ pub struct Transfer {
     pub amount: Total,
 }
 
-/// Fact that the elected node has learned about the balances of an account.
+/// Fact that the leader has learned about the balances of an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BalanceEntry {
     /// The *opening* balances: the first that the venue has shown, from which the log counts on. Only the

@@ -47,7 +47,7 @@ pub struct TradingBlock {
     pub cause: BlockCause,
     /// Details for people, such as the exchange's answer; at most [`BLOCK_DETAIL_BYTES_MAX`] bytes.
     detail: Arc<str>,
-    /// Exchange's time at which the elected node ends it, in milliseconds since 1970.
+    /// Exchange's time at which the leader ends it, in milliseconds since 1970.
     pub until_ms: Option<i64>,
 }
 

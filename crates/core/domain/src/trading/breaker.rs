@@ -13,9 +13,9 @@
 //! trial orders pass; once all three are answered, the breaker closes. If one fails, it opens for 60 s, then
 //! 120 s, at most 300 s.
 //!
-//! The log holds the phase, so that it survives a change of leadership. Only the elected node counts the
-//! answers that lead to it, in [`venue_failures`]. Cancels pass in every phase except a ban, during which
-//! nothing is sent.
+//! The log holds the phase, so that it survives a change of leadership. Only the leader counts the answers
+//! that lead to it, in [`venue_failures`]. Cancels pass in every phase except a ban, during which nothing is
+//! sent.
 
 use crate::LogTime;
 use crate::digest::Hasher;

@@ -1,7 +1,6 @@
 //! Commands that change the trading records (configuration, switches, breakers, prices, ledgers).
 //!
-//! They come through the log, from an operator or from the elected node. A rejected command must change
-//! nothing.
+//! They come through the log, from an operator or from the leader. A rejected command must change nothing.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +35,7 @@ pub enum TradingAction {
     Configure { draft: Draft, expected: Option<Revision>, tag: Tag, audit: Box<Audit> },
     /// Engages or releases a kill switch. While it is engaged, it rejects every order.
     SetKillSwitch { subject: Subject, engaged: bool, audit: Box<Audit> },
-    /// Engages a kill switch, and has the elected node cancel the open orders of its scope.
+    /// Engages a kill switch, and has the leader cancel the open orders of its scope.
     KillAndCancel {
         subject: Subject,
         /// Whether protective stops stay.
@@ -45,30 +44,30 @@ pub enum TradingAction {
         flatten: bool,
         audit: Box<Audit>,
     },
-    /// Records that the mass cancel of a kill switch has reached a stage. Sent by the elected node.
+    /// Records that the mass cancel of a kill switch has reached a stage. Sent by the leader.
     AdvanceMassCancel { subject: Subject, stage: Stage, audit: Box<Audit> },
     /// Records that a kill switch has closed the positions of an account, but for `rests`. Sent by the
-    /// elected node.
+    /// leader.
     EndFlatten { subject: Subject, account: AccountId, rests: Vec<Rest>, audit: Box<Audit> },
     /// Sets how much trading is allowed. A mode that allows more than the current one needs a reason.
     SetMode { subject: Subject, mode: Mode, audit: Box<Audit> },
     /// Forces the circuit breaker of a venue open, or resets it.
     SetBreaker { venue: VenueId, forced_open: bool, audit: Box<Audit> },
-    /// Changes the phase of a venue's circuit breaker. Sent by the elected node. Applies only if `expected`
-    /// is the serial of the breaker's last change; 0: it has no record.
+    /// Changes the phase of a venue's circuit breaker. Sent by the leader. Applies only if `expected` is the
+    /// serial of the breaker's last change; 0: it has no record.
     TurnBreaker { venue: VenueId, expected: Serial, turn: BreakerTransition, audit: Box<Audit> },
-    /// Records a fact that the elected node has learned about an account at its venue.
+    /// Records a fact that the leader has learned about an account at its venue.
     RecordLedger { account: AccountId, entry: LedgerEntry },
-    /// Records the price of a symbol, for which the elected node has asked the venue.
+    /// Records the price of a symbol, for which the leader has asked the venue.
     RecordPrice { venue: VenueId, symbol: Symbol, price: MarketPrice },
     /// Records that an account was reconciled with its venue in this term.
     RecordReconciled { account: AccountId, term: u64 },
     /// Sets or removes the trading block of a symbol of a gateway account, or without `symbol` that of the
     /// account. Applies only in this term.
     SetBlock { account: AccountId, symbol: Option<Symbol>, block: Option<TradingBlock>, term: u64 },
-    /// Records a fact that the elected node has learned about the balances of an account.
+    /// Records a fact that the leader has learned about the balances of an account.
     RecordBalance { account: AccountId, entry: BalanceEntry },
-    /// Records a fact that the elected node has learned about the positions, income or settings of a futures
+    /// Records a fact that the leader has learned about the positions, income or settings of a futures
     /// account.
     RecordFutures { account: AccountId, entry: FuturesEntry },
     /// Ends a finding. That of a balance or a position is booked as an adjustment.
@@ -80,8 +79,8 @@ pub enum TradingAction {
     /// Records one reading of a venue's prices, and values the positions at all of them together. `venue_ms`
     /// is its time.
     RecordPrices { venue: VenueId, venue_ms: i64, prices: BTreeMap<Symbol, Decimal> },
-    /// Counts the venue's rejection of an order as a failure that is not the bot's. Sent by the elected node,
-    /// whose adapter knows the codes.
+    /// Counts the venue's rejection of an order as a failure that is not the bot's. Sent by the leader, whose
+    /// adapter knows the codes.
     CountRejection(OrderId),
     /// Accepts that a position has lost its stop, which ends that problem.
     AcknowledgeLostStop { position: PositionKey, audit: Box<Audit> },

@@ -1,8 +1,8 @@
 //! Ledger of an account: its number at the venue, and the trade up to which the log is complete.
 //!
-//! The elected node records them while it reconciles an account. A fact that contradicts a known one is
-//! ignored, so that an API key of another account is never traded with. A number is replaced only by an entry
-//! that names it.
+//! The leader records them while it reconciles an account. A fact that contradicts a known one is ignored, so
+//! that an API key of another account is never traded with. A number is replaced only by an entry that names
+//! it.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ pub struct Ledger {
     pub read_to: BTreeMap<Symbol, TradeCursor>,
 }
 
-/// Fact that the elected node has learned about an account.
+/// Fact that the leader has learned about an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LedgerEntry {
     /// Account number at the venue. The first one counts.

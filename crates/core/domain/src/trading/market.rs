@@ -2,9 +2,9 @@
 //! price, the desk's last trade, and the price that an operator has set. For a linear instrument the venue's
 //! price is its mark price, and a trade counts only if that is outdated.
 //!
-//! The elected node asks the venue for prices, and logs one when it has moved by more than a *tolerance*.
-//! Without any price, an order that a limit needs one for is rejected. From feature level 6 on, a bot's
-//! report must never set the price for another account.
+//! The leader asks the venue for prices, and logs one when it has moved by more than a *tolerance*. Without
+//! any price, an order that a limit needs one for is rejected. From feature level 6 on, a bot's report must
+//! never set the price for another account.
 //!
 //! A *linear* instrument is a perpetual future.
 

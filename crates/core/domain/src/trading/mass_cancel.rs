@@ -4,10 +4,10 @@
 //! engaged ──no order of the scope is being sent──▶ drained ──all are closed──▶ canceled
 //! ```
 //!
-//! The Raft leader logs the stages. A mass cancel is never `canceled` while it has an open order, and it ends
-//! with the release of the kill switch. The operator can keep protective stops. Those of futures accounts
-//! always stay, until a [`Flatten`] has closed their positions. On Spot a flatten cancels each right before
-//! its sale.
+//! The leader logs the stages. A mass cancel is never `canceled` while it has an open order, and it ends with
+//! the release of the kill switch. The operator can keep protective stops. Those of futures accounts always
+//! stay, until a [`Flatten`] has closed their positions. On Spot a flatten cancels each right before its
+//! sale.
 
 use std::collections::{BTreeMap, BTreeSet};
 

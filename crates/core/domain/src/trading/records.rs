@@ -263,8 +263,8 @@ impl Trading {
     }
 
     /// Returns the breakers that reject some or all orders, each with its phase and the note of its last
-    /// change. The phase is `None` if a person has forced the breaker open; otherwise the elected node has
-    /// changed it.
+    /// change. The phase is `None` if a person has forced the breaker open; otherwise the leader has changed
+    /// it.
     pub fn unclosed_breakers(&self) -> impl Iterator<Item = (&VenueId, Option<Phase>, &SwitchNote)> {
         let forced_open = &self.switches.breakers;
         let by_operators = forced_open.iter().map(|(venue, note)| (venue, None, note));

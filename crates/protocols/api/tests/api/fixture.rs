@@ -165,7 +165,7 @@ impl Fixture {
         self.orders.list(Request::new(request)).await.unwrap().into_inner()
     }
 
-    /// Logs a fact as the elected node does when the exchange has answered.
+    /// Logs a fact as the leader does when the exchange has answered.
     pub(crate) async fn venue_reports(&self, order_id: u64, fact: Fact) {
         let row = self.replica.local().orders().get(OrderId(Serial(order_id))).cloned().unwrap();
         self.run(Action::Order(Box::new(OrderAction::Report(Report::of(&row, ReportSource::Venue, fact)))))

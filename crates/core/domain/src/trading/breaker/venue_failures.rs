@@ -48,7 +48,7 @@ pub enum VenueCallResult {
     Unauthorized,
 }
 
-/// Counts the answers of one venue. Only the elected node keeps one. Each change of phase resets it.
+/// Counts the answers of one venue. Only the leader keeps one. Each change of phase resets it.
 #[derive(Clone, Debug, Default)]
 pub struct VenueFailures {
     /// One window for each kind of [`Call`].

@@ -1,4 +1,4 @@
-//! Books of a futures account: what the elected node has learned at the venue, beside the wallet.
+//! Books of a futures account: what the leader has learned at the venue, beside the wallet.
 //!
 //! Each finding limits its symbol to reducing orders, as a setting does that differs from the desk file.
 //!
@@ -75,7 +75,7 @@ pub struct ShownPosition {
     pub mark_price: Decimal,
 }
 
-/// Fact that the elected node has learned about a futures account.
+/// Fact that the leader has learned about a futures account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FuturesEntry {
     /// The first positions; a missing one is zero. Counts only until the balances are opened, and no other

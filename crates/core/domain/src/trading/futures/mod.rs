@@ -2,8 +2,8 @@
 //!
 //! * [`settings`] has the position mode, leverage and margin type that the desk file names, and the check of
 //!   an order against them.
-//! * [`books`] has what the elected node has learned at the venue, and the findings that limit a symbol to
-//!   reducing orders.
+//! * [`books`] has what the leader has learned at the venue, and the findings that limit a symbol to reducing
+//!   orders.
 //! * [`income`] counts funding and every other change of the wallet that is no fill.
 //! * [`margin`] has the venue's margin figures, and the distance to liquidation.
 //!
