@@ -35,7 +35,7 @@ impl Repository {
         id: ClusterId,
         state: &'a State,
     ) -> impl Iterator<Item = Result<HistoryFile, Error>> + 'a {
-        (1..=state.sealed_count()).map(move |number| self.history_file(id, state, number))
+        (1..=state.history().sealed_count()).map(move |number| self.history_file(id, state, number))
     }
 
     /// Reads one history file, and verifies that it belongs to the history of `state`.
@@ -44,7 +44,7 @@ impl Repository {
 
         // The state lists only the latest files. For an older one, only the number in its head can be
         // compared.
-        let listed = state.sealed_file(number);
+        let listed = state.history().sealed_file(number);
         let is_other =
             listed.is_some_and(|listed| (listed.chain, listed.records) != (head.chain, head.records));
         if is_other || head.number != number {
@@ -52,7 +52,7 @@ impl Repository {
         }
 
         // The chain of a file is computed from its records and the chain of the file before it.
-        let previous = match state.sealed_file(number - 1) {
+        let previous = match state.history().sealed_file(number - 1) {
             Some(previous) => previous.chain,
             None if number == 1 => 0,
             None => self.chain_in_head(id, number - 1).ok_or_else(|| {

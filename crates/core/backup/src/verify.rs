@@ -57,7 +57,7 @@ impl Repository {
         for cluster in self.clusters()? {
             self.verify_points(&cluster)?;
             let state = self.verify_log(&cluster, &mut verified)?;
-            verified.history_files += state.sealed_count();
+            verified.history_files += state.history().sealed_count();
             // The iterator verifies that each file continues the hash chain of the file before it.
             for file in self.history(cluster.id, &state) {
                 file?;

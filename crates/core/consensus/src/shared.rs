@@ -263,7 +263,7 @@ impl Shared {
     pub(crate) fn is_unwatched(&self) -> bool {
         // One reference is that in `self`.
         let has_watches = Arc::strong_count(&self.watches) > 1;
-        !has_watches && self.state.read().interest().is_none()
+        !has_watches && self.state.read().keys().interest().is_none()
     }
 
     /// Publishes the users of a state to the endpoints for clients, if they have changed.

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use domain::Audit;
+use domain::desk::books;
 use domain::limits::{
     ELEMENT_BYTES, KEYS_MAX, ORDERS_MAX, OUTCOMES_MAX, SETTLED_MS, TOMBSTONES_MAX, VALUE_BYTES_MAX,
 };
@@ -112,7 +113,7 @@ fn measure(kind: &str, rows: usize) {
         state.apply(at, command(kind, number));
     }
     let (grown, each) = (resident_bytes() - resident, began.elapsed() / rows as u32);
-    println!("{kind}: {} keys, {} outcomes", state.key_count(), state.outcome_count());
+    println!("{kind}: {} keys, {} outcomes", state.keys().len(), state.outcomes().len());
     println!("  memory: {} bytes per row; apply: {each:?} per command", grown / rows);
 
     for _ in 0..3 {
@@ -125,7 +126,7 @@ fn measure(kind: &str, rows: usize) {
     }
 
     let began = Instant::now();
-    let bytes: usize = state.keys().map(|(key, entry)| key.name.len() + entry.value.bytes()).sum();
+    let bytes: usize = state.keys().iter().map(|(key, entry)| key.name.len() + entry.value.bytes()).sum();
     println!("  iteration over all keys, {bytes} bytes: {:?}", began.elapsed());
 
     let (digest, image) = (state.digest(), state.image());
@@ -210,7 +211,7 @@ fn fills(count: usize) {
     let known = Report { fact: Fact::Acknowledged, ..known };
     driver.report(known.clone());
     let began = Instant::now();
-    assert!(!(0..count).any(|_| driver.state.is_news(&known)));
+    assert!(!(0..count).any(|_| books::is_news(driver.state.desk(), &known)));
     println!("check of a known fact: {:?}", began.elapsed() / count as u32);
 }
 

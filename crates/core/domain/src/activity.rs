@@ -3,11 +3,12 @@
 //! It is recorded only on request. It is no part of the replicated state: no digest covers it, and no
 //! decision depends on it.
 
+use crate::orders::command::{Authority, Cancel, OrderAction, OrderAnswer};
 use crate::orders::table::Row;
 use crate::orders::{ClientOrderId, Intent, OrderId, Reason, Status};
 use crate::trading::Total;
 use crate::trading::scope::PositionKey;
-use crate::{Audit, Key, LeaseName, Token};
+use crate::{Action, Answer, Audit, Key, LeaseName, Token};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Activity {
@@ -48,4 +49,53 @@ pub enum Activity {
     LeaseExpired(Key),
     /// An act of an operator or of the cluster, such as the change of a switch or a circuit breaker.
     Audit(Audit),
+}
+
+impl Activity {
+    /// Returns the activity to record if this action is refused, still without the reasons. `None` if refusals
+    /// of its kind are not logged.
+    pub(crate) fn refusal_of(action: &Action) -> Option<Self> {
+        let reasons = Vec::new();
+        match action {
+            Action::Renew { key, token, .. } | Action::Release { key, token, .. } => {
+                Some(Self::Fenced { lease: key.clone(), token: *token, current: None })
+            }
+            Action::Order(action) => match &**action {
+                OrderAction::Cancel(Cancel { order, by: Authority::Lease { lease, token }, .. }) => {
+                    Some(Self::CancelRefused { order: *order, lease: lease.clone(), token: *token, reasons })
+                }
+                action => {
+                    let intent = Box::new(action.submit()?.intent.clone());
+                    Some(Self::OrderRefused { intent, order: None, reasons })
+                }
+            },
+            _ => None,
+        }
+    }
+
+    /// Completes the result of [`Self::refusal_of`]; `None` if the answer is no refusal.
+    pub(crate) fn completed_by(mut self, answer: &Answer) -> Option<Self> {
+        match (&mut self, answer) {
+            (Self::Fenced { current, .. }, Answer::Lease { granted: false, lease }) => {
+                *current = lease.as_ref().map(|lease| lease.token);
+            }
+            (
+                Self::OrderRefused { reasons, .. } | Self::CancelRefused { reasons, .. },
+                Answer::Order(answer),
+            ) => match &**answer {
+                OrderAnswer::Refused { reasons: given } => reasons.clone_from(given),
+                OrderAnswer::Denied { order: id, reasons: given } => {
+                    reasons.clone_from(given);
+                    if let Self::OrderRefused { order, .. } = &mut self {
+                        *order = Some(*id);
+                    }
+                }
+
+                // Any other answer is no refusal.
+                _ => return None,
+            },
+            _ => return None,
+        }
+        Some(self)
+    }
 }

@@ -30,3 +30,8 @@ impl Audit {
         self.actor.len() + self.action.len() + self.subject.len() + self.reason.len()
     }
 }
+
+/// Returns at most the first `bytes_max` bytes of a text, cut between two characters.
+pub(crate) fn truncated(text: &str, bytes_max: usize) -> &str {
+    &text[..text.floor_char_boundary(bytes_max)]
+}

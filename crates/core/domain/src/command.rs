@@ -13,6 +13,7 @@ use crate::BotAction;
 use crate::ExpireCondition;
 use crate::Expiry;
 use crate::SetCondition;
+use crate::bot::StateWrite;
 use std::sync::Arc;
 
 use crate::limits::VALUE_BYTES_MAX;
@@ -373,6 +374,13 @@ impl Action {
                 | Self::Checkpoint
                 | Self::ReportDigest { .. }
         )
+    }
+
+    /// Returns the write if the action changes the state of a lease.
+    pub(crate) fn state_write(&self) -> Option<&StateWrite> {
+        let Self::Bot(action) = self else { return None };
+        let BotAction::WriteState(write) = &**action else { return None };
+        Some(write)
     }
 }
 

@@ -63,7 +63,7 @@ impl StoredOutcome {
 /// Deduplication table. The rows are in a copy-on-write slab, so that a snapshot hardly delays `apply`; the
 /// maps are indexes.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct DeduplicationTable {
+pub struct DeduplicationTable {
     rows: Slab<(RequestId, StoredOutcome)>,
     by_id: BTreeMap<RequestId, RowId>,
     by_end: BTreeSet<(LogTime, RowId)>,
@@ -80,23 +80,33 @@ impl DeduplicationTable {
         self.by_id.get(&id).map(|row_id| &self.rows.get(*row_id).1)
     }
 
-    pub(crate) fn len(&self) -> usize {
+    /// Returns whether a command with this id has run, so that a repetition gets its outcome.
+    pub fn contains(&self, id: RequestId) -> bool {
+        self.by_id.contains_key(&id)
+    }
+
+    pub fn len(&self) -> usize {
         self.by_id.len()
     }
 
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn is_empty(&self) -> bool {
+        self.by_id.is_empty()
+    }
+
+    /// Returns the memory that the entries count for, against [`OUTCOMES_BYTES_MAX`].
+    pub fn bytes(&self) -> usize {
         self.bytes
     }
 
     /// Whether the table has room for `more` outcomes without a value. The answer of a command is known only
     /// after it has run, so the last answers can exceed the limit by their values.
-    pub(crate) fn has_room(&self, more: usize) -> bool {
+    pub fn has_room(&self, more: usize) -> bool {
         self.len() + more <= OUTCOMES_MAX && self.bytes + more * OUTCOME_BYTES <= OUTCOMES_BYTES_MAX
     }
 
     /// Whether the table has room for `more` commands that stop trading. They can use the reserved rows, and
     /// answer without a value.
-    pub(crate) fn has_room_for_stops(&self, more: usize) -> bool {
+    pub fn has_room_for_stops(&self, more: usize) -> bool {
         self.len() + more <= OUTCOMES_MAX + OUTCOMES_RESERVED
     }
 

@@ -62,7 +62,7 @@ pub fn chain<'a>(previous: u128, records: impl IntoIterator<Item = &'a HistoryRe
 /// The *history* has the audit records, and the closed orders that have left the memory. The state keeps the
 /// records of its open file, called the *tail*, and lists the latest sealed files.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct History {
+pub struct History {
     /// The latest sealed files, without a gap.
     pub(crate) sealed: Vec<SealedHistory>,
     pub(crate) tail: Vec<HistoryRecord>,
@@ -144,15 +144,33 @@ impl History {
         self.tail.binary_search_by_key(&serial, |record| record.serial).ok().map(|at| &self.tail[at])
     }
 
+    /// Returns the latest sealed history files. Older ones are described only by their own heads.
+    pub fn sealed(&self) -> &[SealedHistory] {
+        &self.sealed
+    }
+
+    /// Returns the audit records that are not in a sealed file yet.
+    pub fn tail(&self) -> &[HistoryRecord] {
+        &self.tail
+    }
+
+    /// Returns the last audit record that is not in a sealed file yet.
+    pub fn last_audit(&self) -> Option<&Audit> {
+        self.tail.iter().rev().find_map(|record| match &record.event {
+            HistoryEvent::Audit(audit) => Some(audit),
+            HistoryEvent::Order(_) => None,
+        })
+    }
+
     /// Returns a sealed file by its number, if it is still listed.
-    pub(crate) fn sealed(&self, number: u64) -> Option<&SealedHistory> {
+    pub fn sealed_file(&self, number: u64) -> Option<&SealedHistory> {
         let first_listed = self.sealed.first()?.number;
         let index = usize::try_from(number.checked_sub(first_listed)?).ok()?;
         self.sealed.get(index)
     }
 
-    /// Returns the number of all files ever sealed, listed or not.
-    pub(crate) fn sealed_count(&self) -> u64 {
+    /// Returns the number of all files ever sealed, listed or not. They are numbered from 1.
+    pub fn sealed_count(&self) -> u64 {
         self.sealed.last().map_or(0, |last| last.number)
     }
 

@@ -16,6 +16,7 @@ use crate::orders::archived::ArchivedOrders;
 use crate::orders::table::Row;
 use crate::orders::tombstone::{StrategyKey, Tombstone, TombstonesSnapshot, Watermark};
 use crate::slab::SlabSnapshot;
+use crate::trading::Trading;
 use crate::trading::balance::Balances;
 use crate::trading::bots::Bots;
 use crate::trading::breaker::Breaker;
@@ -102,6 +103,93 @@ pub struct TradingRecords {
     pub protection: Protection,
     pub bots: Bots,
     pub archived: ArchivedOrders,
+}
+
+// The patterns name every field, so that a new one does not compile until it is copied here.
+impl Trading {
+    pub(crate) fn to_records(&self) -> TradingRecords {
+        let Self {
+            configuration: _,
+            switches,
+            reconciled,
+            counters,
+            breakers,
+            ledgers,
+            market_prices,
+            profits,
+            balances,
+            futures,
+            incidents,
+            reserves,
+            lease_losses,
+            failures,
+            releases,
+            protection,
+            bots,
+            archived,
+        } = self.clone();
+        TradingRecords {
+            switches,
+            reconciled,
+            counters,
+            breakers,
+            ledgers,
+            market_prices,
+            profits,
+            balances,
+            futures,
+            incidents,
+            reserves,
+            lease_losses,
+            failures,
+            releases,
+            protection,
+            bots,
+            archived,
+        }
+    }
+
+    pub(crate) fn from_records(configuration: Arc<Configuration>, records: TradingRecords) -> Self {
+        let TradingRecords {
+            switches,
+            reconciled,
+            counters,
+            breakers,
+            ledgers,
+            market_prices,
+            profits,
+            balances,
+            futures,
+            incidents,
+            reserves,
+            lease_losses,
+            failures,
+            releases,
+            protection,
+            bots,
+            archived,
+        } = records;
+        Self {
+            configuration,
+            switches,
+            reconciled,
+            counters,
+            breakers,
+            ledgers,
+            market_prices,
+            profits,
+            balances,
+            futures,
+            incidents,
+            reserves,
+            lease_losses,
+            failures,
+            releases,
+            protection,
+            bots,
+            archived,
+        }
+    }
 }
 
 /// Consistent copy of the state, from which an image can be made in the background while `apply` continues.

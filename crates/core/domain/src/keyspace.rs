@@ -13,14 +13,14 @@
 //! * `due` has exactly the keys with an expiry, sorted by it.
 //! * `counts` equals a full count of the keys of each database.
 //! * `desk_lease_count` equals the number of `desk_leases` that exist.
-//! * No command takes the number of other keys above [`KEYS_MAX`]. It is higher only after a lease has left
+//! * No command takes the number of other keys above `KEYS_MAX`. It is higher only after a lease has left
 //!   the desk.
 //! * `scan_order` has exactly the existing keys.
 //! * Keys that are due at `now` have been removed: a read never finds an expired key.
 //! * The token of a key changes whenever the key appears or its value changes. Otherwise it changes only
 //!   when a key of an earlier epoch gets its first expiry.
 //!
-//! A key's *place* is its share of [`KEYS_MAX`].
+//! A key's *place* is its share of `KEYS_MAX`.
 
 pub mod alteration;
 mod blocks;
@@ -32,10 +32,12 @@ mod leases;
 pub mod list;
 mod list_move;
 pub mod options;
+mod reads;
 pub mod scan;
 pub mod score;
 pub mod set;
 pub mod sorted_set;
+mod storage;
 mod strings;
 pub mod summed;
 pub mod value;
@@ -51,10 +53,9 @@ use crate::digest::{Hasher, Sum};
 use crate::events::{Events, KeyEvent};
 use crate::keyspace::scan::ScanOrder;
 use crate::keyspace::value::Kind;
-use crate::limits::{KEYS_MAX, VALUE_BYTES_MAX};
+use crate::limits::VALUE_BYTES_MAX;
 use crate::{
-    Answer, Epoch, ExpireCondition, Expiry, FeatureLevel, Guard, LogTime, Refusal, Serial, Token, Traces,
-    Value,
+    Answer, Epoch, ExpireCondition, Expiry, FeatureLevel, LogTime, Refusal, Serial, Token, Traces, Value,
 };
 
 /// Value of a key, with its token and expiry.
@@ -121,8 +122,9 @@ impl KeyCounts {
     }
 }
 
+/// All keys, among them the leases.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Keyspace {
+pub struct Keyspace {
     entries: BTreeMap<Key, Entry>,
     due: BTreeSet<(LogTime, Key)>,
     counts: BTreeMap<u8, KeyCounts>,
@@ -131,19 +133,21 @@ pub(crate) struct Keyspace {
     scan_order: ScanOrder,
     sum: Sum,
     /// Serials of removals, for guards on absent keys; `None` until they are needed.
-    pub(crate) traces: Option<Traces>,
-    pub(crate) touched: ChangeTracker<Key>,
+    traces: Option<Traces>,
+    touched: ChangeTracker<Key>,
     /// Keyspace notifications and published messages.
-    pub(crate) events: Events,
-    /// Leases that the desk names. They do not count towards [`KEYS_MAX`], so that no Redis client can lock a
+    events: Events,
+    /// Leases that the desk names. They do not count towards `KEYS_MAX`, so that no Redis client can lock a
     /// bot out.
     desk_leases: BTreeSet<Key>,
     /// Number of them that exist.
     desk_lease_count: usize,
     /// Those of them that got another token or were removed since this was last emptied.
-    pub(crate) changed_desk_leases: BTreeSet<Key>,
+    changed_desk_leases: BTreeSet<Key>,
     /// Whether a transaction runs that has found room for all its keys.
-    pub(crate) is_room_reserved: bool,
+    is_room_reserved: bool,
+    /// Keys that expired since this state was made. Only reported; nothing is decided by it.
+    expired_count: u64,
 }
 
 /// Log time, epoch, serial and feature level of a change.
@@ -157,77 +161,11 @@ pub(crate) struct Change {
     pub(crate) acquires: bool,
 }
 
-// Reads, and `insert` and `remove`, which keep the fields consistent.
+// `insert` and `remove` keep the fields consistent.
 impl Keyspace {
-    pub(crate) fn get(&self, key: &Key) -> Option<&Entry> {
-        self.entries.get(key)
-    }
-
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Key, &Entry)> {
-        self.entries.iter()
-    }
-
-    pub(crate) fn counts(&self) -> &BTreeMap<u8, KeyCounts> {
-        &self.counts
-    }
-
-    pub(crate) fn len(&self) -> usize {
-        self.entries.len()
-    }
-
-    /// Returns the number of keys that count towards [`KEYS_MAX`].
-    pub(crate) fn places_taken(&self) -> usize {
-        self.len() - self.desk_lease_count
-    }
-
-    /// Returns whether there is room for these keys, none of which exists yet.
-    pub(crate) fn has_room_for<'a>(&self, new: impl IntoIterator<Item = &'a Key>) -> bool {
-        let places = new.into_iter().filter(|key| !self.desk_leases.contains(key)).count();
-        self.is_room_reserved || places <= KEYS_MAX.saturating_sub(self.places_taken())
-    }
-
-    pub(crate) fn next_end(&self) -> Option<LogTime> {
-        self.due.first().map(|(end, _)| *end)
-    }
-
-    pub(crate) fn ending(&self) -> usize {
-        self.due.len()
-    }
-
-    pub(crate) fn sum(&self) -> Sum {
-        self.sum
-    }
-
-    /// Returns the next key that is due at `now`, in the order of (expiry, database, name).
-    pub(crate) fn due(&self, now: LogTime) -> Option<Key> {
-        let (end, key) = self.due.first()?;
-        (*end <= now).then(|| key.clone())
-    }
-
-    /// Whether the guarded key or database has certainly not changed.
-    pub(crate) fn holds(&self, guard: &Guard) -> bool {
-        // An absent key has no revision, so only the traces of removals can show that it is unchanged.
-        let traced = |holds: &dyn Fn(&Traces) -> bool| self.traces.as_ref().is_some_and(holds);
-        match guard {
-            Guard::Key { key, as_of } => match self.entries.get(key) {
-                Some(entry) => entry.revision <= *as_of,
-                None => traced(&|traces| traces.absent_since(key, *as_of)),
-            },
-            Guard::Database { database, as_of } => traced(&|traces| traces.database_since(*database, *as_of)),
-        }
-    }
-
     /// Begins to record traces, unless they exist already.
     pub(crate) fn trace(&mut self, since: Serial) {
         self.traces.get_or_insert_with(|| Traces::new(since));
-    }
-
-    pub(crate) fn memory_bytes(&self) -> usize {
-        self.memory_bytes
-    }
-
-    pub(crate) fn is_desk_lease(&self, key: &Key) -> bool {
-        self.desk_leases.contains(key)
     }
 
     pub(crate) fn set_desk_leases(&mut self, leases: BTreeSet<Key>) {
@@ -235,8 +173,22 @@ impl Keyspace {
         self.desk_leases = leases;
     }
 
+    /// Returns the leases of the desk that got another token or were removed since the last call.
+    pub(crate) fn take_changed_desk_leases(&mut self) -> BTreeSet<Key> {
+        std::mem::take(&mut self.changed_desk_leases)
+    }
+
+    /// Sets whether a transaction runs that has found room for all its keys.
+    pub(crate) fn set_room_reserved(&mut self, is_reserved: bool) {
+        self.is_room_reserved = is_reserved;
+    }
+
+    pub(crate) fn events_mut(&mut self) -> &mut Events {
+        &mut self.events
+    }
+
     /// Adds or replaces a key, and updates every index and sum. It checks no limit and records no event.
-    pub(crate) fn insert(&mut self, key: Key, entry: Entry) {
+    fn insert(&mut self, key: Key, entry: Entry) {
         let before = self.take_out(&key);
         let is_new = before.is_none();
         if is_new {
@@ -268,7 +220,7 @@ impl Keyspace {
     }
 
     /// Removes a key without an event, and returns its entry.
-    pub(crate) fn remove(&mut self, serial: Serial, key: &Key) -> Option<Entry> {
+    fn remove(&mut self, serial: Serial, key: &Key) -> Option<Entry> {
         let entry = self.take_out(key)?;
         if self.desk_leases.contains(key) {
             self.changed_desk_leases.insert(key.clone());
@@ -283,7 +235,7 @@ impl Keyspace {
     }
 
     /// Removes a key by request, with the event `del`.
-    pub(crate) fn delete(&mut self, serial: Serial, key: &Key) -> Option<Entry> {
+    fn delete(&mut self, serial: Serial, key: &Key) -> Option<Entry> {
         let entry = self.remove(serial, key)?;
         self.events.note(key, KeyEvent::Del);
         Some(entry)
@@ -292,6 +244,7 @@ impl Keyspace {
     /// Removes an expired key, with the event `expired`.
     pub(crate) fn expire_key(&mut self, serial: Serial, key: &Key) {
         if self.remove(serial, key).is_some() {
+            self.expired_count += 1;
             self.events.note(key, KeyEvent::Expired);
         }
     }

@@ -8,6 +8,7 @@ use crate::AccessAnswer;
 use crate::Refusal;
 use std::sync::Arc;
 
+use crate::orders::Reason;
 use crate::orders::command::OrderAnswer;
 use crate::trading::command::TradingAnswer;
 use crate::{Lease, NodeId, Score, Scored, Serial};
@@ -75,6 +76,11 @@ pub enum Answer {
 }
 
 impl Answer {
+    /// Returns the answer to a request about an order that changes nothing for these reasons.
+    pub(crate) fn order_refused(reasons: Vec<Reason>) -> Self {
+        Self::Order(Box::new(OrderAnswer::Refused { reasons }))
+    }
+
     /// Whether the reply to the client contains an order from the state. The node must then have applied the
     /// command first. A new order is known from the answer itself, and a refusal has no order to show.
     pub fn is_shown(&self) -> bool {

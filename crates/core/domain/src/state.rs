@@ -5,93 +5,32 @@
 //! on input; a rejected command is an outcome. The state machine of `consensus` calls it for each committed
 //! command; edges only read.
 //!
-//! The *serial* is the sequence number of the changes of the state. *Log time* is the clock that the
-//! timestamps of the entries set. New behaviour waits for its *feature level*, so that nodes of two builds
-//! apply one log alike. The *desk* is the trading configuration.
+//! `State` has no rule about keys or orders. This file deduplicates commands and keeps time, [`dispatch`]
+//! passes each action to the part that executes it, and [`parts`] lends each part what it needs of the others.
 
-mod access;
-mod accounting;
-mod activation;
-mod activity;
-mod adoption;
-mod adoption_plan;
-mod advice;
-mod allowance;
-mod amend;
-mod bot_gaps;
-mod bots;
-mod cover;
-mod decisions;
-mod exits;
-mod failures;
-mod flatten;
-mod flatten_sale;
-mod futures;
-mod gateway;
-mod incidents;
-mod key_store;
-mod lease_loss;
-mod lifted_stops;
-mod lost_records;
-mod lost_stops;
-mod mass_cancel;
-mod obstacles;
-mod order_state;
-mod orders;
-mod prices;
-mod problems;
+mod dispatch;
+mod parts;
 mod reads;
-mod recovery;
-mod reliability;
-mod replace;
-mod reports;
-mod resolve;
-mod rests;
-mod sending;
 mod size;
 mod snapshot;
-mod stop_cancels;
-mod stops;
-mod stray_reports;
-mod submit;
-mod trading;
 mod transaction;
-mod watches;
 
-use crate::Key;
-use crate::Lease;
-use planted::Bug;
 use std::sync::Arc;
 
-use crate::Audit;
-use crate::activity::Activity;
-use crate::checkpoint::Checkpoint;
+use crate::change_tracker::Tracked;
+use crate::clock::Clock;
 use crate::deduplication::{DeduplicationTable, StoredOutcome};
-use crate::history::{History, HistoryRecord};
-use crate::keyspace::{Change, Keyspace};
+use crate::desk::{self, Desk};
+use crate::history::History;
+use crate::keyspace::Keyspace;
 use crate::lease_state::LeaseStates;
-use crate::limits::{CHANNEL_BYTES_MAX, DATABASES, KEYS_PER_COMMAND_MAX, MESSAGE_BYTES_MAX};
-use crate::orders::Tag;
-use crate::orders::command::OrderAction;
-use crate::orders::table::Orders;
+use crate::limits::STOP_PRECISION_MS;
 use crate::tenures::Tenures;
-use crate::trading::Trading;
-use crate::trading::exposure::Exposures;
 use crate::trading::lease_loss::GrantEnd;
 use crate::{
-    Access, Action, Answer, Command, Epoch, FeatureLevel, HistoryEvent, LogTime, Made, Members, Outcome,
-    Position, Refusal, Reliability, Scripts, Serial, Tenure, TermClock, WallClockOffset, level,
+    Access, Action, Activity, Answer, Checkpoint, Command, Key, Lease, LogTime, Made, Members, Outcome,
+    Position, Refusal, Reliability, Scripts, level,
 };
-
-pub use adoption::AdoptionObstacle;
-pub use adoption_plan::AdoptionWarning;
-pub use advice::Advice;
-pub use cover::Cover;
-pub use flatten_sale::FlattenSale;
-pub use gateway::GatewayAccount;
-pub use lost_stops::LostStop;
-pub use problems::{RiskProblem, Stranded};
-pub use stop_cancels::CancelRepetition;
 
 /// State of the cluster.
 ///
@@ -102,16 +41,10 @@ pub use stop_cancels::CancelRepetition;
 /// * `now` never runs backwards, and moves only by a timestamp of its own entry's term.
 /// * No key is present that expires at or before `now`. Held orders are denied at their deadline, but only
 ///   `HOLDS_ENDED_PER_COMMAND_MAX` of them with one command.
-/// * `exposures` are the sums of the orders, and in no digest and no snapshot.
 /// * Two states that applied the same log are equal, and so are their digests.
 #[derive(Clone, Debug, Default)]
 pub struct State {
-    epoch: Epoch,
-    level: FeatureLevel,
-    serial: Serial,
-    now: LogTime,
-    /// Wall clock of the leader. `None` until a command of the current term has reported it.
-    term_clock: Option<TermClock>,
+    clock: Clock,
     keys: Keyspace,
     lease_states: LeaseStates,
     scripts: Scripts,
@@ -120,31 +53,12 @@ pub struct State {
     tenures: Tenures,
     checkpoint: Checkpoint,
     history: History,
-    /// Tag that distinguishes the orders of this cluster from those of any other, since the first
-    /// configuration.
-    tag: Option<Tag>,
-    trading: Trading,
-    orders: Orders,
-    exposures: Exposures,
-    trading_touched: TradingTouched,
+    desk: Desk,
     /// Shared with the edges, which read it at each request.
-    access: Arc<Access>,
-    access_touched: bool,
-    reliability: Arc<Reliability>,
-    reliability_touched: bool,
-    /// Keys that expired since this state was made. Only reported; nothing is decided by it.
-    keys_ended: u64,
+    access: Tracked<Arc<Access>>,
+    reliability: Tracked<Arc<Reliability>>,
     /// Activity of the running command, if it is observed.
     activity: Option<Vec<Activity>>,
-}
-
-/// Rows of the trading records that have changed since they were last taken.
-#[derive(Clone, Copy, Debug, Default)]
-struct TradingTouched {
-    configuration: bool,
-    /// Switches, counters, reconciled accounts.
-    records: bool,
-    removed_order_bytes_max: usize,
 }
 
 impl State {
@@ -159,9 +73,9 @@ impl State {
             self.advance(at, stamp.time);
         }
 
-        self.serial = self.serial.next();
+        self.clock.next_serial();
         // Every outcome names the position at which its command first ran.
-        let made = Made { serial: self.serial, index: at.index, term: at.term };
+        let made = Made { serial: self.clock.serial, index: at.index, term: at.term };
         let fresh_outcome = |answer| Outcome { made, repeated: false, answer };
         if is_stale {
             return fresh_outcome(Answer::Refused(Refusal::StaleStamp));
@@ -183,20 +97,23 @@ impl State {
 
             // Another request uses the id. A lasting entry outlives `until`, but only to keep out copies of
             // its own request: for any other the id is free from then on.
-            if !stored.is_lasting || self.now < stored.until {
+            if !stored.is_lasting || self.clock.now < stored.until {
                 return fresh_outcome(Answer::Refused(Refusal::ReusedId));
             }
         }
 
         // After the deadline the entry of an earlier copy may be gone, so the command could run twice.
-        if once.valid_until <= self.now {
+        if once.valid_until <= self.clock.now {
             return fresh_outcome(Answer::Refused(Refusal::Late));
         }
 
         // A command whose outcome cannot be stored must not run. A kill switch must work under any load, so
         // it has reserved room.
-        let has_room =
-            if action.stops_trading() { self.has_room_for_stops(1) } else { self.has_room_for_outcomes(1) };
+        let has_room = if action.stops_trading() {
+            self.outcomes.has_room_for_stops(1)
+        } else {
+            self.outcomes.has_room(1)
+        };
         if !has_room {
             return fresh_outcome(Answer::Refused(Refusal::Overload));
         }
@@ -216,261 +133,79 @@ impl State {
         // A frozen node can deliver a copy hours late. That would undo the release of a switch, or fence the
         // holder that has sent it. So their entries are lasting: the newest of each kind do not expire.
         let is_lasting = match &answer {
-            Answer::Trading(answer) => sets_switch && answer.is_switched() && self.level >= level::PROTECTION,
-            Answer::Lease { .. } => is_take_over && self.level >= level::TAKE_OVERS_RUN_ONCE,
+            Answer::Trading(answer) => {
+                sets_switch && answer.is_switched() && self.clock.level >= level::PROTECTION
+            }
+            Answer::Lease { .. } => is_take_over && self.clock.level >= level::TAKE_OVERS_RUN_ONCE,
             _ => false,
         };
-        self.outcomes.remember(once, self.now, made, answer.clone(), is_lasting);
+        self.outcomes.remember(once, self.clock.now, made, answer.clone(), is_lasting);
         fresh_outcome(answer)
     }
 
-    /// Moves the clock and handles everything that is due: expires keys in the order of (expiry, database,
-    /// name), then denies held orders in the order of (deadline, id), then archives settled orders.
+    /// Applies a command as [`State::apply`] does, and also returns its activity. A repeated command has
+    /// none.
+    pub fn apply_observed(&mut self, at: Position, command: Command) -> (Outcome, Vec<Activity>) {
+        self.activity = Some(Vec::new());
+        let outcome = self.apply(at, command);
+        (outcome, self.activity.take().unwrap_or_default())
+    }
+
+    /// Moves the clock and handles everything that is due: first the keys, in the order of (expiry, database,
+    /// name), and then the orders.
     fn advance(&mut self, at: Position, time: LogTime) {
-        // These record stops of trading and outages. Both compare the new time with `self.now`, so they come
-        // before the clock moves.
-        self.check_for_stops(time);
-        self.check_for_gap(at.term, time);
-
-        self.now = self.now.max(time);
-
-        // Log time stands still between two terms and wall time does not, so the old offset is wrong.
-        self.term_clock = self.term_clock.filter(|clock| clock.term == at.term);
-
-        while let Some(key) = self.keys.due(self.now) {
-            self.serial = self.serial.next();
-            self.keys.expire_key(self.serial, &key);
-            self.keys_ended += 1;
-            self.note_expiry(&key);
+        // Halts and outages are recorded as of the last entry, so they come before the clock moves. Only the
+        // first entry of an interval examines the accounts.
+        let interval = |time: LogTime| time.as_ns() / (STOP_PRECISION_MS * 1_000_000);
+        if interval(time) > interval(self.clock.now) {
+            self.follow_halts(at);
         }
-        self.follow_desk_leases(GrantEnd::Expiry);
+        let has_expiry = self.next_end().is_some();
+        self.recorder().check_for_gap(at.term, time, has_expiry);
 
-        self.outcomes.remove_expired(self.now);
-        self.deny_expired_holds();
-        self.advance_key_store(at);
+        self.clock.advance(at.term, time);
+
+        while let Some(key) = self.keys.due(self.clock.now) {
+            self.clock.next_serial();
+            self.keys.expire_key(self.clock.serial, &key);
+            self.note_expiry(key);
+        }
+        self.follow_desk_leases(at, GrantEnd::Expiry);
+
+        self.outcomes.remove_expired(self.clock.now);
+        desk::apply::advance(&mut self.desk_mut(at));
+    }
+
+    /// Notes the expiry of a key if it is the lease of a strategy. Other keys expire all the time.
+    fn note_expiry(&mut self, key: Key) {
+        let is_named = |lease: &str| key.database == 0 && *lease.as_bytes() == *key.name;
+        if self.activity.is_some()
+            && self.trading().configuration.strategies().any(|strategy| is_named(strategy.lease.as_str()))
+        {
+            self.activity.get_or_insert_default().push(Activity::LeaseExpired(key));
+        }
     }
 
     /// Runs an action under the present serial, and then updates the records that depend on the leases of the
     /// desk. A refusal becomes an answer.
     fn run(&mut self, at: Position, action: Action) -> Answer {
         // The action is consumed below, so its details for a log line are taken first.
-        let refusal = self.refusal_of(&action);
+        let refusal = self.activity.as_ref().and_then(|_| Activity::refusal_of(&action));
         let is_failure = matches!(action, Action::Release { is_failure: true, .. });
 
-        let answer = self.try_run(at, action).unwrap_or_else(Answer::Refused);
-        self.follow_desk_leases(if is_failure { GrantEnd::Failure } else { GrantEnd::Ordinary });
+        let answer = self.dispatch(at, action).unwrap_or_else(Answer::Refused);
+        self.follow_desk_leases(at, if is_failure { GrantEnd::Failure } else { GrantEnd::Ordinary });
 
-        if let Some(refusal) = refusal {
-            self.note_refusal(refusal, &answer);
+        if let Some((activity, refusal)) = self.activity.as_mut().zip(refusal) {
+            activity.extend(refusal.completed_by(&answer));
         }
         answer
     }
 
-    /// Passes an action to the part of the state that executes it.
-    fn try_run(&mut self, at: Position, action: Action) -> Result<Answer, Refusal> {
-        // The log index takes the serial's place only in a planted bug, which the checkers must find.
-        let serial = if planted::is_active(Bug::TokenFromIndex) { Serial(at.index) } else { self.serial };
-        let acquires = self.level >= level::BLOCKED_KEYS_STAY && action.acquires_lease();
-        let change = Change { now: self.now, epoch: self.epoch, serial, level: self.level, acquires };
-        self.keys.check_blocks(change, &action)?;
-
-        Ok(match action {
-            Action::Tick => Answer::Done,
-
-            Action::Set { key, value, condition, expiry, previous } => {
-                self.keys.set(change, key, value, condition, expiry, previous)?
-            }
-            Action::SetMany { pairs, if_none_exist } => {
-                check_key_count(pairs.len())?;
-                self.keys.set_many(change, pairs, if_none_exist)?
-            }
-            Action::Remove { keys, holder } => {
-                check_key_count(keys.len())?;
-                self.keys.remove_many(change, &keys, holder.as_deref())?
-            }
-            Action::Take { key } => self.keys.take(serial, &key)?,
-            Action::Expire { key, expiry, condition, holder } => {
-                self.keys.expire(change, key, expiry, condition, holder.as_deref())?
-            }
-            Action::Touch { key, expiry } => self.keys.touch(change, key, expiry)?,
-            Action::Increment { key, by } => self.keys.increment(change, key, by)?,
-            Action::Copy { from, to, if_absent, moves } => {
-                self.keys.copy(change, &from, to, if_absent, moves)?
-            }
-            Action::Alter { key, alteration } => self.keys.alter(change, key, alteration)?,
-            Action::MoveElement { from, from_side, to, to_side } => {
-                self.keys.move_element(change, (from, from_side), (to, to_side))?
-            }
-            Action::Flush { database, audit } => {
-                if database.is_some_and(|database| database >= DATABASES) {
-                    return Err(Refusal::TooLarge);
-                }
-                self.audit(at, *audit)?;
-                Answer::Count(self.keys.flush(serial, database))
-            }
-
-            Action::Acquire { key, holder, ttl_ms, take_over } => {
-                self.keys.acquire(change, key, holder, ttl_ms, take_over)?
-            }
-            Action::Renew { key, holder, token, ttl_ms } => {
-                self.keys.renew(change, key, &holder, token, ttl_ms)?
-            }
-            Action::Release { key, holder, token, .. } => self.keys.release(change, &key, &holder, token)?,
-
-            Action::Publish(published) => {
-                if published.channel.len() > CHANNEL_BYTES_MAX || published.message.len() > MESSAGE_BYTES_MAX
-                {
-                    return Err(Refusal::TooLarge);
-                }
-                self.keys.events.publish(published);
-                Answer::Done
-            }
-
-            Action::LoadScript(script) => Answer::Changed(self.scripts.load(script)?),
-            Action::FlushScripts => Answer::Count(self.scripts.flush(serial)),
-
-            Action::Transaction { guards, actions } => self.transaction(at, guards, actions)?,
-
-            Action::Order(action) => {
-                // Orders that keep failing are recorded as a stop of trading: see `failures.rs`.
-                let attempt = self.attempt_of(&action);
-                let answer = self.order_with_state(at, *action)?;
-                if let Some(attempt) = attempt {
-                    self.count_attempt(attempt, &answer);
-                }
-                answer
-            }
-            Action::Trading(action) => self.trading_action(at, *action)?,
-            Action::Bot(action) => self.bot_action(at, *action)?,
-            Action::Access(action) => self.access_action(at, *action)?,
-
-            Action::Members { voters, learners } => {
-                self.set_members(voters, learners);
-                Answer::Done
-            }
-            Action::ReserveNode { audit } => {
-                self.audit(at, *audit)?;
-                Answer::Node(self.members.reserve(self.serial))
-            }
-            Action::RecordTenure(tenure) => {
-                // The wall clock in the record of a former leader says nothing about this term.
-                let Tenure { term, wall_ms, .. } = *tenure;
-                let is_new = self.record_tenure(at, *tenure);
-                if is_new && term == at.term {
-                    self.learn_wall_time(at, wall_ms);
-                }
-                Answer::Changed(is_new)
-            }
-            Action::AcceptFewerVoters { audit } => self.accept_fewer_voters(at, *audit)?,
-            Action::RecordDiskLow(is_low) => self.record_disk_low(is_low),
-            Action::RecordClock(reading) => self.record_clock(at, *reading),
-            Action::RecordJob { job, audit } => self.record_job(at, *job, audit.map(|audit| *audit))?,
-            Action::RecordDecision { decision, audit } => self.record_decision(at, *decision, &audit)?,
-            Action::Checkpoint => {
-                self.checkpoint = Checkpoint { index: at.index, ..Checkpoint::default() };
-                Answer::Done
-            }
-            Action::ReportDigest { node, checkpoint, digest } => {
-                // A node cannot have more of the log than there is.
-                if self.level >= level::REPORTS_ARE_DURABLE && checkpoint < at.index {
-                    self.members.report_durable(node, checkpoint);
-                }
-                Answer::Changed(self.checkpoint.report(node, checkpoint, digest, &self.members))
-            }
-            Action::Audit(audit) => {
-                self.audit(at, *audit)?;
-                Answer::Done
-            }
-            Action::RaiseLevel { level, audit } => {
-                self.audit(at, *audit)?;
-                Answer::Changed(self.raise_level(level))
-            }
-            Action::BeginEpoch { after, share, audit } => {
-                self.audit(at, *audit)?;
-                // Each recovered node has its own `share` of the epochs, so that no two grant the same token.
-                self.epoch = self.epoch.max(after).next(share);
-                self.keys.block_leases(change);
-
-                self.note_new_epoch(share);
-                self.begin_recovery();
-                // A blocked lease has no holder, so its bot counts as failed.
-                self.follow_bot_gaps(GrantEnd::Failure);
-                // The bots must come back to a recovered cluster, and get the whole delay for it.
-                self.update_lease_timers(GrantEnd::Ordinary);
-                self.skip_lost_serials(share);
-                Answer::Changed(true)
-            }
-        })
-    }
-
-    fn order_action(&mut self, at: Position, action: OrderAction) -> Result<Answer, Refusal> {
-        match action {
-            OrderAction::Submit(submit) => self.submit_order(at, &submit),
-            OrderAction::SubmitOco(oco) => self.submit_oco(at, &oco),
-            OrderAction::Cancel(cancel) => self.cancel_order(at, cancel),
-            OrderAction::Replace(replace) => self.replace_order(at, replace),
-            OrderAction::Amend(amend) => self.amend_order(at, amend),
-            OrderAction::Close(close) => self.close_position(at, close),
-            OrderAction::StopStep(step) => self.step_stop(at, step),
-            OrderAction::Report(report) => self.report_order(&report),
-            OrderAction::Resolve { order, audit } => self.resolve_order(at, order, *audit),
-            OrderAction::Adopt { adoption, audit } => self.adopt_orders(at, &adoption, *audit),
-        }
-    }
-
-    /// Raises the feature level, and brings the state up to its rules. Returns whether the level was lower.
-    fn raise_level(&mut self, level: FeatureLevel) -> bool {
-        let before = self.level;
-        let lost = self.lost_records();
-        self.level = before.max(level);
-        self.note_lost_records(lost);
-
-        if self.level >= level::TRACED_FROM_START {
-            self.keys.trace(self.serial);
-        }
-        if before < level::RISK_RULES && self.level >= level::RISK_RULES {
-            self.name_desk_leases();
-            self.update_lease_timers(GrantEnd::Ordinary);
-            self.correct_closed_orders();
-        }
-        if before < level::PROTECTION && self.level >= level::PROTECTION {
-            self.note_keeping_mass_cancels();
-            self.write_off_earlier_fees();
-        }
-        // `follow_grants` itself does nothing if the new level is still too low.
-        if before < level::STANDBYS {
-            self.follow_grants(GrantEnd::Ordinary);
-        }
-        level > before
-    }
-
-    /// Records the leader's wall clock, so that later changes of orders have a wall clock time, too.
-    fn learn_wall_time(&mut self, at: Position, wall_ms: i64) {
-        if self.level >= level::CHANGES_HAVE_WALL_TIME {
-            let wall_zero = WallClockOffset::new(wall_ms.saturating_mul(1_000_000), self.now);
-            self.term_clock = Some(TermClock { term: at.term, wall_zero });
-        }
-    }
-
     /// Runs an action under a serial of its own.
     pub(crate) fn run_next(&mut self, at: Position, action: Action) -> Answer {
-        self.serial = self.serial.next();
+        self.clock.next_serial();
         self.run(at, action)
-    }
-
-    /// Appends a record to the audit history. Refuses one with a text that is too long.
-    fn audit(&mut self, at: Position, audit: Audit) -> Result<(), Refusal> {
-        audit.check()?;
-        self.note(|_| Some(Activity::Audit(audit.clone())));
-        self.keep_for_reports(at, &audit);
-        self.record(at, HistoryEvent::Audit(audit));
-        Ok(())
-    }
-
-    /// Appends an event to the history, with the serial, the term and the log time of the running command.
-    fn record(&mut self, at: Position, event: HistoryEvent) {
-        let record = HistoryRecord { serial: self.serial, term: at.term, time: self.now, event };
-        self.history.append(record, self.level);
     }
 
     /// Returns the outcome of a command that ran before. A lease is reported as it is now: a grant that has
@@ -507,30 +242,16 @@ impl State {
     /// Returns the lease as it is now; `None` if the key holds a value of another type by now. That does not
     /// turn the repeated answer into an error.
     fn lease_now(&self, key: &Key) -> Option<Lease> {
-        self.keys.lease(key, self.now).unwrap_or_default()
+        self.keys.lease(key, self.clock.now).unwrap_or_default()
     }
 }
 
-/// Refuses a command with so many keys that it could stall `apply`.
-fn check_key_count(keys: usize) -> Result<(), Refusal> {
-    if keys <= KEYS_PER_COMMAND_MAX { Ok(()) } else { Err(Refusal::TooLarge) }
-}
-
-impl Serial {
-    fn next(self) -> Self {
-        Self(self.0 + 1)
-    }
-}
-
-// For a scratch copy.
+// For scratch copies and tests.
 impl State {
     /// Returns a state without keys or other records, in which actions get the same epoch, level and scripts.
     pub(crate) fn without_rows(&self, now: LogTime) -> Self {
         Self {
-            epoch: self.epoch,
-            level: self.level,
-            serial: self.serial,
-            now: self.now.max(now),
+            clock: Clock { now: self.clock.now.max(now), term_clock: None, ..self.clock },
             scripts: self.scripts.shared(),
             ..Self::default()
         }
@@ -538,10 +259,12 @@ impl State {
 
     /// Copies a key from `state`, if it exists there.
     pub(crate) fn copy_key(&mut self, key: &Key, state: &Self) {
-        let Some(mut entry) = state.get(key).cloned() else { return };
+        self.keys.copy_from(&state.keys, key);
+    }
 
-        // The copy has no desk, and must block the desk's leases all the same.
-        entry.is_acquired |= state.keys.is_desk_lease(key);
-        self.keys.insert(key.clone(), entry);
+    /// Replaces the limit of tombstones. Only for tests: the limit is in no digest and no snapshot.
+    #[doc(hidden)]
+    pub fn limit_tombstones_for_test(&mut self, capacity: usize) {
+        self.desk.limit_tombstones_for_test(capacity);
     }
 }

@@ -53,7 +53,7 @@ impl Log {
     /// Returns the keys that expire and have a token of an earlier epoch.
     fn blocked(&self) -> BTreeMap<Key, Entry> {
         let is_blocked = |entry: &Entry| entry.expires_at.is_some() && entry.token.epoch() < self.0.epoch();
-        let blocked = self.0.keys().filter(|(_, entry)| is_blocked(entry));
+        let blocked = self.0.keys().iter().filter(|(_, entry)| is_blocked(entry));
         blocked.map(|(key, entry)| (key.clone(), entry.clone())).collect()
     }
 }
@@ -151,7 +151,7 @@ fn only_the_acquired_value_is_a_lease() {
 fn level_6_records_no_acquisition() {
     for creation in known_leases(LONG_TTL_MS) {
         let log = Log::recovered(FeatureLevel(6), creation);
-        assert!(log.0.keys().all(|(_, entry)| !entry.is_acquired));
+        assert!(log.0.keys().iter().all(|(_, entry)| !entry.is_acquired));
     }
 }
 

@@ -55,13 +55,13 @@ fn scope(args: &mut ArgumentConsumer<'_>) -> SilenceScope {
 /// Shows the jobs that have recurred, and all decisions.
 pub(crate) fn show(state: &State) -> Result<String> {
     let mut output = String::new();
-    for last in state.jobs().iter() {
+    for last in state.monitor().jobs().iter() {
         if let Some(interval_ms) = last.interval_ms {
             writeln!(output, "{:?} has recurred after {interval_ms} ms", last.job.kind)?;
         }
     }
 
-    let decisions = state.decisions();
+    let decisions = state.monitor().decisions();
     if decisions.permissions_off_ms.is_some() {
         writeln!(output, "permissions were switched off")?;
     }
@@ -99,11 +99,11 @@ mod limits {
             assert_eq!(silence(&mut state, &node.to_string(), 0), Answer::Changed(true));
         }
         assert_eq!(silence(&mut state, "further", 999), Answer::Refused(Refusal::Full));
-        assert_eq!(state.history_tail().len(), SILENCES_MAX, "a refusal leaves no audit record");
+        assert_eq!(state.history().tail().len(), SILENCES_MAX, "a refusal leaves no audit record");
 
         assert_eq!(silence(&mut state, "0", 999), Answer::Changed(true), "a silence can be extended");
         assert_eq!(silence(&mut state, "further", 1000), Answer::Changed(true));
-        assert_eq!(state.decisions().silences.len(), 2);
+        assert_eq!(state.monitor().decisions().silences.len(), 2);
     }
 
     #[test]
@@ -117,7 +117,7 @@ mod limits {
     fn silence_from_future_mutes_nothing() {
         let mut state = State::default();
         silence(&mut state, "tokyo", SILENCE_EARLY_MS_MAX);
-        let active_at = |wall_ms: i64| state.decisions().active_silences(wall_ms).count();
+        let active_at = |wall_ms: i64| state.monitor().decisions().active_silences(wall_ms).count();
         assert_eq!([-1, 0].map(active_at), [0, 1]);
     }
 }

@@ -17,8 +17,8 @@ use domain::trading::limits::Limits;
 use domain::trading::strategy::Strategy;
 use domain::trading::venue::{Instrument, Venue};
 use domain::trading::{
-    CheckContext, CheckedCancel, DeskView, Draft, Execution, Exposures, Holder, OrderExposure, Overlap,
-    PositionKey, SwitchNote, Trading, Valuation,
+    CheckContext, CheckedCancel, Draft, Execution, Exposures, Holder, OrderExposure, Overlap, PositionKey,
+    RiskView, SwitchNote, Trading, Valuation,
 };
 use domain::{Decimal, FeatureLevel, Lease, LeaseName, LogTime, Serial, Symbol, Token};
 
@@ -212,8 +212,8 @@ impl TestDesk {
         order.working().iter().for_each(|working| self.exposures.add(working));
     }
 
-    fn desk(&self) -> DeskView<'_> {
-        DeskView { trading: &self.trading, exposures: &self.exposures, level: FeatureLevel::UNRECORDED }
+    fn desk(&self) -> RiskView<'_> {
+        RiskView { trading: &self.trading, exposures: &self.exposures, level: FeatureLevel::UNRECORDED }
     }
 
     /// Returns the context of a check under the present holder of a lease.

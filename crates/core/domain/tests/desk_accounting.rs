@@ -10,8 +10,10 @@
 //! | `day N` | sets the trading day as an operator |
 //! | `show positions\|cover\|balances\|cancels\|orphans\|problems\|day` | prints the records |
 
+use domain::desk::books;
+use domain::desk::protection::{Cover, LostStop};
+use domain::desk::status::{self, RiskProblem, Stranded};
 use domain::orders::PositionSide;
-use domain::state::{Cover, LostStop, RiskProblem, Stranded};
 use domain::trading::balance::{BalanceEntry, Difference, Transfer};
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::mass_cancel::Stage;
@@ -94,8 +96,10 @@ fn balance_entry(args: &mut ArgumentConsumer<'_>) -> Result<BalanceEntry> {
 pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     match what {
-        "cover" => lines.extend(state.desk().positions(|_, _| true).iter().map(|row| cover(state, row))),
-        "positions" => lines.extend(state.desk().positions(|_, _| true).iter().map(position)),
+        "cover" => {
+            lines.extend(state.desk().risk().positions(|_, _| true).iter().map(|row| cover(state, row)))
+        }
+        "positions" => lines.extend(state.desk().risk().positions(|_, _| true).iter().map(position)),
         "balances" => {
             for balances in state.trading().balances.values() {
                 lines.extend(
@@ -111,7 +115,7 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
                 }
             }
         }
-        "problems" => lines.extend(state.risk_problems(wall_ms).iter().map(problem)),
+        "problems" => lines.extend(status::risk_problems(state.desk(), wall_ms).iter().map(problem)),
         "day" => {
             lines.push(format!("day {}", state.trading().counters.day.0));
             for (key, day) in
@@ -121,7 +125,7 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
             }
         }
         "orphans" => {
-            let orphans = state.orders().iter().filter(|order| state.is_orphaned(order));
+            let orphans = state.orders().iter().filter(|order| books::is_orphaned(state.desk(), order));
             lines.extend(orphans.map(|order| format!("order {}", order.id)));
         }
         "cancels" => {
@@ -184,7 +188,7 @@ fn position(row: &Position) -> String {
 
 /// Formats how much of a position its confirmed stops would close, and at which stop price.
 fn cover(state: &State, row: &Position) -> String {
-    let Cover { quantity, uncovered, stop_price } = state.cover_of_row(row);
+    let Cover { quantity, uncovered, stop_price } = Cover::of_row(state.desk(), row);
     let holder = row.strategy.as_ref().map_or(row.account.as_str(), |strategy| strategy.as_str());
     let stop = stop_price.map(|price| format!(" at {price}")).unwrap_or_default();
     format!("{holder}: {quantity} covered{stop}, {uncovered} not")

@@ -11,6 +11,7 @@
 
 use std::sync::Arc;
 
+use domain::desk::bots;
 use domain::limits::{LEASE_STATE_BYTES_MAX, STATE_VALUE_BYTES_MAX};
 use domain::orders::OrderId;
 use domain::orders::command::{BotState, StateFiles};
@@ -90,16 +91,18 @@ pub(crate) fn state_lines(state: &State) -> Vec<String> {
 
 /// Returns the lines of `show bots`: the unclaimed orders, and the problems of each strategy's bot.
 pub(crate) fn bot_lines(state: &State) -> Vec<String> {
-    let mut lines =
-        Vec::from_iter(state.unclaimed_orders().map(|(id, _)| format!("order {id} is unclaimed")));
+    let mut lines = Vec::from_iter(
+        bots::unclaimed_orders(state.desk()).map(|(id, _)| format!("order {id} is unclaimed")),
+    );
 
     for strategy in state.trading().configuration.strategies() {
         let lease = state.lease(&strategy.lease.key(), state.now()).unwrap_or_default();
-        let is_asked = lease.is_some_and(|lease| state.is_handing_over(&strategy.lease, lease.token));
+        let is_asked =
+            lease.is_some_and(|lease| bots::is_handing_over(state.desk(), &strategy.lease, lease.token));
 
         let findings = [
-            (state.is_bot_missing(strategy), "has no bot"),
-            (state.is_in_crash_loop(strategy), "is in a crash loop"),
+            (bots::is_bot_missing(state.desk(), strategy), "has no bot"),
+            (bots::is_in_crash_loop(state.desk(), strategy), "is in a crash loop"),
             (is_asked, "is asked to hand over"),
         ];
         lines.extend(

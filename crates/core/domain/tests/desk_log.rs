@@ -41,6 +41,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use domain::Audit;
+use domain::desk::{adoption, requests, status};
 use domain::orders::PositionSide;
 use domain::orders::command::{
     Adoption, Amend, Authority, Cancel, OrderAction, OrderAnswer, Replace, StopStep, Submit, SubmitOco,
@@ -50,7 +51,7 @@ use domain::orders::oco::{Oco, Target};
 use domain::orders::order::{Denial, Sender};
 use domain::orders::reason::{Mode, Reason};
 use domain::orders::report::{OrderName, ReportSource};
-use domain::orders::{Fact, Order, OrderId, Report, TimeInForce};
+use domain::orders::{Fact, Order, OrderId, Report, TermAndTime, TimeInForce};
 use domain::trading::Subject;
 use domain::trading::account::AccountMode;
 use domain::trading::command::{TradingAction, TradingAnswer};
@@ -387,7 +388,7 @@ impl Script {
         let image = self.state.image();
         assert_eq!(self.twin.image(), image);
         let rebuilt = State::from_image(image, self.twin.digest()).expect("it is its own digest");
-        assert_eq!(rebuilt.exposures(), self.twin.exposures());
+        assert_eq!(rebuilt.desk().exposures, self.twin.desk().exposures);
         assert_eq!(rebuilt.next_end(), self.twin.next_end());
         self.state = rebuilt;
         outcome
@@ -656,7 +657,7 @@ impl Script {
             (None, Some("client")) => {
                 let id = self.order(args)?;
                 let row = self.state.orders().get(id).ok_or("it is not there")?;
-                OrderName::Client(self.state.client_order_id(row).ok_or("it has no client order id")?)
+                OrderName::Client(self.state.desk().client_order_id(row).ok_or("it has no client order id")?)
             }
             (None, _) => OrderName::Id(self.order(args)?),
         };
@@ -765,7 +766,10 @@ impl Script {
         Ok(match (action, answer) {
             (Action::Order(action), Answer::Order(answer)) => match &**action {
                 OrderAction::Adopt { adoption, .. } => {
-                    format!("refused: {}", self.state.obstacle_to_adoption(adoption).ok_or("no obstacle")?)
+                    format!(
+                        "refused: {}",
+                        adoption::obstacle_to_adoption(self.state.desk(), adoption).ok_or("no obstacle")?
+                    )
                 }
                 _ => self.describe_order_answer(action, answer) + &self.advice(action, answer),
             },
@@ -862,8 +866,7 @@ impl Script {
         let (OrderAnswer::Denied { reasons, .. } | OrderAnswer::Refused { reasons }) = answer else {
             return String::new();
         };
-        self.state
-            .advice(intent, replaced, reasons)
+        status::advice(self.state.desk(), intent, replaced, reasons)
             .iter()
             .fold(String::new(), |all, advice| format!("{all}\n    ({advice})"))
     }
@@ -872,7 +875,7 @@ impl Script {
     fn summary(&self, order: &Order) -> String {
         let evidence = order.evidence();
         let quantity = order.quantity(&evidence).map_or("?".to_owned(), |quantity| quantity.to_string());
-        let status = order.status(self.state.present(self.at));
+        let status = order.status(TermAndTime { term: self.at.term, now: self.state.now() });
         let mut text = format!("{status}, filled {} of {quantity}", order.filled_quantity());
         order.flags().words().for_each(|word| text += &format!(", {word}"));
         if let Some((strategy, former_id)) = order.strategy().zip(order.former_id()) {
@@ -909,18 +912,20 @@ impl Script {
             }
             Some("adoption" | "late_adoption") => {
                 let mut adoption = adoption_by("mm");
-                self.state.select_for_adoption(&mut adoption, None);
+                adoption::select_for_adoption(self.state.desk(), &mut adoption, None);
                 if what == Some("late_adoption") {
                     let stops = self.state.orders().iter().filter(|order| order.venue_stop_id().is_some());
                     adoption.orders = stops.map(|stop| stop.id).collect();
-                    self.state.add_filled_orders(&mut adoption);
+                    adoption::add_filled_orders(self.state.desk(), &mut adoption);
                 }
                 lines.push(format!(
                     "orders [{}]",
                     Vec::from_iter(adoption.orders.iter().map(ToString::to_string)).join(", ")
                 ));
                 lines.extend(
-                    self.state.adoption_warnings(&adoption).iter().map(|warning| format!("! {warning}")),
+                    adoption::adoption_warnings(self.state.desk(), &adoption)
+                        .iter()
+                        .map(|warning| format!("! {warning}")),
                 );
             }
             Some("state") => lines = desk_bots::state_lines(&self.state),
@@ -929,7 +934,7 @@ impl Script {
             Some("open") => self.open(&mut lines),
             Some("history") => {
                 // Without the first configuration, which is the same in each script.
-                lines.extend(self.state.history_tail().iter().skip(1).map(|record| {
+                lines.extend(self.state.history().tail().iter().skip(1).map(|record| {
                     let (serial, at) = (record.serial, seconds(record.time));
                     format!(
                         "serial {serial}, term {}, at {at}: {}",
@@ -982,12 +987,12 @@ impl Script {
 
     /// Prints the reasons against each order and each amendment that the cluster has yet to send.
     fn gate(&self, lines: &mut Vec<String>) {
-        let present = self.state.present(self.at);
+        let present = TermAndTime { term: self.at.term, now: self.state.now() };
         for order in self.state.orders().iter().filter(|order| order.is_open()) {
             let reasons = match order.pending_amendment() {
-                Some(_) => self.state.reasons_against_amending(order, present),
+                Some(_) => requests::reasons_against_amending(self.state.desk(), order, present),
                 None if order.venue.is_alive() => continue,
-                None => self.state.reasons_against_sending(order, present),
+                None => requests::reasons_against_sending(self.state.desk(), order, present),
             };
             let codes: Vec<&str> = reasons.iter().map(Reason::code).collect();
             lines.push(format!("order {}: [{}]", order.id, codes.join(", ")));
@@ -997,7 +1002,7 @@ impl Script {
     /// Prints the sums of the open orders: of the account `main`, of the strategy `mm`, and of those placed
     /// by hand.
     fn open(&self, lines: &mut Vec<String>) {
-        let exposures = self.state.exposures();
+        let exposures = self.state.desk().exposures;
         for owner in [Owner::Account(name("main")), Owner::Strategy(name("mm"))] {
             let key = LimitKey { owner, symbol: None };
             let open = exposures.open(&key);

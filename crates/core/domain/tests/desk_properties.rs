@@ -17,7 +17,7 @@ use domain::orders::report::OrderName;
 use domain::orders::report::Weight;
 use domain::orders::table::Row;
 use domain::orders::tombstone::{StrategyKey, Tombstone};
-use domain::orders::{Fact, Filter, Intent, Order, OrderId, Report, Side, Status};
+use domain::orders::{Fact, Filter, Intent, Order, OrderId, Report, Side, Status, TermAndTime};
 use domain::trading::PositionKey;
 use domain::trading::account::AccountMode;
 use domain::trading::command::TradingAction;
@@ -161,7 +161,7 @@ impl Log {
         let image = self.state.image();
         self.state = State::from_image(image.clone(), self.twin.digest()).expect("it is its own digest");
         assert_eq!(self.state.image(), image);
-        assert_eq!(self.state.exposures(), self.twin.exposures());
+        assert_eq!(self.state.desk().exposures, self.twin.desk().exposures);
         assert_eq!(self.state.next_end(), self.twin.next_end());
         self.copy.follow(&mut self.twin);
     }
@@ -364,7 +364,7 @@ proptest! {
             let deadlines = log.state.orders().iter().filter_map(|order| order.held_until);
             prop_assert!(deadlines.min().is_none_or(|until| until > log.state.now()), "it waits too long");
             for order in log.state.orders().iter() {
-                let present = log.state.present(log.at);
+                let present = TermAndTime { term: log.at.term, now: log.state.now() };
                 prop_assert!(order.settled_at.is_none() || order.status(present).is_terminal());
                 prop_assert!(order.authorization.is_none() || order.denial.is_none());
                 prop_assert!(order.settled_at.is_none() || !order.is_unresolved(present), "{order:?}");
@@ -373,7 +373,7 @@ proptest! {
             // The index by stage finds the same orders as a full scan.
             for status in Status::ALL {
                 let filter = Filter { statuses: [status].into(), ..Filter::default() };
-                let meets = |row: &&Row| filter.meets(row, log.state.present(log.at));
+                let meets = |row: &&Row| filter.meets(row, TermAndTime { term: log.at.term, now: log.state.now() });
                 let all = log.state.orders().iter().rev().filter(meets);
                 let newest = OrderId(Serial(u64::MAX));
                 let found = log.state.orders().before(newest, |stage| filter.may_match(stage));
@@ -426,7 +426,7 @@ proptest! {
         reports.into_iter().for_each(|report| _ = first.apply(report));
         repeated.into_iter().for_each(|report| _ = second.apply(report));
         prop_assert_eq!(traded(&first.state), traded(&second.state));
-        prop_assert_eq!(first.state.exposures(), second.state.exposures());
+        prop_assert_eq!(first.state.desk().exposures, second.state.desk().exposures);
     }
 }
 

@@ -40,9 +40,9 @@ fn file_is_sealed_at_its_size() {
     for (level, bytes) in [(BEFORE, HISTORY_BYTES_PER_FILE_BEFORE), (BOUNDED, HISTORY_BYTES_PER_FILE)] {
         let mut state = state(level, 0);
         record(&mut state, bytes / RECORD_BYTES - 1);
-        assert_eq!(state.sealed_count(), 0);
+        assert_eq!(state.history().sealed_count(), 0);
         record(&mut state, 1);
-        assert_eq!((state.sealed_count(), state.history_tail().len()), (1, 0));
+        assert_eq!((state.history().sealed_count(), state.history().tail().len()), (1, 0));
     }
 }
 
@@ -60,15 +60,15 @@ fn state_lists_only_the_latest_files() {
         let mut state = state(level, files);
         state.track_changes(false);
         record(&mut state, 1);
-        assert!(state.sealed_history().iter().map(|file| file.number).eq(first..=files));
-        assert_eq!(state.sealed_file(first).map(|file| file.number), Some(first));
-        assert_eq!(state.sealed_file(first - 1), None);
+        assert!(state.history().sealed().iter().map(|file| file.number).eq(first..=files));
+        assert_eq!(state.history().sealed_file(first).map(|file| file.number), Some(first));
+        assert_eq!(state.history().sealed_file(first - 1), None);
         let removed: Vec<_> = (1..first).map(|number| (number, None)).collect();
         assert_eq!(Changes::from(state.take_changes()).sealed, removed);
 
         // Sealing goes on after the trimming.
         record(&mut state, HISTORY_BYTES_PER_FILE / RECORD_BYTES - 1);
-        assert!(state.sealed_count() > files);
+        assert!(state.history().sealed_count() > files);
         State::from_image(state.image(), state.digest()).unwrap();
     }
 }

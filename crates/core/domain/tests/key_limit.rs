@@ -71,7 +71,7 @@ impl Store {
     }
 
     fn places_taken(&self) -> usize {
-        self.state.key_count() - usize::from(self.state.get(&self.desk_lease).is_some())
+        self.state.keys().len() - usize::from(self.state.get(&self.desk_lease).is_some())
     }
 
     /// Runs a command, and asserts the rules at the top of this file: the keys stay within the limit, and
@@ -87,7 +87,7 @@ impl Store {
 
         let answer = self.run(action.clone());
         assert!(self.places_taken() <= before.max(KEYS_MAX), "{action:?}");
-        assert_eq!(self.state.is_keyspace_full(), self.places_taken() >= KEYS_MAX, "{action:?}");
+        assert_eq!(self.state.keys().is_full(), self.places_taken() >= KEYS_MAX, "{action:?}");
         match &answer {
             Answer::All(answers) => assert!(!answers.contains(&FULL), "{action:?}"),
             Answer::Refused(Refusal::Full) => assert!(places > 0 && before + places > KEYS_MAX, "{action:?}"),

@@ -57,7 +57,7 @@ impl Log {
         };
         let valid_until = self.0.now().plus_ms(VALID_MS);
 
-        while self.0.has_room_for_outcomes(1) {
+        while self.0.outcomes().has_room(1) {
             let id = RequestId::Node { incarnation: 1, sequence: self.0.serial().0 };
             let once = Some(IdempotencyKey { id, valid_until, fingerprint: None });
             self.apply(0, Command { once, action: set.clone() });

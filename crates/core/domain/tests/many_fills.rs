@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use domain::desk::books;
 use domain::limits::{FILLS_PER_ORDER_MAX, FILLS_PER_ORDER_MAX_BEFORE, TRADES_PER_REPORT_MAX};
 use domain::orders::PositionSide;
 use domain::orders::command::OrderAction;
@@ -129,7 +130,7 @@ fn fills_beyond_limit_count_once() {
         log.assert_bought(MAX + 11);
     }
     assert_eq!(log.order().venue.fills.len(), FILLS_PER_ORDER_MAX);
-    let is_news = |number| log.0.is_news(&report(Fact::Trades(vec![trade(number)])));
+    let is_news = |number| books::is_news(log.0.desk(), &report(Fact::Trades(vec![trade(number)])));
     assert_eq!([0, 100_004, 100_005].map(is_news), [false, false, true]);
 
     // The cumulative quantity covers a fill that comes out of sequence.
@@ -183,7 +184,9 @@ fn new_fill_copies_no_other_fill() {
 #[test]
 fn forgotten_order_shown_again_is_news() {
     let mut log = Log::at(level::RESOLUTIONS);
-    let news = |log: &Log| [Fact::Forgotten, Fact::Acknowledged].map(|fact| log.0.is_news(&report(fact)));
+    let news = |log: &Log| {
+        [Fact::Forgotten, Fact::Acknowledged].map(|fact| books::is_news(log.0.desk(), &report(fact)))
+    };
     assert_eq!(news(&log), [true, false]);
     log.report(report(Fact::Forgotten));
     assert_eq!(news(&log), [false, true]);

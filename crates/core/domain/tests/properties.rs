@@ -134,17 +134,17 @@ impl Run {
 
     /// Checks that no key outlives its expiry, and that the next expiry is the earliest one.
     fn check_expiries(&self) {
-        let ends: Vec<LogTime> = self.state.keys().filter_map(|(_, entry)| entry.expires_at).collect();
+        let ends: Vec<LogTime> = self.state.keys().iter().filter_map(|(_, entry)| entry.expires_at).collect();
         assert!(ends.iter().all(|end| *end > self.state.now()));
         assert_eq!(self.state.next_end(), ends.iter().min().copied());
-        assert_eq!(self.state.ending_count(), ends.len());
-        assert_eq!(self.state.key_count(), self.state.keys().count());
+        assert_eq!(self.state.keys().expiring_count(), ends.len());
+        assert_eq!(self.state.keys().len(), self.state.keys().iter().count());
     }
 
     /// Checks that a key keeps its token while it keeps its value. A new token must be greater than all
     /// earlier ones of the key, and be that of the command or of an action in it.
     fn check_tokens(&mut self, before: &Image, outcome: &Outcome) {
-        for (key, entry) in self.state.keys() {
+        for (key, entry) in self.state.keys().iter() {
             let was = find(before, key);
             let kept = was.is_some_and(|was| was.token == entry.token);
             if kept {
@@ -246,7 +246,7 @@ impl Run {
     /// Checks that no collection is empty or too large, that a change for one type is refused on every other
     /// type, and that it does not move the expiry.
     fn check_values(&self, before: &Image, command: &Command, outcome: &Outcome) {
-        for (key, entry) in self.state.keys() {
+        for (key, entry) in self.state.keys().iter() {
             let bytes = value_bytes(&entry.value);
             assert!(bytes <= VALUE_BYTES_MAX);
             assert!(bytes > 0 || entry.value.kind() == Kind::String, "{key:?} is empty");
@@ -295,38 +295,39 @@ impl Run {
             }
         }
         let bytes = image.outcomes.iter().map(|(_, row)| OUTCOME_BYTES + value(&row.answer)).sum::<usize>();
-        assert_eq!(self.state.outcome_bytes(), bytes);
-        assert_eq!(self.state.outcome_count(), image.outcomes.len());
+        assert_eq!(self.state.outcomes().bytes(), bytes);
+        assert_eq!(self.state.outcomes().len(), image.outcomes.len());
         let sources = image.scripts.iter().map(|script| script.source().len());
         assert_eq!(self.state.scripts().bytes(), sources.sum::<usize>());
 
         // The keys of each database.
         let mut counts: BTreeMap<u8, KeyCounts> = BTreeMap::new();
-        for (key, entry) in self.state.keys() {
+        for (key, entry) in self.state.keys().iter() {
             let counts = counts.entry(key.database).or_default();
             counts.keys += 1;
             counts.ending += usize::from(entry.expires_at.is_some());
             counts.expiries_ns += entry.expires_at.map_or(0, |end| u128::from(end.as_ns()));
             counts.bytes += key.name.len() + value_bytes(&entry.value);
         }
-        let found = self.state.counts().iter().filter(|(_, counts)| counts.keys > 0);
+        let found = self.state.keys().counts().iter().filter(|(_, counts)| counts.keys > 0);
         assert_eq!(found.map(|(database, counts)| (*database, *counts)).collect::<BTreeMap<_, _>>(), counts);
 
         // A scan returns each key once in the order of its hash, and continues after any key.
         for database in counts.keys() {
-            let keys = self.state.keys_from(*database, std::ops::Bound::Unbounded).map(|(key, _)| key);
+            let keys = self.state.keys().range(*database, std::ops::Bound::Unbounded).map(|(key, _)| key);
             let mut keys: Vec<_> = keys.map(|key| (scan_position(&key.name), key)).collect();
             keys.sort_unstable();
-            let scanned: Vec<_> = self.state.scan(*database, 0, None).map(|(key, _)| key).collect();
+            let scanned: Vec<_> = self.state.keys().scan(*database, 0, None).map(|(key, _)| key).collect();
             assert_eq!(scanned, keys.iter().map(|(_, key)| *key).collect::<Vec<_>>());
             for (at, (position, key)) in keys.iter().enumerate() {
-                let next = self.state.scan(*database, *position, Some(&key.name)).next().map(|(key, _)| key);
+                let next =
+                    self.state.keys().scan(*database, *position, Some(&key.name)).next().map(|(key, _)| key);
                 assert_eq!(next, scanned.get(at + 1).copied(), "after {key:?}");
             }
         }
 
         // A database that has lost all keys has no counts left.
-        let none = self.state.counts().values().filter(|counts| counts.keys == 0);
+        let none = self.state.keys().counts().values().filter(|counts| counts.keys == 0);
         assert!(none.copied().all(|counts| counts == KeyCounts::default()));
     }
 
@@ -349,7 +350,7 @@ impl Run {
         }
 
         // Record the keys that this step has changed, for the guards of later ones.
-        let now: BTreeMap<&Key, &Entry> = self.state.keys().collect();
+        let now: BTreeMap<&Key, &Entry> = self.state.keys().iter().collect();
         let then: BTreeMap<&Key, &Entry> = before.keys.iter().map(|(key, entry)| (key, entry)).collect();
         for key in now.keys().chain(then.keys()) {
             if now.get(key) != then.get(key) {
@@ -377,7 +378,7 @@ impl Run {
             return None;
         }
         let mut scratch = Scratch::new(&self.state, self.state.now());
-        self.state.keys().for_each(|(key, _)| scratch.copy(key, &self.state));
+        self.state.keys().iter().for_each(|(key, _)| scratch.copy(key, &self.state));
         let answers = actions.iter().map(|action| scratch.run(action.clone())).collect();
         Some((scratch, answers))
     }
@@ -406,7 +407,7 @@ impl Run {
         assert_eq!(found, answers.iter().map(without_token).collect::<Vec<_>>(), "{command:?}");
         let values = |state: &State| {
             let value = |(key, entry): (&Key, &Entry)| (key.clone(), (entry.value.clone(), entry.expires_at));
-            state.keys().map(value).collect::<BTreeMap<_, _>>()
+            state.keys().iter().map(value).collect::<BTreeMap<_, _>>()
         };
         assert_eq!(values(scratch.state()), values(&self.state));
         assert!(scratch.state().scripts().iter().eq(self.state.scripts().iter()));
@@ -480,7 +481,7 @@ proptest! {
             let stamp = Some(Stamp { term: u64::from(is_own_term), time: LogTime::from_ns(ns) });
             let at = Position { index: index as u64, offset: 0, term: 1, stamp };
             state.apply(at, Command::harmless(action));
-            prop_assert!(state.keys().all(|(_, entry)| entry.expires_at.is_none_or(|end| end > state.now())));
+            prop_assert!(state.keys().iter().all(|(_, entry)| entry.expires_at.is_none_or(|end| end > state.now())));
         }
     }
 }

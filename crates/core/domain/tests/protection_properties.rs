@@ -4,6 +4,8 @@
 //!
 //! The *neighbour* is another strategy on the account.
 
+use domain::desk::requests::{self, CancelRepetition};
+use domain::desk::status::{self, RiskProblem};
 use domain::limits::{EXIT_ALLOWANCE_ORDERS, EXIT_ALLOWANCE_WINDOW_MS};
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Submit};
 use domain::orders::id::Tag;
@@ -12,7 +14,6 @@ use domain::orders::order::{Sender, TermAndTime};
 use domain::orders::reason::Mode;
 use domain::orders::report::{ReportSource, VenueStatus};
 use domain::orders::{Fact, OrderId, PositionSide, Report, Side};
-use domain::state::{CancelRepetition, RiskProblem};
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::{BlockCause, BreakerTransition, MarketPrice, Phase, Subject, TradingBlock};
@@ -61,7 +62,7 @@ proptest! {
             desk.take(step);
             desk.log.rebuild();
 
-            let problems = desk.log.state.risk_problems(0);
+            let problems = status::risk_problems(desk.log.state.desk(), 0);
             let is_reported = problems.iter().any(|problem| matches!(problem, RiskProblem::StopLost { .. }));
             prop_assert_eq!(is_reported, desk.stop.is_none());
         }
@@ -210,9 +211,9 @@ impl Desk {
     fn repeat_cancel(&mut self) {
         let state = &self.log.state;
         let stop = self.stop.and_then(|stop| state.orders().get(stop));
-        let Some(stop) = stop.filter(|stop| state.has_firm_cancel(stop)) else { return };
+        let Some(stop) = stop.filter(|stop| state.desk().has_firm_cancel(stop)) else { return };
 
-        match state.cancel_repetition(stop, TermAndTime { term: 1, now: state.now() }) {
+        match requests::cancel_repetition(state.desk(), stop, TermAndTime { term: 1, now: state.now() }) {
             CancelRepetition::ForBot(lease) => assert!(self.cancel(lease)),
             CancelRepetition::Unconditional => panic!("the only stop is canceled whatever its bot may do"),
             CancelRepetition::Deferred => return,

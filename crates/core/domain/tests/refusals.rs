@@ -510,7 +510,7 @@ fn full_outcome_table_refuses_commands() {
     // The first entry is removed, which makes room for one.
     let at = Position { index: 2, stamp: Some(Stamp { term: 2, time: LogTime::from_ms(2000) }), ..at };
     assert!(matches!(state.apply(at, acquire(u64::MAX)).answer, Answer::Lease { granted: true, .. }));
-    assert_eq!(state.outcome_count(), OUTCOMES_MAX);
+    assert_eq!(state.outcomes().len(), OUTCOMES_MAX);
     assert_eq!(state.apply(at, acquire(u64::MAX - 1)).answer, Answer::Refused(Refusal::Overload));
 
     // A limited number of entries is reserved for commands that stop trading.
@@ -562,15 +562,15 @@ fn outcome_table_has_a_size_limit() {
         assert!(matches!(outcome.answer, Answer::Set { written: false, previous: Some(Some(_)) }));
     }
     // The last one was accepted because there was room for an answer without a value.
-    assert_eq!((state.outcome_count(), state.outcome_bytes()), (entries_max, entries_max * entry_bytes));
-    assert!(!state.has_room_for_outcomes(1));
+    assert_eq!((state.outcomes().len(), state.outcomes().bytes()), (entries_max, entries_max * entry_bytes));
+    assert!(!state.outcomes().has_room(1));
     assert_eq!(state.apply(position_at(2), ask(u64::MAX)).answer, Answer::Refused(Refusal::Overload));
     assert!(state.apply(position_at(2), ask(0)).repeated, "known ids still get their answer");
 
     let answer = state.apply(position_at(9), ask_until(u64::MAX, 10)).answer;
     assert!(matches!(answer, Answer::Set { previous: Some(Some(_)), .. }), "{answer:?}");
     assert_eq!(
-        (state.outcome_count(), state.outcome_bytes()),
+        (state.outcomes().len(), state.outcomes().bytes()),
         (1, entry_bytes),
         "all other entries were removed"
     );

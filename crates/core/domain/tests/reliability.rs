@@ -67,6 +67,7 @@ impl Log {
 
     fn outages(&self) -> Vec<(i64, i64, OutageCause)> {
         self.state
+            .monitor()
             .uptime()
             .expect("records")
             .outages
@@ -194,7 +195,10 @@ fn step_back_undoes_a_step_forward() {
     log.read_clock(0, at(3_600_000));
     log.after(5_000, Action::Tick);
     log.read_clock(0, at(5_000));
-    assert_eq!((log.outages(), log.state.uptime().unwrap().since_ms), (vec![(0, 5_000, Quorum)], 0));
+    assert_eq!(
+        (log.outages(), log.state.monitor().uptime().unwrap().since_ms),
+        (vec![(0, 5_000, Quorum)], 0)
+    );
 }
 
 /// The new leader's clock is a minute ahead or behind. The failover still counts as 700 ms.
@@ -229,9 +233,9 @@ fn restore_is_unknown_and_recovery_down() {
 fn dropped_outage_moves_start_of_records() {
     let mut log = Log::idle();
     log.hand_over_often(OUTAGES_MAX);
-    assert_eq!((log.outages().len(), log.state.uptime().unwrap().since_ms), (OUTAGES_MAX, 0));
+    assert_eq!((log.outages().len(), log.state.monitor().uptime().unwrap().since_ms), (OUTAGES_MAX, 0));
     log.elect(Cause::Start, 10, 1_000_000);
-    assert_eq!((log.outages().len(), log.state.uptime().unwrap().since_ms), (OUTAGES_MAX, 100));
+    assert_eq!((log.outages().len(), log.state.monitor().uptime().unwrap().since_ms), (OUTAGES_MAX, 100));
 }
 
 #[test]
@@ -240,9 +244,9 @@ fn dropped_outage_leaves_a_total() {
     log.raise(level::DAY_TOTALS);
     log.hand_over_often(OUTAGES_MAX + 2);
 
-    let series = log.state.totals().leases.as_ref().unwrap();
+    let series = log.state.monitor().totals().leases.as_ref().unwrap();
     assert_eq!((&series.time, series.totals[0].count, series.totals[0].planned_ms), (&(0..200), 2, 20));
-    assert_eq!(log.state.lost_records().outages_until_ms, None);
+    assert_eq!(log.state.monitor().lost_records().outages_until_ms, None);
 }
 
 /// One outage is dropped before the upgrade, and one after it. The first stays lost.
@@ -251,12 +255,12 @@ fn upgrade_remembers_lost_records() {
     let mut log = Log::idle();
     log.raise(level::TRADING_STOPS);
     log.hand_over_often(OUTAGES_MAX + 1);
-    assert_eq!(log.state.lost_records().outages_until_ms, Some(100));
+    assert_eq!(log.state.monitor().lost_records().outages_until_ms, Some(100));
 
     log.raise(level::DAY_TOTALS);
     log.elect(Cause::Start, 10, 1_000_000);
-    assert_eq!(log.state.lost_records().outages_until_ms, Some(100));
-    assert_eq!(log.state.totals().leases.as_ref().unwrap().time, 100..200);
+    assert_eq!(log.state.monitor().lost_records().outages_until_ms, Some(100));
+    assert_eq!(log.state.monitor().totals().leases.as_ref().unwrap().time, 100..200);
 }
 
 /// The cluster has its first leader at 0.
@@ -268,7 +272,7 @@ fn late_first_reading_means_lost_records() {
         log.elect(Cause::Start, 10, 0);
         log.raise(level::DAY_TOTALS);
         log.read_clock(0, at(wall_ms));
-        assert_eq!(log.state.lost_records().outages_until_ms, lost_until_ms);
+        assert_eq!(log.state.monitor().lost_records().outages_until_ms, lost_until_ms);
     }
 }
 
@@ -278,12 +282,13 @@ fn audits_are_copied_from_level_7() {
     let mut log = Log::idle();
     log.raise(level::TRADING_STOPS);
     log.raise(level::DAY_TOTALS);
-    assert!(log.state.reported_audits().is_empty());
+    assert!(log.state.monitor().reported_audits().is_empty());
 
     for action in ["user add", "drain", "drill restore", "drain"] {
         log.after(0, Action::Audit(Box::new(Audit { action: action.into(), ..*audit() })));
     }
-    let copied = Vec::from_iter(log.state.reported_audits().0.iter().map(|copy| copy.audit.action.as_str()));
+    let copied =
+        Vec::from_iter(log.state.monitor().reported_audits().0.iter().map(|copy| copy.audit.action.as_str()));
     assert_eq!(copied, ["user add", "drill restore"]);
 }
 
@@ -306,7 +311,7 @@ fn failed_job_keeps_last_success() {
     assert_eq!(record(true, 1, JOB_SUMMARY_BYTES_MAX), Answer::Done);
     assert_eq!(record(false, 2, 0), Answer::Done);
     assert_eq!(record(true, 3, JOB_SUMMARY_BYTES_MAX + 1), Answer::Refused(Refusal::TooLarge));
-    let jobs = log.state.jobs();
+    let jobs = log.state.monitor().jobs();
     assert_eq!((jobs.last(kind).map(|job| job.wall_ms), jobs.last_passed_ms(kind)), (Some(2), Some(1)));
-    assert_eq!((jobs.last(JobKind::Backup), log.state.history_tail().len()), (None, 2));
+    assert_eq!((jobs.last(JobKind::Backup), log.state.history().tail().len()), (None, 2));
 }

@@ -152,11 +152,11 @@ impl Runner for Script {
     fn end_command(&mut self, _: &goldenscript::Command, _: &goldenscript::Context) -> Result<String> {
         let now = self.state.now();
         assert!(
-            self.state.keys().all(|(_, entry)| entry.expires_at.is_none_or(|end| end > now)),
+            self.state.keys().iter().all(|(_, entry)| entry.expires_at.is_none_or(|end| end > now)),
             "a key outlived its expiry"
         );
         // A script that fills the keyspace would take long to rebuild after each command.
-        if self.state.key_count() < 1000 {
+        if self.state.keys().len() < 1000 {
             State::from_image(self.state.image(), self.state.digest())?;
         }
         Ok(String::new())
@@ -227,9 +227,12 @@ impl Script {
     fn apply_one(&mut self, command: Command, output: &mut String) -> Result<Outcome> {
         let serial_before = self.state.serial().0;
         let mut expiries: Vec<(LogTime, Key)> = match self.state.next_end() {
-            Some(_) => {
-                self.state.keys().filter_map(|(key, entry)| Some((entry.expires_at?, key.clone()))).collect()
-            }
+            Some(_) => self
+                .state
+                .keys()
+                .iter()
+                .filter_map(|(key, entry)| Some((entry.expires_at?, key.clone())))
+                .collect(),
             None => Vec::new(),
         };
 
@@ -311,7 +314,7 @@ impl Script {
             let action = Action::SetMany { pairs, if_none_exist: false };
             self.state.apply(self.at, Command::harmless(action));
         }
-        format!("{} keys", self.state.key_count())
+        format!("{} keys", self.state.keys().len())
     }
 
     /// Replaces the state by that of its image, after a change of the image.
@@ -670,7 +673,7 @@ impl Script {
         match what {
             None => {
                 writeln!(output, "now {}, serial {}", seconds(state.now()), state.serial())?;
-                for (key, entry) in state.keys() {
+                for (key, entry) in state.keys().iter() {
                     write!(output, "{} = {}", name(key), value(&entry.value))?;
                     write!(output, ", token {}, revision {}", entry.token, entry.revision)?;
                     match (entry.expires_at, entry.ttl_ms) {
@@ -723,10 +726,10 @@ impl Script {
                 }
             }
             Some("history") => {
-                for file in state.sealed_history() {
+                for file in state.history().sealed() {
                     writeln!(output, "{}", sealed(file))?;
                 }
-                let tail = state.history_tail();
+                let tail = state.history().tail();
                 match tail {
                     [first, .., last] if tail.len() > 3 => {
                         writeln!(output, "{}\n… {} more …\n{}", act(first), tail.len() - 2, act(last))?;

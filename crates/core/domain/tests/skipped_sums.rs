@@ -6,7 +6,7 @@ use domain::trading::account::AccountMode;
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::limits::Limits;
 use domain::trading::profit::PositionSums;
-use domain::trading::{DeskView, Draft, Holder, LimitKey, MarketPrice, Owner, PositionKey, Total};
+use domain::trading::{Draft, Holder, LimitKey, MarketPrice, Owner, PositionKey, RiskView, Total};
 use domain::{Action, FeatureLevel};
 
 use crate::desk::{TestDesk, decimal, intent, name};
@@ -67,7 +67,7 @@ fn trades_by_hand_only_lower_closable() {
         desk.trading.counters.adjust(key.held_by(Holder::ByHand), total(by_hand));
 
         let view =
-            DeskView { trading: &desk.trading, exposures: &desk.exposures, level: FeatureLevel::NEWEST };
+            RiskView { trading: &desk.trading, exposures: &desk.exposures, level: FeatureLevel::NEWEST };
         assert_eq!(view.closable(&key, side), total(closable), "{own} beside {by_hand}");
     }
 }

@@ -13,7 +13,7 @@ use crate::limits::REPORT_WAIT;
 pub(crate) async fn record(replica: &Replica, lease: &LeaseName, token: Token, report: &v1::HolderReport) {
     let progress = progress_of(report);
     // Holders report all the time. Only a report that changes a strategy's record is worth a log entry.
-    if replica.local().strategies_awaiting(lease, token, progress).is_empty() {
+    if replica.local().monitor().strategies_awaiting(lease, token, progress).is_empty() {
         return;
     }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use consensus::Standbys;
 use diagnosis::Code;
+use domain::desk::{bots, requests, status};
 use domain::limits::{BOT_MISSING_MS, CRASH_LOOP_FAILURES, CRASH_LOOP_WINDOW_MS};
 use domain::orders::OrderId;
 use domain::trading::PositionKey;
@@ -30,9 +31,14 @@ pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> 
     let strategies = || state.trading().configuration.strategies();
     let report_of = |strategy: &Strategy| reports.get(strategy.lease.as_str());
     let mut by_code: [Vec<v1::TradingNote>; 5] = [
-        state.unclaimed_orders().map(|(order, position)| unclaimed(state, order, position)).collect(),
+        bots::unclaimed_orders(state.desk())
+            .map(|(order, position)| unclaimed(state, order, position))
+            .collect(),
         strategies().filter_map(|strategy| missing(state, strategy, report_of(strategy))).collect(),
-        strategies().filter(|strategy| state.is_in_crash_loop(strategy)).map(crash_loop).collect(),
+        strategies()
+            .filter(|strategy| bots::is_in_crash_loop(state.desk(), strategy))
+            .map(crash_loop)
+            .collect(),
         strategies().filter_map(|strategy| cut_off(strategy, report_of(strategy)?)).collect(),
         reports.iter().filter_map(|(lease, report)| unsaved(lease, report)).collect(),
     ];
@@ -54,7 +60,7 @@ fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingN
             let effect = if first == id { "is open" } else { "is a stop, and an older one must go first" };
             (effect, cancels::forced(first))
         }
-        Some(stop) if state.leaves_room_for_successor(stop) => (
+        Some(stop) if requests::leaves_room_for_successor(state.desk(), stop) => (
             "is the stop of its position, and must stay until the successor places its own",
             format!(
                 "let the successor place its stop; or enter this one in its records, then: {acknowledge}"
@@ -66,7 +72,7 @@ fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingN
         ),
         // After an acknowledgement alone the successor would enter again, and this part would never get a
         // stop.
-        None if state.is_entry_without_stop(id, position) => (
+        None if status::is_entry_without_stop(state.desk(), id, position) => (
             "has traded, and the position lacks a stop; close it, or enter the trade in the bot's records and acknowledge the order",
             outside::flatten(state, strategy),
         ),
@@ -87,8 +93,10 @@ fn missing(state: &State, strategy: &Strategy, report: Option<&v1::HolderReport>
     let stopped = report.map(|report| report.stopped.as_str()).filter(|words| !words.is_empty());
 
     let cause = match stopped {
-        Some(words) if *standbys_min > 0 && state.needs_bot(strategy) => format!("its bot reports {words:?}"),
-        None if state.is_bot_missing(strategy) => {
+        Some(words) if *standbys_min > 0 && bots::needs_bot(state.desk(), strategy) => {
+            format!("its bot reports {words:?}")
+        }
+        None if bots::is_bot_missing(state.desk(), strategy) => {
             format!("its lease {lease} has been free for more than {} s", BOT_MISSING_MS / 1000)
         }
         _ => return None,

@@ -80,7 +80,7 @@ pub(crate) fn local_header(replica: &Replica) -> v1::ReplyHeader {
 
 /// Converts a time of a node's wall clock to the leader's, by which outages, stops and samples are recorded.
 pub(crate) fn leader_wall_ms(state: &State, node: NodeId, wall_ms: i64) -> i64 {
-    let ahead_ms = state.uptime().and_then(|uptime| uptime.ahead_ms.get(&node).copied());
+    let ahead_ms = state.monitor().uptime().and_then(|uptime| uptime.ahead_ms.get(&node).copied());
     wall_ms.saturating_sub(ahead_ms.unwrap_or(0))
 }
 

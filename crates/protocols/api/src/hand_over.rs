@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use consensus::Replica;
+use domain::desk::bots;
 use domain::{Action, Answer, Audit, BotAction};
 use tokio::time::{Instant, sleep};
 use tonic::Status;
@@ -113,7 +114,7 @@ pub(crate) async fn report(
     bot_progress::record(replica, &lease, token, &report).await;
 
     // This polls, because a watch of the log would wake every holder for every order.
-    let is_asked = || replica.local().is_handing_over(&lease, token);
+    let is_asked = || bots::is_handing_over(replica.local().desk(), &lease, token);
     while !is_asked() && Instant::now() < answer_at {
         // Another node must take the report: this one is about to stop, or would not learn of a request.
         if replica.is_draining() {

@@ -45,7 +45,7 @@ fn in_other_databases<'a>(
 ) -> impl Iterator<Item = (u8, Token)> + use<'a> {
     let in_database_0 = lease.key();
     // `counts` is keyed by the number of the database.
-    state.counts().keys().filter_map(move |&database| {
+    state.keys().counts().keys().filter_map(move |&database| {
         let key = Key { database, ..in_database_0.clone() };
         let held = state.lease(&key, state.now()).ok().flatten()?;
         (key != in_database_0).then_some((database, held.token))
@@ -83,11 +83,11 @@ fn misplaced_lease(lease: &LeaseName, database: u8) -> v1::TradingNote {
 }
 
 fn full_store(state: &State) -> Option<v1::TradingNote> {
-    if !state.is_keyspace_full() {
+    if !state.keys().is_full() {
         return None;
     }
 
-    let (database, largest) = state.counts().iter().max_by_key(|(_, counts)| counts.keys)?;
+    let (database, largest) = state.keys().counts().iter().max_by_key(|(_, counts)| counts.keys)?;
     let desk_leases = if state.level() >= level::RISK_RULES {
         "except the leases of the desk"
     } else {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use consensus::Replica;
 use diagnosis::Code;
+use domain::desk::bots;
 use domain::limits::{
     ALL_STATE_BYTES_MAX, LEASE_STATE_BYTES_MAX, STATE_CHANGE_BYTES_MAX, STATE_CHANGE_KEYS_MAX,
     STATE_KEY_BYTES_MAX, STATE_VALUE_BYTES_MAX,
@@ -58,8 +59,11 @@ fn page(
     let rows_max = if *limit == 0 { LIST_ROWS_MAX } else { LIST_ROWS_MAX.min(*limit as usize) };
 
     let mut page = v1::ReadStateResponse {
-        unclaimed_order_ids: state.unclaimed_under(lease).into_iter().map(|order| order.0.0).collect(),
-        has_position: state.has_position_under(lease),
+        unclaimed_order_ids: bots::unclaimed_under(state.desk(), lease)
+            .into_iter()
+            .map(|order| order.0.0)
+            .collect(),
+        has_position: bots::has_position_under(state.desk(), lease),
         // A smaller token is from before the last restore or recovery.
         token_min: Token::new(state.epoch(), Serial(0)).as_u64(),
         size_bytes: state.lease_states().lease_size(lease) as u64,

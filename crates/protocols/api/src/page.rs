@@ -35,7 +35,7 @@ pub(crate) fn page(
     let mut bytes = 0;
     let mut keys_read = 0;
     let mut last_read = "";
-    for (key, entry) in state.keys_from(DATABASE, from) {
+    for (key, entry) in state.keys().range(DATABASE, from) {
         if !key.name.starts_with(prefix.as_bytes()) {
             break;
         }
@@ -125,7 +125,7 @@ mod tests {
         let alteration = Alteration::Hash(HashChange::Set { fields, if_absent: false });
         let at = Position { index: 2, offset: 0, term: 1, stamp: None };
         state.apply(at, Command::harmless(Action::Alter { key: Key::new(0, *b"b"), alteration }));
-        assert_eq!(state.key_count(), 3);
+        assert_eq!(state.keys().len(), 3);
         assert_eq!(pages(&state, "", 1), [["a"], ["c"]]);
     }
 

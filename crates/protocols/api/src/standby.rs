@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use consensus::Standbys;
 use diagnosis::Code;
+use domain::desk::bots;
 use domain::trading::strategy::Strategy;
 use domain::{LogTime, State, StrategyId};
 use wire::v1;
@@ -125,7 +126,7 @@ fn note(state: &State, standbys: &Standbys, strategy: &Strategy) -> Option<v1::T
 
     // A standby gets a free lease at once, and its bot then acts on the open trades.
     let start = "start a standby with tenure lease exec, or lower standbys_min in the desk file";
-    let takes_over = !is_active(state, strategy) && state.needs_bot(strategy);
+    let takes_over = !is_active(state, strategy) && bots::needs_bot(state.desk(), strategy);
     Some(v1::TradingNote {
         is_warning: true,
         code: Code::StandbysMissing.as_str().into(),

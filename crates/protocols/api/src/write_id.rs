@@ -43,7 +43,7 @@ impl WriteId {
 
     /// Returns whether a state has a deduplication entry for this id.
     pub(crate) fn is_remembered(&self, state: &State) -> Result<bool, Status> {
-        Ok(self.parse()?.is_some_and(|request| state.remembers(RequestId::Client(request.id))))
+        Ok(self.parse()?.is_some_and(|request| state.outcomes().contains(RequestId::Client(request.id))))
     }
 
     /// Returns the id with its request, or `None` if the client sent no id. Refuses a malformed id.

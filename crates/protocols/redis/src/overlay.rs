@@ -291,7 +291,8 @@ impl<'a, L: StateReader> Overlay<'a, L> {
                 let from = last.as_ref().map_or(Bound::Unbounded, |key| Bound::Excluded(&key.name[..]));
                 let step: Vec<Key> = view
                     .state
-                    .keys_from(database, from)
+                    .keys()
+                    .range(database, from)
                     .take(WALK_STEP_KEYS)
                     .map(|(key, _)| key.clone())
                     .collect();

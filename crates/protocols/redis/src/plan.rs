@@ -204,11 +204,12 @@ impl Walk {
         match &self.from {
             WalkPosition::Name(last) => {
                 let from = last.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-                WalkStep::from_keys(view.state.keys_from(self.database, from), names_max)
+                WalkStep::from_keys(view.state.keys().range(self.database, from), names_max)
             }
-            WalkPosition::Scan(position, last) => {
-                WalkStep::from_keys(view.state.scan(self.database, *position, last.as_deref()), names_max)
-            }
+            WalkPosition::Scan(position, last) => WalkStep::from_keys(
+                view.state.keys().scan(self.database, *position, last.as_deref()),
+                names_max,
+            ),
         }
     }
 

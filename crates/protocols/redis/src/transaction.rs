@@ -354,8 +354,8 @@ pub(crate) async fn commit<G: Group>(
 /// Whether the guards hold. For absent keys this is unknown until the state records removals, which the first
 /// guard in the log starts.
 async fn guards_hold<G: Group>(group: &G, reading: &G::Reading, guards: &[Guard]) -> Result<bool, Error> {
-    let (hold, is_traced) =
-        reading.look(|view| (guards.iter().all(|guard| view.state.holds(guard)), view.state.is_traced()));
+    let (hold, is_traced) = reading
+        .look(|view| (guards.iter().all(|guard| view.state.holds(guard)), view.state.keys().is_traced()));
 
     // This empty transaction starts the recording, so that a later attempt can succeed.
     if !hold && !is_traced {

@@ -45,7 +45,7 @@ pub fn recent_failures(
 /// Returns the recent short outages of each exchange. The log records them as stops of its accounts, so they
 /// outlast a change of leader.
 pub fn short_outages(state: &State, now_ms: i64) -> Vec<v1::ExchangeFailures> {
-    let stops = state.recorded_stops();
+    let stops = state.monitor().recorded_stops();
 
     let mut accounts = Vec::new();
     for account in state.trading().configuration.accounts() {

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use domain::State;
+use domain::desk::status;
 use domain::trading::account::Account;
 use domain::trading::strategy::Strategy;
 use domain::trading::{BlockCause, LimitKey, Obstacle, Owner, Phase, Subject, TradingBlock};
@@ -31,7 +32,7 @@ pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
     // exceeded loss limits.
     let switches = &state.trading().switches;
     let switched: BTreeSet<&Subject> = switches.kills.keys().chain(switches.modes.keys()).collect();
-    let loss_limits: BTreeSet<&LimitKey> = state.exceeded_loss_limits().collect();
+    let loss_limits: BTreeSet<&LimitKey> = status::exceeded_loss_limits(state.desk()).collect();
 
     let mut verdicts = Vec::new();
     for account in state.trading().configuration.accounts() {
@@ -117,7 +118,7 @@ impl<'a> AccountDesk<'a> {
 
     /// Returns the obstacles that concern all orders of the account.
     fn whole_account(&self, term: u64) -> Vec<v1::Obstacle> {
-        let obstacles = self.state.account_obstacles(self.account, term);
+        let obstacles = status::account_obstacles(self.state.desk(), self.account, term);
         obstacles
             .iter()
             .map(|obstacle| self.describe(obstacle))
@@ -139,13 +140,13 @@ impl<'a> AccountDesk<'a> {
         let mut is_planned = true;
         for strategy in &self.strategies {
             let subject = Subject::Strategy(strategy.id.clone());
-            if self.state.switch_obstacles(&subject).any(|obstacle| stops(&obstacle)) {
+            if status::switch_obstacles(self.state.desk(), &subject).any(|obstacle| stops(&obstacle)) {
                 continue;
             }
 
             for symbol in venue.symbols.keys().filter(|symbol| strategy.may_trade(symbol)) {
                 // One symbol without a stop is enough for the account to trade: `?` then returns no obstacle.
-                let obstacles = self.state.symbol_obstacles(&self.account.id, symbol);
+                let obstacles = status::symbol_obstacles(self.state.desk(), &self.account.id, symbol);
                 let symbol_stop = obstacles.into_iter().find(stops)?;
                 is_planned &= symbol_stop.is_planned();
             }
@@ -222,7 +223,7 @@ impl<'a> AccountDesk<'a> {
         loss_limits: &BTreeSet<&LimitKey>,
     ) -> Vec<v1::Obstacle> {
         let subjects = switched.iter().filter(|subject| self.is_partly_covered_by(subject));
-        let of_switches = subjects.flat_map(|subject| self.state.switch_obstacles(subject));
+        let of_switches = subjects.flat_map(|subject| status::switch_obstacles(self.state.desk(), subject));
         let of_limits =
             loss_limits.iter().filter(|key| self.has_limit(key)).map(|key| Obstacle::LossLimit(key));
 

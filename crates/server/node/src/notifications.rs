@@ -127,7 +127,7 @@ impl notify::Host for NotifierHost {
         let state = self.replica.local();
 
         let mut silences = Vec::new();
-        for (scope, silence) in state.decisions().active_silences(host::wall_ms()) {
+        for (scope, silence) in state.monitor().decisions().active_silences(host::wall_ms()) {
             let SilenceScope { code, node } = scope.clone();
             silences.push(Silence { code, node, until_ms: silence.until_ms });
         }

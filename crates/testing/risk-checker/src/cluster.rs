@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use domain::desk::requests;
 use domain::orders::command::{
     Authority, Cancel, Close, OrderAction, OrderAnswer, Replace, Submit, SubmitOco,
 };
@@ -115,7 +116,7 @@ impl Cluster {
     /// Returns the reasons against a gateway order as the cluster would send it, which can add `reduce_only`.
     pub(crate) fn check_submission(&self, intent: Intent, wall_ms: i64) -> Vec<Reason> {
         let present = TermAndTime { term: TERM, now: self.state.now() };
-        self.state.reasons_against(intent, Sender::Cluster, present, wall_ms)
+        requests::reasons_against(self.state.desk(), intent, Sender::Cluster, present, wall_ms)
     }
 
     /// Runs the pre-trade check on the present state. Returns its reasons; none if the order would pass.
@@ -131,11 +132,11 @@ impl Cluster {
             term: TERM,
             wall_ms,
         };
-        self.state.desk().submit(intent, &context).err().unwrap_or_default()
+        self.state.desk().risk().submit(intent, &context).err().unwrap_or_default()
     }
 
     pub(crate) fn client_order_id(&self, label: Label) -> ClientOrderId {
-        let id = self.order(label).and_then(|order| self.state.client_order_id(order));
+        let id = self.order(label).and_then(|order| self.state.desk().client_order_id(order));
         id.expect("the order was authorised here")
     }
 
@@ -144,13 +145,13 @@ impl Cluster {
         let state = &self.state;
         let rebuilt = State::from_image(state.image(), state.digest());
         rebuilt.is_ok_and(|rebuilt| {
-            rebuilt.exposures() == state.exposures() && rebuilt.trading() == state.trading()
+            rebuilt.desk().exposures == state.desk().exposures && rebuilt.trading() == state.trading()
         })
     }
 
     /// Returns the reasons of the gate against sending an order.
     pub(crate) fn gate(&self, label: Label) -> Vec<Reason> {
-        let reasons = |order: &Row| self.state.reasons_against_sending(order, self.state.present(self.at));
+        let reasons = |order: &Row| requests::reasons_against_sending(self.state.desk(), order, TermAndTime { term: TERM, now: self.state.now() });
         self.order(label).map(reasons).unwrap_or_default()
     }
 

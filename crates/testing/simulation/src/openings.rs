@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use consensus::{Replica, Role};
 use domain::Symbol;
+use domain::desk::status::{self, GatewayAccount};
 use domain::orders::order::{Order, TermAndTime};
 use domain::orders::status::is_unresolved;
-use domain::state::GatewayAccount;
 use domain::trading::block::BlockCause;
 use rust_decimal::Decimal;
 
@@ -54,7 +54,7 @@ impl Openings {
         let state = replica.local();
         let before_term_ms = *self.before_term_ms.entry(term).or_insert(previous_ms);
         let present = TermAndTime { term, now: state.now() };
-        self.latest = state.gateway_accounts(present).pop();
+        self.latest = status::gateway_accounts(state.desk(), present).pop();
 
         // A symbol is open once its account is reconciled and it has no block. Only its first opening in a
         // term is kept.

@@ -12,10 +12,11 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use domain::desk::bots;
+use domain::desk::requests::{self, CancelRepetition};
 use domain::orders::command::{Authority, Cancel, OrderAction};
 use domain::orders::id::OrderId;
 use domain::orders::order::{Order, Sender, TermAndTime};
-use domain::state::CancelRepetition;
 use domain::trading::{BlockCause, TradingBlocks};
 use domain::{Action, State, Symbol};
 use tokio::time::Instant;
@@ -170,18 +171,18 @@ impl Controller {
         let mut uncanceled = BTreeMap::new();
         for order in state.orders().pending(&handle.account) {
             // A firm cancel must be repeated until its order is closed. A forgotten order needs an operator.
-            if !state.has_firm_cancel(order) || order.flags().forgotten {
+            if !state.desk().has_firm_cancel(order) || order.flags().forgotten {
                 continue;
             }
             // A deferred cancel is that of a stop whose bot could not place the next one now.
-            if state.cancel_repetition(order, present) == CancelRepetition::Deferred {
+            if requests::cancel_repetition(state.desk(), order, present) == CancelRepetition::Deferred {
                 continue;
             }
 
             // The cancel of an order that the exchange has not shown is repeated only for a kill switch.
             let attempts = if state.orders().is_resting(order) {
                 attempts_of_resting(order, blocks)
-            } else if state.is_in_mass_cancel(order) {
+            } else if state.desk().is_in_mass_cancel(order) {
                 Attempts::Premature
             } else {
                 continue;
@@ -201,7 +202,7 @@ impl Controller {
         let Some((row, present)) = self.order(order).zip(self.present()) else { return };
         let (repetition, is_in_mass_cancel) = {
             let state = self.0.replica.local();
-            (state.cancel_repetition(&row, present), state.is_in_mass_cancel(&row))
+            (requests::cancel_repetition(state.desk(), &row, present), state.desk().is_in_mass_cancel(&row))
         };
 
         let by = match repetition {
@@ -273,5 +274,6 @@ fn attempts_of_resting(order: &Order, blocks: Option<&TradingBlocks>) -> Attempt
 /// Returns whether a kill switch or a lost lease covers an order.
 fn is_of_mass_cancel(state: &State, order: &Order) -> bool {
     let strategy = order.acting_strategy().and_then(|id| state.trading().configuration.strategy(id));
-    state.is_in_mass_cancel(order) || strategy.is_some_and(|strategy| state.has_lost_lease(strategy))
+    state.desk().is_in_mass_cancel(order)
+        || strategy.is_some_and(|strategy| bots::has_lost_lease(state.desk(), strategy))
 }

@@ -3,6 +3,7 @@
 //! The log has authorised the order, but leadership, the lease or the desk can have changed since. An order
 //! that fails the check must never leave, and is recorded as not sent.
 
+use domain::desk::requests;
 use domain::orders::order::{Authorization, Order, TermAndTime};
 use domain::orders::reason::Reason;
 use domain::trading::MarginAddition;
@@ -22,7 +23,7 @@ impl Controller {
         handle: &AccountHandle,
     ) -> Result<(), NotSentReason> {
         let present = self.check_sender(term, handle)?;
-        refuse_for(&self.0.replica.local().reasons_against_sending(order, present))?;
+        refuse_for(&requests::reasons_against_sending(self.0.replica.local().desk(), order, present))?;
         check_contract(order, handle)?;
         check_window(order.authorization, handle.adapter.venue().now_ms())
     }
@@ -35,7 +36,7 @@ impl Controller {
         handle: &AccountHandle,
     ) -> Result<(), NotSentReason> {
         let present = self.check_sender(term, handle)?;
-        refuse_for(&self.0.replica.local().reasons_against_amending(order, present))?;
+        refuse_for(&requests::reasons_against_amending(self.0.replica.local().desk(), order, present))?;
         check_window(
             order.pending_amendment().map(|amendment| amendment.authorization),
             handle.adapter.venue().now_ms(),
@@ -50,7 +51,7 @@ impl Controller {
         handle: &AccountHandle,
     ) -> Result<(), NotSentReason> {
         self.check_sender(term, handle)?;
-        refuse_for(&self.0.replica.local().reasons_against_margin(addition))
+        refuse_for(&requests::reasons_against_margin(self.0.replica.local().desk(), addition))
     }
 
     /// Rejects a request unless this node leads in `term`. That is the only check of a request that adds no

@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use domain::desk::kill_switch;
 use domain::orders::command::{OrderAction, StopStep};
 use domain::orders::id::OrderId;
 use domain::orders::order::Order;
@@ -59,7 +60,8 @@ impl Controller {
         for (stop, lifted) in &state.trading().switches.lifted_stops {
             if lifted.position.account == handle.account
                 && let Some(delay) = delay(&state, *stop, lifted)
-                && state.reasons_against_reinstating(&lifted.position, present).is_empty()
+                && kill_switch::reasons_against_reinstating(state.desk(), &lifted.position, present)
+                    .is_empty()
             {
                 ready.push((*stop, lifted.clone(), delay));
             }
@@ -70,7 +72,7 @@ impl Controller {
     /// Cancels the reinstated or restored stops that give way to a strategy's order. Fails unless their coins
     /// are free then: together with such a stop the order would sell more than the position.
     pub(crate) async fn make_way(&self, term: u64, order: &Order) -> Result<(), NotSentReason> {
-        let stops = self.0.replica.local().stops_giving_way(order);
+        let stops = kill_switch::stops_giving_way(self.0.replica.local().desk(), order);
         for (id, attempt) in stops {
             let filled = self.order(id).map(|stop| stop.filled_quantity());
             Box::pin(self.cancel(term, id, attempt, self.0.canceling.enter(vec![id]))).await;
@@ -99,7 +101,7 @@ fn delay(state: &State, stop: OrderId, lifted: &LiftedStop) -> Option<Duration> 
 
     // The first attempt leaves a running flatten time for its sale. Later ones back off.
     Some(match lifted.attempts {
-        0 if state.flattens_of(&lifted.position).next().is_some() => LIFTED_TIME_MAX,
+        0 if kill_switch::flattens_of(state.desk(), &lifted.position).next().is_some() => LIFTED_TIME_MAX,
         0 => Duration::ZERO,
         attempts => (FLATTEN_ROUND_PAUSE * 2_u32.saturating_pow(attempts - 1)).min(LIFTED_TIME_MAX),
     })

@@ -8,6 +8,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use domain::desk::bots;
+use domain::desk::protection::{self, PositionStops};
 use domain::orders::order::Order;
 use domain::trading::strategy::Strategy;
 use domain::trading::{Market, PositionKey};
@@ -41,7 +43,7 @@ impl LostLeases {
 
         // Only positions with open orders, because a lease can be free for days.
         let mut orders = Vec::new();
-        for position in state.exposures().positions().filter(|position| position.account == *account) {
+        for position in state.desk().exposures.positions().filter(|position| position.account == *account) {
             let holder = position.holder.strategy();
             if let Some(strategy) = due.iter().find(|strategy| holder == Some(&strategy.id)) {
                 orders.extend(orders_to_cancel(state, strategy, position, now));
@@ -73,7 +75,7 @@ impl LostLeases {
             let timer = state.trading().lease_losses.get(&strategy.id);
             let is_lost = match timer {
                 Some(timer) => timer.grant.is_none(),
-                None => state.has_lost_lease(strategy),
+                None => bots::has_lost_lease(state.desk(), strategy),
             };
             if !is_lost {
                 continue;
@@ -110,8 +112,11 @@ fn orders_to_cancel<'a>(
     now: LogTime,
 ) -> Vec<&'a Order> {
     let is_futures = state.trading().configuration.market_of(&position.account) == Market::Linear;
-    let kept =
-        if strategy.keep_stops || is_futures { state.protective_stops(position) } else { BTreeSet::new() };
+    let kept = if strategy.keep_stops || is_futures {
+        PositionStops::of(state.desk(), position).kept()
+    } else {
+        BTreeSet::new()
+    };
     let is_old =
         |order: &Order| order.answerable_since().is_some_and(|since| has_delay_passed(strategy, since, now));
 
@@ -120,7 +125,7 @@ fn orders_to_cancel<'a>(
         kept.contains(&state.orders().stop_leg_of(order))
             || is_reducing_stop(order)
             || order.is_closing
-            || state.is_spared_by_recovery(order)
+            || state.desk().is_spared_by_recovery(order)
     };
     resting.filter(|order| order.position_key() == *position && is_old(order) && !is_kept(order)).collect()
 }
@@ -148,5 +153,5 @@ pub(crate) fn count_stops(state: &State, strategy: &StrategyId, orders: &[&Order
     let stops = orders
         .iter()
         .filter(|order| order.is_stop() && order.position_key().holder.strategy() == Some(strategy));
-    stops.filter(|order| state.is_protective_stop(order)).count()
+    stops.filter(|order| protection::is_protective_stop(state.desk(), order)).count()
 }

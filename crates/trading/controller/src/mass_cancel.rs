@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use std::mem::take;
 use std::sync::atomic::Ordering;
 
+use domain::desk::kill_switch;
 use domain::orders::command::{Authority, Cancel, OrderAction};
 use domain::orders::id::OrderId;
 use domain::orders::order::{Order, Sender};
@@ -81,7 +82,7 @@ impl Controller {
                 orders = [killed_orders(&state, account), abandoned].concat();
             }
         }
-        orders.retain(|order| !state.has_firm_cancel(order));
+        orders.retain(|order| !state.desk().has_firm_cancel(order));
 
         // The cancel of the stop leg is that of the whole list.
         let ids: BTreeSet<OrderId> = orders.iter().map(|order| order.id).collect();
@@ -91,7 +92,7 @@ impl Controller {
         // An order that no kill switch covers is here for a lost lease.
         let mut audits = Vec::new();
         for order in &orders {
-            if !state.is_in_mass_cancel(order)
+            if !state.desk().is_in_mass_cancel(order)
                 && let Some(strategy) = order.acting_strategy()
                 && lost.mark_announced(strategy)
             {
@@ -191,7 +192,7 @@ impl Controller {
             // After a restore the exchange can have orders that the log has lost. `Canceled` waits until the
             // accounts are reconciled.
             if let Some((stage, reason)) = next_stage(mass_cancel, is_sending)
-                && (stage != Stage::Canceled || !state.may_lack_orders(subject))
+                && (stage != Stage::Canceled || !kill_switch::may_lack_orders(state.desk(), subject))
             {
                 reached.push((subject.clone(), stage, reason));
             }
@@ -216,7 +217,7 @@ fn killed_orders<'a>(state: &'a State, account: &AccountId) -> Vec<&'a Order> {
 
 /// Returns whether a resting order has a cancel, whether that is in flight or has failed.
 fn is_unconfirmed(state: &State, order: &Order) -> bool {
-    state.orders().is_resting(order) && state.has_firm_cancel(order) && !order.flags().forgotten
+    state.orders().is_resting(order) && state.desk().has_firm_cancel(order) && !order.flags().forgotten
 }
 
 fn cancel_action(order: OrderId) -> Action {

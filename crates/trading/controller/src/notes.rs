@@ -8,6 +8,7 @@
 
 use std::collections::BTreeSet;
 
+use domain::desk::kill_switch;
 use domain::trading::account::AccountMode;
 use domain::trading::flatten::{Rest, RestKind};
 use domain::trading::venue::Venue;
@@ -314,7 +315,8 @@ impl Controller {
         let state = self.0.replica.local();
         let mut notes: Vec<Note> = Vec::new();
         for subject in state.trading().switches.mass_cancels.keys() {
-            for (account, Rest { symbol, position_side, quantity, cause, kind }) in state.open_rests(subject)
+            for (account, Rest { symbol, position_side, quantity, cause, kind }) in
+                kill_switch::open_rests(state.desk(), subject)
             {
                 let what = format!(
                     "the flatten of {subject} has left {quantity} {symbol} on account {account}: {cause}"
@@ -388,9 +390,9 @@ impl Controller {
         // is unknown. An account gets one warning for as long as such orders are open or have left a
         // position.
         let mut accounts = BTreeSet::new();
-        for key in trading.counters.positions.keys().chain(state.exposures().positions()) {
+        for key in trading.counters.positions.keys().chain(state.desk().exposures.positions()) {
             if key.holder == Holder::Restored
-                && (!trading.quantity(key).is_zero() || state.exposures().own(key).orders > 0)
+                && (!trading.quantity(key).is_zero() || state.desk().exposures.own(key).orders > 0)
             {
                 accounts.insert(&key.account);
             }

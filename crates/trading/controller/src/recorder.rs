@@ -5,6 +5,7 @@
 //! batches, so that Raft never waits long.
 
 use consensus::ProposeError;
+use domain::desk::books;
 use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::reason::Reason;
 use domain::orders::report::{Fact, Report, VenueStatus};
@@ -115,7 +116,8 @@ impl Controller {
         }
 
         let state = self.0.replica.local();
-        let order = state.find_reported(report).filter(|_| state.level() >= level::PROTECTION)?;
+        let order =
+            books::find_reported(state.desk(), report).filter(|_| state.level() >= level::PROTECTION)?;
         Some(Action::Trading(Box::new(TradingAction::CountRejection(order.id))))
     }
 
@@ -127,11 +129,7 @@ impl Controller {
                 continue;
             }
 
-            let had_fills = self
-                .0
-                .replica
-                .local()
-                .find_reported(report)
+            let had_fills = books::find_reported(self.0.replica.local().desk(), report)
                 .is_some_and(|order| order.venue.filled().is_positive());
             if !had_fills && let Some(handle) = self.account(&report.account) {
                 handle.note_first_fill();
@@ -169,8 +167,8 @@ impl Controller {
 /// Returns whether a report has facts that the committed state lacks.
 fn adds_facts(state: &State, report: &Report) -> bool {
     // A status can have news for an external order besides its evidence, such as its client order id.
-    let own_order = state.find_reported(report).filter(|order| !order.is_external());
-    own_order.is_none_or(|order| !is_outdated(report, &order.venue)) && state.is_news(report)
+    let own_order = books::find_reported(state.desk(), report).filter(|order| !order.is_external());
+    own_order.is_none_or(|order| !is_outdated(report, &order.venue)) && books::is_news(state.desk(), report)
 }
 
 fn report_action(report: &Report) -> Action {

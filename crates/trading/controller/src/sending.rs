@@ -12,6 +12,7 @@ use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use consensus::Authorized;
+use domain::desk::protection;
 use domain::orders::command::OrderAnswer;
 use domain::orders::id::OrderId;
 use domain::orders::order::{Order, Sender};
@@ -198,7 +199,7 @@ impl Controller {
     /// Returns the request that places an order, with the timestamp and the window of its authorisation.
     fn placement(&self, order: &Order) -> Option<Placement> {
         let state = self.0.replica.local();
-        let client_order_id = state.client_order_id(order)?;
+        let client_order_id = state.desk().client_order_id(order)?;
         let intent = order.intent()?.clone();
         let authorization = order.authorization?;
         Some(Placement {
@@ -207,7 +208,11 @@ impl Controller {
             timestamp_ms: authorization.wall_ms,
             window_ms: authorization.window_ms,
             only_if_unfilled: order.is_conditional(),
-            purpose: if state.passes_failed_breaker(order) { Purpose::Exit } else { Purpose::Order },
+            purpose: if protection::passes_failed_breaker(state.desk(), order) {
+                Purpose::Exit
+            } else {
+                Purpose::Order
+            },
         })
     }
 
@@ -318,7 +323,7 @@ impl Controller {
 
         // A cancel that failed together with the new order is sent again by itself, unless a position depends
         // on the old stop: whatever has held back the new stop must hold back that cancel too.
-        let is_last_stop = self.0.replica.local().awaits_successor(&old);
+        let is_last_stop = protection::awaits_successor(self.0.replica.local().desk(), &old);
         if needs_separate_cancel(&replaced.cancel, replaced.signal) && !is_last_stop {
             return self.cancel(term, old_id, attempt, guards.cancel).await;
         }
@@ -381,7 +386,7 @@ pub(crate) fn queried_ref(state: &State, order: &Order) -> OrderRef {
 /// Returns the ids by which a request names an order. Without `trusts_venue_id`, the exchange's id of the
 /// order is used only if it has no client order id.
 fn names(state: &State, order: &Order, trusts_venue_id: bool) -> OrderRef {
-    let client_order_id = state.client_order_id(order);
+    let client_order_id = state.desk().client_order_id(order);
     let symbol = order.symbol().clone();
 
     // Without a client order id, the exchange's id is the only name. Otherwise it is used only if it can mean

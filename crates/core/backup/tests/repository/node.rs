@@ -169,7 +169,7 @@ impl Node {
                 digest: self.state.digest().0,
                 epoch: self.state.epoch(),
                 level: self.state.level().0,
-                history_files: self.state.sealed_count(),
+                history_files: self.state.history().sealed_count(),
                 members: vec!["127.0.0.1:1".into()],
             },
             first_log_index: self.first,

@@ -283,7 +283,7 @@ fn unlisted_history_files_are_verified() {
     // The state no longer lists the first three files. File 2 gets a valid checksum over swapped records, so
     // only the hash chain can show the damage.
     let state = repository.replay(Target::Latest).unwrap().state;
-    assert_eq!(state.sealed_file(3), None);
+    assert_eq!(state.history().sealed_file(3), None);
     let path = format!("{}/history-{:012}.hist", node.id, 2);
     let (sealed, mut records) = store::History::decode(&path, &disk.bytes(&path).unwrap().into()).unwrap();
     records.swap(0, 1);

@@ -118,7 +118,7 @@ impl Admin {
 
         let serial = first.state.serial();
         let rights_enforced = first.state.access().enforced;
-        let missing = sealed.count_missing(first.state.sealed_history()).await;
+        let missing = sealed.count_missing(first.state.history().sealed()).await;
         let history_files_missing = missing.map_err(|error| AdminError::Refused(error.to_string()))?;
 
         // From here on the cluster exists, and the restore cannot be repeated.

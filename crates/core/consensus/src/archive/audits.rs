@@ -73,7 +73,7 @@ impl Archive {
         // One lock for both, so that no record moves from the tail into a file in between.
         let (records, sealed) = {
             let state = self.shared.state.read();
-            (query.matches_in(state.history_tail()), state.sealed_count())
+            (query.matches_in(state.history().tail()), state.history().sealed_count())
         };
         if sealed == 0 {
             return Ok(query.page(records, None));
@@ -124,7 +124,8 @@ impl Archive {
         // The result is in `low..=high`. The files that the state lists narrow that range without a read.
         let mut low = 0;
         let mut high = sealed;
-        for listed in self.shared.state.read().sealed_history().iter().filter(|file| file.number <= sealed) {
+        for listed in self.shared.state.read().history().sealed().iter().filter(|file| file.number <= sealed)
+        {
             if listed.first < serial {
                 low = listed.number;
             } else {

@@ -21,7 +21,7 @@ pub struct ChainCheck {
 impl Archive {
     /// Reads all sealed files and compares them with the chain. Takes long if there are many.
     pub async fn check_chain(self: &Arc<Self>) -> Result<ChainCheck, ArchiveError> {
-        let last = self.shared.state.read().sealed_history().last().map(file);
+        let last = self.shared.state.read().history().sealed().last().map(file);
         let Some(last) = last else { return Ok(ChainCheck::default()) };
 
         let archive = self.clone();

@@ -164,7 +164,7 @@ impl Archive {
         // The check can remove files from the index, so queries must not rely on it until that has ended.
         self.progress.lock().reset();
 
-        let latest: Vec<_> = self.shared.state.read().sealed_history().iter().map(file).collect();
+        let latest: Vec<_> = self.shared.state.read().history().sealed().iter().map(file).collect();
         let index = index.clone();
         let prepare = move || {
             if !keep_contents {
@@ -176,7 +176,7 @@ impl Archive {
         // The work has no result only if the process is stopping, and then no more queries come.
         let indexed = self.shared.environment.blocking("begin index", prepare).await.unwrap_or(Ok(0))?;
 
-        let files = self.shared.state.read().sealed_count().saturating_sub(indexed);
+        let files = self.shared.state.read().history().sealed_count().saturating_sub(indexed);
         if files > 0 {
             tracing::info!(files, "adding files to the history index");
         }
@@ -195,7 +195,7 @@ impl Archive {
                 return;
             }
 
-            let unindexed = self.shared.state.read().sealed_count().saturating_sub(indexed);
+            let unindexed = self.shared.state.read().history().sealed_count().saturating_sub(indexed);
             self.shared.metrics.history_files_unindexed.set(unindexed);
             if unindexed == 0 {
                 self.wake_indexer.notified().await;

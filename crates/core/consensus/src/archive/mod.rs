@@ -111,15 +111,15 @@ pub struct Archive {
 
 impl HistoryExtent {
     pub fn of(state: &State) -> Self {
-        let sealed = state.sealed_count();
-        let tail = orders(state.history_tail()).collect();
+        let sealed = state.history().sealed_count();
+        let tail = orders(state.history().tail()).collect();
         Self { sealed, sealed_to: sealed_to(state), tail, serial: state.serial() }
     }
 
     /// Returns whether an order of the history may have changed after a serial. An order goes to the history
     /// at a later serial than that of its last change.
     pub fn may_have_changed(state: &State, after: Serial) -> bool {
-        let newer_in_tail = state.history_tail().iter().rev().take_while(|record| record.serial > after);
+        let newer_in_tail = state.history().tail().iter().rev().take_while(|record| record.serial > after);
         sealed_to(state) > after || newer_in_tail.into_iter().any(|record| changed_after(record, after))
     }
 
@@ -264,14 +264,14 @@ impl Archive {
     /// many would have to be read from disk.
     fn sealed_after(&self, extent: &HistoryExtent, after: Serial) -> Result<Vec<SealedFile>, ArchiveError> {
         let state = self.shared.state.read();
-        let sealed = state.sealed_history().iter().take_while(|sealed| sealed.number <= extent.sealed);
+        let sealed = state.history().sealed().iter().take_while(|sealed| sealed.number <= extent.sealed);
         let files: Vec<_> = sealed.filter(|sealed| sealed.last > after).map(file).collect();
 
         let progress = self.progress.lock();
         let files_to_read = files.iter().filter(|file| progress.in_memory(file.number).is_none()).count();
 
         // The state lists only the latest files. An older one could also have records after the serial.
-        let oldest = state.sealed_history().first();
+        let oldest = state.history().sealed().first();
         let are_all_listed = oldest.is_none_or(|oldest| oldest.number == 1 || oldest.first <= after);
 
         if !are_all_listed || files_to_read > ARCHIVE_FILES_AFTER_MAX {
@@ -368,7 +368,7 @@ impl Archive {
 
     /// Returns the description of a history file: from the state, or for an older file from its head on disk.
     fn describe_file(&self, number: u64) -> Result<SealedFile, store::Error> {
-        let listed = self.shared.state.read().sealed_file(number).map(file);
+        let listed = self.shared.state.read().history().sealed_file(number).map(file);
         listed.map_or_else(|| self.files.describe(number), Ok)
     }
 
@@ -473,7 +473,7 @@ pub(crate) fn file(sealed: &SealedHistory) -> SealedFile {
 
 /// Returns the serial of the last record in the sealed files; 0 if there is no file.
 fn sealed_to(state: &State) -> Serial {
-    state.sealed_history().last().map_or(Serial(0), |sealed| sealed.last)
+    state.history().sealed().last().map_or(Serial(0), |sealed| sealed.last)
 }
 
 fn changed_after(record: &HistoryRecord, after: Serial) -> bool {

@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
+use domain::desk::status;
 use domain::{Action, NodeId, State};
 use parking_lot::Mutex;
 
@@ -146,7 +147,7 @@ impl Limits {
     fn passes_while_full(&self, state: &State, action: &Action) -> bool {
         // `ForExits` is the most room. A command gets it if no bot of the desk has sent it, or if there is no
         // reserve yet because only commands in flight fill the memory.
-        let room = match self.exit_reserve.as_ref().zip(state.desk_lease_behind(action)) {
+        let room = match self.exit_reserve.as_ref().zip(status::desk_lease_behind(state.desk(), action)) {
             Some((reserve, lease)) => reserve.room_of(state, lease, self.capacity() / EXIT_PARTS),
             None => Room::ForExits,
         };
@@ -154,16 +155,17 @@ impl Limits {
         if !state.grows_by(action) {
             // A bot cancels its stop before it places the next one or its sale, so it must keep a stop if
             // either would be refused.
-            return room == Room::ForExits || !state.uncovers_position(action);
+            return room == Room::ForExits || !status::uncovers_position(state.desk(), action);
         }
 
         // State counts as protection: a successor that starts from an older state than the stop would move
         // the stop back.
-        let keeps_cover = || state.submits_stop(action) || state.saves_bot_state(action);
+        let keeps_cover =
+            || status::submits_stop(state.desk(), action) || status::saves_bot_state(state.desk(), action);
         match room {
-            Room::ForExits => keeps_cover() || state.submits_exit(action),
+            Room::ForExits => keeps_cover() || status::submits_exit(state.desk(), action),
             Room::ForState => keeps_cover(),
-            Room::ForStops => state.submits_stop(action),
+            Room::ForStops => status::submits_stop(state.desk(), action),
             Room::None => false,
         }
     }

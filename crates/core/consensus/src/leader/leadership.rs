@@ -196,7 +196,8 @@ impl Election {
         });
         if is_hand_over {
             // The request has no reason. A drain shows as the last audit record in the log.
-            let is_drain = shared.state.read().last_audit().is_some_and(|audit| audit.action == "drain");
+            let is_drain =
+                shared.state.read().history().last_audit().is_some_and(|audit| audit.action == "drain");
             return if is_drain { Cause::Drain } else { Cause::Transfer };
         }
 

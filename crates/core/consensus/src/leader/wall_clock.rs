@@ -58,7 +58,7 @@ fn due_reading(shared: &Shared, paused_ms: u64) -> Option<ClockReading> {
     let mut ahead_ms = shared.as_leader.clocks.borrow().clone();
 
     let state = shared.state.read();
-    let is_due = match state.uptime() {
+    let is_due = match state.monitor().uptime() {
         // The log has no reading yet. The first one must wait until all members can apply it.
         None => state.level() >= level::RELIABILITY,
 

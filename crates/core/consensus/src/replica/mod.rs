@@ -173,7 +173,7 @@ impl Replica {
     ) -> Result<Vec<Reservation<'_>>, ProposeError> {
         let reserve_all = || {
             let state = self.local();
-            let is_new = !id.is_some_and(|id| state.remembers(id));
+            let is_new = !id.is_some_and(|id| state.outcomes().contains(id));
             let reserve = |action| is_new.then(|| self.shared.memory.admit(&state, action)).transpose();
             Vec::from_iter(actions.iter().map(reserve))
         };

@@ -118,7 +118,7 @@ impl Machine {
             digest: state.digest(),
             epoch: state.epoch(),
             level: state.level(),
-            history_files: state.sealed_count(),
+            history_files: state.history().sealed_count(),
             logged_wall_ms: state.wall_ms().or(state.tenure().map(|tenure| tenure.wall_ms)).unwrap_or(0),
         })
     }
@@ -171,7 +171,7 @@ impl Machine {
         let mut activities = Vec::new();
 
         let mut state = self.shared.state.write();
-        let expired_before = state.keys_ended();
+        let expired_before = state.keys().expired_count();
         let serial_before = state.serial();
         for (offset, command) in (0..).zip(commands) {
             // All nodes take the digest at the same command, so that their digests can be compared.
@@ -200,7 +200,7 @@ impl Machine {
             self.count_outcome(&outcome, is_acquire, is_renew);
             outcomes.push(outcome);
         }
-        let keys_expired = state.keys_ended() - expired_before;
+        let keys_expired = state.keys().expired_count() - expired_before;
         let next_end = state.next_end();
 
         // Still under the lock: a reader that sees this entry must not find older scripts or users, and must
@@ -281,7 +281,7 @@ impl Machine {
         // state.
         self.shared.known.fetch_max(meta.last_log_id.map_or(0, |id| id.index), Ordering::Release);
         let mut current = self.shared.state.write();
-        let interest = current.interest();
+        let interest = current.keys().interest();
         self.shared.scripts_flushed.store(state.scripts().flushed().0, Ordering::Release);
         self.shared.publish_access(&state);
 

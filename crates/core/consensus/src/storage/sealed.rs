@@ -106,10 +106,10 @@ impl HistoryFiles {
         };
 
         // The newest records are not sealed yet, and are a part of the state.
-        let mut subjects = BTreeSet::from_iter(state.history_tail().iter().filter_map(subject));
+        let mut subjects = BTreeSet::from_iter(state.history().tail().iter().filter_map(subject));
 
         let files = self.files.clone();
-        let count = state.sealed_count();
+        let count = state.history().sealed_count();
         let search = move || {
             for number in 1..=count {
                 for bytes in files.read(&files.describe(number)?)? {
@@ -135,7 +135,7 @@ impl HistoryFiles {
     pub(crate) async fn keep_complete(self: Arc<Self>) {
         let mut pause = HISTORY_PAUSE_MIN;
         loop {
-            let latest = self.shared.state.read().sealed_history().to_vec();
+            let latest = self.shared.state.read().history().sealed().to_vec();
             let missing = match self.missing(&latest).await {
                 Ok(missing) => missing,
                 Err(error) => {
@@ -279,7 +279,7 @@ impl HistoryFiles {
     async fn verified_by_next(&self, file: SealedFile) -> Result<SealedFile, Status> {
         let files = self.files.clone();
         let number = file.number + 1;
-        let listed = self.shared.state.read().sealed_file(number).map(crate::archive::file);
+        let listed = self.shared.state.read().history().sealed_file(number).map(crate::archive::file);
 
         // The next file can be trusted: this node has written it, or has verified it when it was fetched.
         let check = move || {

@@ -70,7 +70,7 @@ pub(crate) async fn open(
                 let index = restored.meta.last_log_id.map(|id| id.index);
                 tracing::info!(
                     index,
-                    keys = restored.state.key_count(),
+                    keys = restored.state.keys().len(),
                     "restored the state from the state store"
                 );
             }

@@ -158,7 +158,10 @@ impl StateWriter {
     fn sizes(&self) -> (Extent, usize) {
         let state = self.shared.state.read();
         let orders = state.orders();
-        (state.extent(), state.key_count() + state.outcome_count() + orders.len() + orders.tombstone_count())
+        (
+            state.extent(),
+            state.keys().len() + state.outcomes().len() + orders.len() + orders.tombstone_count(),
+        )
     }
 
     /// Makes a last write, and makes it durable, for an orderly stop. Skips it if it would take long: a

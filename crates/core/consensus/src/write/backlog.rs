@@ -212,10 +212,10 @@ fn room(state: &State, commands: &[Command], reserved: usize, bytes_max: usize) 
     // A kill switch must work when the table is full, so such commands have a reserve beyond the limits.
     let has_room = |needed| {
         if all_stop_trading(commands) {
-            state.has_room_for_stops(reserved + needed)
+            state.outcomes().has_room_for_stops(reserved + needed)
         } else {
-            let bytes = state.outcome_bytes() + (reserved + needed) * OUTCOME_BYTES;
-            state.has_room_for_outcomes(reserved + needed) && bytes <= bytes_max
+            let bytes = state.outcomes().bytes() + (reserved + needed) * OUTCOME_BYTES;
+            state.outcomes().has_room(reserved + needed) && bytes <= bytes_max
         }
     };
 
@@ -239,7 +239,7 @@ fn all_stop_trading(commands: &[Command]) -> bool {
 /// Counts the commands that have not run before. A repeated one takes no room: its outcome is only returned
 /// again.
 fn new_outcomes(state: &State, commands: &[Command]) -> usize {
-    let is_new = |command: &&Command| command.once.is_some_and(|once| !state.remembers(once.id));
+    let is_new = |command: &&Command| command.once.is_some_and(|once| !state.outcomes().contains(once.id));
     commands.iter().filter(is_new).count()
 }
 

@@ -8,6 +8,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use domain::desk::status;
 use domain::orders::command::OrderAction;
 use domain::{AccountId, Action, Command, State, Symbol};
 use parking_lot::Mutex;
@@ -55,8 +56,9 @@ impl OrderHold {
         }
 
         let must_wait = |order: &OrderAction| {
-            account_and_symbol(order, state)
-                .is_some_and(|(account, symbol)| state.awaits_take_over(account, symbol, term))
+            account_and_symbol(order, state).is_some_and(|(account, symbol)| {
+                status::awaits_take_over(state.desk(), account, symbol, term)
+            })
         };
         commands.iter().any(|command| any_new_order(&command.action, &must_wait))
     }

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use domain::desk::books;
 use domain::limits::VALID_MS;
 use domain::orders::command::OrderAction;
 use domain::{Action, Command, Fingerprint, IdempotencyKey, RequestId, level};
@@ -33,7 +34,7 @@ impl Deduplication {
     pub(crate) fn applies_to(self, shared: &Shared, action: &Action) -> bool {
         let (Self::UnlessIdempotent, Action::Order(action)) = (self, action) else { return true };
         let OrderAction::Report(report) = &**action else { return true };
-        !shared.state.read().is_idempotent(report)
+        !books::is_idempotent(shared.state.read().desk(), report)
     }
 }
 

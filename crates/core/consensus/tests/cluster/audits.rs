@@ -26,7 +26,7 @@ async fn audit_pages_cover_all_files() {
         let outcomes = cluster.replica(1).propose(part.iter().map(|number| record(*number)).collect()).await;
         assert!(outcomes.iter().all(Result::is_ok));
     }
-    assert!(cluster.replica(1).local().sealed_history().len() >= 2, "some are in files");
+    assert!(cluster.replica(1).local().history().sealed().len() >= 2, "some are in files");
 
     for (limit, subject, expected) in [
         (4, "", vec![8_000, 7_000, 6_000, 5_000, 4_000, 3_000, 2_000, 1_000, 0]),

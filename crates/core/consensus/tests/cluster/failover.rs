@@ -384,7 +384,7 @@ async fn large_requests_become_several_entries() {
         assert_eq!(results[0].as_ref().map(|outcome| &outcome.answer), Ok(&Answer::Changed(true)));
     }
     cluster.agree().await;
-    assert_eq!(cluster.replica(leader).local().key_count(), 16 * 14);
+    assert_eq!(cluster.replica(leader).local().keys().len(), 16 * 14);
 }
 
 #[tokio::test(start_paused = true)]

@@ -268,7 +268,7 @@ async fn restore_searches_sealed_history() {
 
     // The record of the token moves into a sealed file.
     let leader = cluster.leader().await;
-    while cluster.replica(leader).local().sealed_count() == 0 {
+    while cluster.replica(leader).local().history().sealed_count() == 0 {
         cluster.replica(leader).propose(vec![Action::Audit(Box::new(audit())); 512]).await;
     }
     cluster.agree().await;

@@ -13,7 +13,7 @@ use crate::storage::{check_history, files_written, record_audits, until, wait_fo
 async fn seal_without_turn(cluster: &Cluster) -> u64 {
     cluster.hold_up(Some("write history"));
     let index = record_audits(cluster, 1, HISTORY_RECORDS_PER_FILE).await;
-    assert_eq!(cluster.replica(1).local().sealed_count(), 1);
+    assert_eq!(cluster.replica(1).local().history().sealed_count(), 1);
     index
 }
 
@@ -78,7 +78,7 @@ async fn queued_files_are_limited() {
     for _ in 0..=HISTORY_FILES_UNWRITTEN_MAX {
         record_audits(&cluster, 1, HISTORY_RECORDS_PER_FILE).await;
 
-        let queued = cluster.replica(1).local().sealed_count() - files_written(&cluster, 1);
+        let queued = cluster.replica(1).local().history().sealed_count() - files_written(&cluster, 1);
         assert!(queued <= HISTORY_FILES_UNWRITTEN_MAX as u64, "{queued} files");
     }
 }

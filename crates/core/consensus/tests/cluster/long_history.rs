@@ -48,7 +48,7 @@ async fn unlisted_files_are_fetched_and_verified() {
     cluster.kill(behind).await;
     fill(&cluster, leader).await;
     let replica = cluster.replica(leader).clone();
-    assert_eq!(replica.local().sealed_history().len(), HISTORY_FILES_LISTED_MAX);
+    assert_eq!(replica.local().history().sealed().len(), HISTORY_FILES_LISTED_MAX);
     until("the log is purged", || replica.status().purged > 50).await;
 
     let sound = cluster.disks[&leader].bytes(&file(1)).expect("it was sealed");

@@ -32,8 +32,14 @@ async fn assert_one_outage(cluster: &Cluster, at: u64, since: Instant, cause: Ou
     sleep(Duration::from_secs(1)).await;
 
     let state = cluster.replica(at).local();
-    let down: Vec<&Outage> =
-        state.uptime().expect("records").outages.iter().filter(|outage| !outage.cause.is_unknown()).collect();
+    let down: Vec<&Outage> = state
+        .monitor()
+        .uptime()
+        .expect("records")
+        .outages
+        .iter()
+        .filter(|outage| !outage.cause.is_unknown())
+        .collect();
     let [outage] = down[..] else { panic!("{down:?}") };
     let error_ms = (outage.end_ms - outage.start_ms).abs_diff(waited_ms);
     // The start is known only to one tick, which is 200 ms while a lease is held.
@@ -65,9 +71,9 @@ async fn idle_group_records_nothing_more() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
     sleep(SETTLE).await;
-    let before = cluster.replica(leader).local().uptime().cloned();
+    let before = cluster.replica(leader).local().monitor().uptime().cloned();
     sleep(Duration::from_secs(10)).await;
-    assert_eq!(cluster.replica(leader).local().uptime(), before.as_ref());
+    assert_eq!(cluster.replica(leader).local().monitor().uptime(), before.as_ref());
     assert!(before.is_some_and(|uptime| uptime.outages.is_empty()));
 }
 
@@ -77,5 +83,5 @@ async fn level_4_records_no_outages() {
     cluster.levels.insert(1, FeatureLevel(4));
     cluster.found(3).await;
     sleep(SETTLE).await;
-    assert_eq!(cluster.replica(cluster.leader().await).local().uptime(), None);
+    assert_eq!(cluster.replica(cluster.leader().await).local().monitor().uptime(), None);
 }

@@ -82,7 +82,7 @@ async fn new_data_needs_a_majority_with_space() {
     for id in 1..=3 {
         until(async || rejects_new_data(&cluster, id).await).await;
     }
-    until(async || cluster.replica(spacious).local().is_disk_low()).await;
+    until(async || cluster.replica(spacious).local().monitor().is_disk_low()).await;
 
     // Existing data can be deleted through every node.
     let remove = Action::Remove { keys: vec![key("new")], holder: None };
@@ -93,7 +93,7 @@ async fn new_data_needs_a_majority_with_space() {
     for id in 1..=3 {
         until(async || !rejects_new_data(&cluster, id).await).await;
     }
-    until(async || !cluster.replica(spacious).local().is_disk_low()).await;
+    until(async || !cluster.replica(spacious).local().monitor().is_disk_low()).await;
 }
 
 #[tokio::test(start_paused = true)]

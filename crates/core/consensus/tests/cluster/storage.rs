@@ -160,7 +160,7 @@ async fn orderly_stop_leaves_nothing_to_apply() {
 
     // Only the entries of the new term are applied.
     assert!(commands_applied(&cluster, 1) < 10, "{} from {stood}", commands_applied(&cluster, 1));
-    assert_eq!(cluster.replica(1).local().key_count(), 500);
+    assert_eq!(cluster.replica(1).local().keys().len(), 500);
 }
 
 #[tokio::test(start_paused = true)]
@@ -367,10 +367,10 @@ async fn state_store_catches_up_after_load() {
         assert_eq!(metrics.state_rebuilds.get() - rebuilds_before, rebuilds, "{count} thousand keys");
     }
 
-    let keys = cluster.replica(1).local().key_count();
+    let keys = cluster.replica(1).local().keys().len();
     cluster.kill(1).await;
     cluster.start(1).await;
-    assert_eq!((stores_discarded(&cluster, 1), cluster.replica(1).local().key_count()), (0, keys));
+    assert_eq!((stores_discarded(&cluster, 1), cluster.replica(1).local().keys().len()), (0, keys));
 }
 
 /// Returns the state of a store with one value changed. Its rows and its digest match each other.
@@ -439,7 +439,7 @@ pub fn file(number: u64) -> String {
 pub fn check_history(cluster: &Cluster, id: u64) {
     let history = History::open(cluster.disks[&id].mount()).expect("a directory");
     let mut chain = 0;
-    for sealed in cluster.replica(id).local().sealed_history() {
+    for sealed in cluster.replica(id).local().history().sealed() {
         let file = SealedFile { number: sealed.number, records: sealed.records, chain: sealed.chain };
         let records = history.read(&file).expect("it is here and whole");
         let records: Vec<HistoryRecord> =
@@ -529,7 +529,7 @@ async fn missing_history_is_fetched_and_verified() {
     cluster.kill(behind).await;
     record_audits(&cluster, leader, 13_000).await;
     let replica = cluster.replica(leader).clone();
-    assert_eq!(replica.local().sealed_history().len(), 3);
+    assert_eq!(replica.local().history().sealed().len(), 3);
     for _ in 0..100 {
         cluster.increment(leader, "n").await;
     }
@@ -537,7 +537,7 @@ async fn missing_history_is_fetched_and_verified() {
 
     // The leader's second file has other records under the same name, and the chain that is looked for. The
     // third file of the other node is lost.
-    let sealed = replica.local().sealed_history()[1];
+    let sealed = replica.local().history().sealed()[1];
     let wrong = vec![b"nothing of the kind".as_slice().into(); sealed.records as usize];
     let wrong = History::encode(2, sealed.chain, &wrong).expect("it is small");
     cluster.disks[&leader].overwrite(&file(2), &wrong);

@@ -5,8 +5,9 @@
 //!
 //! In reading order: [`role`] (roles and permissions), [`user`] (users and their scopes), [`token`],
 //! [`records`] (everything together), [`decision`] (whether a user may do something), [`command`] (changes
-//! and their answers).
+//! and their answers), [`change`] (their effect).
 
+mod change;
 pub mod command;
 pub mod decision;
 pub mod records;

@@ -65,7 +65,7 @@ impl ScanOrder {
 
 impl Keyspace {
     /// Returns the keys of a database from a name on, sorted by name.
-    pub(crate) fn range(&self, database: u8, from: Bound<&[u8]>) -> impl Iterator<Item = (&Key, &Entry)> {
+    pub fn range(&self, database: u8, from: Bound<&[u8]>) -> impl Iterator<Item = (&Key, &Entry)> {
         let from = match from {
             Bound::Unbounded => Bound::Included(Key::new(database, [])),
             from => from.map(|name| Key::new(database, name)),
@@ -74,8 +74,9 @@ impl Keyspace {
         self.entries.range((from, Bound::Unbounded)).take_while(is_in_database)
     }
 
-    /// Returns the keys of a database from a scan position on, see [`ScanOrder::range`].
-    pub(crate) fn scan(
+    /// Returns the keys of a database in the order of `SCAN`: those at `position` whose names are greater
+    /// than `after`, then all at greater [positions](scan_position).
+    pub fn scan(
         &self,
         database: u8,
         position: u64,

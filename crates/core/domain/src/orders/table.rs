@@ -73,6 +73,8 @@ pub struct Orders {
     sum: Sum,
     /// Orders that were inserted, changed or removed since the changes were last taken.
     pub(crate) touched: ChangeTracker<OrderId>,
+    /// Size of the largest order that was removed since then.
+    pub(crate) removed_bytes_max: usize,
     pub(crate) tombstones: Tombstones,
 }
 
@@ -245,6 +247,7 @@ impl Orders {
     pub(crate) fn remove(&mut self, id: OrderId) -> Option<Row> {
         let before = self.rows.remove(&id)?;
         self.update_indexes(id, Some(&before), None);
+        self.removed_bytes_max = self.removed_bytes_max.max(before.row.bytes());
         Some(before.row)
     }
 

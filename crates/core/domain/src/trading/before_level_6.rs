@@ -6,12 +6,12 @@
 
 use crate::level;
 use crate::orders::intent::Side;
-use crate::trading::desk::DeskView;
 use crate::trading::exit::closed_by;
+use crate::trading::risk_view::RiskView;
 use crate::trading::scope::{Holder, PositionKey};
 use crate::trading::total::Total;
 
-impl DeskView<'_> {
+impl RiskView<'_> {
     /// Returns the quantity that exits can have together: the position before all fees that were ever paid,
     /// less unassigned trades against it.
     pub(super) fn closable_before_level_6(&self, key: &PositionKey, side: Side) -> Total {

@@ -8,7 +8,7 @@
 //! The check must never change the state. The order of its reasons is replicated state, so the steps must
 //! keep their order.
 //!
-//! `check_stops` is about stops of trading, such as kill switches and circuit breakers, and not about stop
+//! `check_halts` is about stops of trading, such as kill switches and circuit breakers, and not about stop
 //! orders.
 
 use planted::Bug;
@@ -20,19 +20,19 @@ use crate::trading::account::Account;
 use crate::trading::block::BlockCause;
 use crate::trading::breaker::Breaker;
 use crate::trading::controls::{Class, Control};
-use crate::trading::desk::DeskView;
+use crate::trading::risk_view::RiskView;
 use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
 use crate::trading::venue::{Market, Valuation};
 use crate::{AccountId, Decimal, Lease, LeaseName, Token, level};
 
 mod amount;
+mod halts;
 mod limits;
 mod margin;
 mod objections;
 mod request;
 mod reversal;
-mod stops;
 mod usage;
 
 pub use margin::MarginAddition;
@@ -45,7 +45,7 @@ pub use usage::Usage;
 /// valuation is `None` if there is no price and no limit needs one.
 pub type Checked = Result<Option<Valuation>, Vec<Reason>>;
 
-impl DeskView<'_> {
+impl RiskView<'_> {
     /// Checks a new order.
     pub fn submit(&self, intent: &Intent, request: &CheckContext<'_>) -> Checked {
         self.check_order(intent, Overlap::None, request)
@@ -133,7 +133,7 @@ impl DeskView<'_> {
         objections.add_faults(check_account_mode(records.account, request));
 
         let breaker_stops = |breaker: &Breaker| breaker.stops_authorized(request.now);
-        self.check_stops(intent, request, breaker_stops, &mut objections);
+        self.check_halts(intent, request, breaker_stops, &mut objections);
         objections.reasons
     }
 
@@ -240,7 +240,7 @@ impl DeskView<'_> {
         }
 
         let breaker_stops = |breaker: &Breaker| breaker.stops_new(request.now);
-        self.check_stops(intent, request, breaker_stops, &mut objections);
+        self.check_halts(intent, request, breaker_stops, &mut objections);
         self.check_pace(intent, overlap, request.now, &mut objections);
 
         // Amounts can be computed only from valid numbers in a known symbol.

@@ -11,13 +11,13 @@
 use crate::limits::EXIT_EXCESS_BPS_MAX;
 use crate::orders::intent::{Intent, Side};
 use crate::trading::controls::Class;
-use crate::trading::desk::DeskView;
+use crate::trading::risk_view::RiskView;
 use crate::trading::scope::{Holder, PositionKey, Unassigned};
 use crate::trading::total::Total;
 use crate::trading::venue::Market;
 use crate::{Decimal, level};
 
-impl DeskView<'_> {
+impl RiskView<'_> {
     /// Returns the class of an order. `added` is the part of its quantity that the open orders do not contain
     /// yet.
     pub fn classify(&self, intent: &Intent, added: Total) -> Class {

@@ -20,8 +20,8 @@
 //!   [`incident`] remembers events for `status`, [`failures`] counts valid orders that fail, and
 //!   [`delayed_switch`] keeps a late kill switch from undoing a release. [`protection`] records what became
 //!   of stops and exits, and [`bots`] what became of grants.
-//! * Decision: [`records`] holds all replicated records, [`command`] changes them, and [`desk`] joins them
-//!   with the open orders. [`exit`] classifies an order, [`controls`] lists which control applies to its
+//! * Decision: [`records`] holds all replicated records, [`command`] changes them, and [`RiskView`] joins
+//!   them with the open orders. [`exit`] classifies an order, [`controls`] lists which control applies to its
 //!   class, and [`check`] decides whether it may be sent. [`before_level_6`] has the rules that old logs
 //!   need.
 //!
@@ -42,7 +42,6 @@ pub mod configuration;
 pub mod controls;
 pub mod counters;
 pub mod delayed_switch;
-pub mod desk;
 pub mod diff;
 pub mod execution;
 pub(crate) mod exit;
@@ -67,6 +66,7 @@ pub mod rate;
 pub mod reconciled;
 pub mod records;
 pub mod reserve;
+mod risk_view;
 pub mod scope;
 pub mod strategy;
 pub mod switch;
@@ -79,13 +79,13 @@ pub use check::{CheckContext, CheckedCancel, MarginAddition, Overlap, Waivers};
 pub use configuration::{Configuration, Day, Draft, Problem, Revision};
 pub use controls::Class;
 pub use counters::Counters;
-pub use desk::DeskView;
 pub use execution::Execution;
 pub use exposure::{Exposures, OrderExposure};
 pub use ledger::{Ledger, LedgerEntry, Ledgers};
 pub use market::{MarketPrice, MarketPrices};
 pub use obstacle::{Obstacle, StopCause};
 pub use records::Trading;
+pub use risk_view::RiskView;
 pub use scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
 pub use switch::{SwitchNote, SwitchResult, Switches};
 pub use total::Total;

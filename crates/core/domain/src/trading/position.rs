@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::orders::intent::PositionSide;
 use crate::trading::check::Usage;
-use crate::trading::desk::DeskView;
 use crate::trading::exposure::OpenTotals;
 use crate::trading::futures::margin::MarginView;
+use crate::trading::risk_view::RiskView;
 use crate::trading::scope::{Holder, Owner, PositionKey};
 use crate::trading::total::Total;
 use crate::{AccountId, Asset, Decimal, StrategyId, Symbol};
@@ -48,8 +48,8 @@ pub struct Value {
     pub profit: Total,
 }
 
-impl DeskView<'_> {
-    /// Returns the accounts and symbols that have a row in [`DeskView::positions`].
+impl RiskView<'_> {
+    /// Returns the accounts and symbols that have a row in [`RiskView::positions`].
     pub fn traded_symbols(&self) -> BTreeSet<(AccountId, Symbol)> {
         self.position_keys().map(|key| (key.account.clone(), key.symbol.clone())).collect()
     }

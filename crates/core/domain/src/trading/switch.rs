@@ -10,7 +10,7 @@ use crate::digest::Hasher;
 use crate::limits::{OTHER_SWITCHES_MAX, TRADER_SWITCHES_MAX};
 use crate::orders::id::OrderId;
 use crate::orders::reason::Mode;
-use crate::trading::flatten::LiftedStop;
+use crate::trading::flatten::{Flatten, LiftedStop};
 use crate::trading::mass_cancel::MassCancel;
 use crate::trading::scope::Subject;
 use crate::trading::venue::Market;
@@ -127,6 +127,11 @@ impl Switches {
     /// position is sold.
     pub fn keeps_stops(&self, subject: &Subject) -> bool {
         self.mass_cancels.get(subject).is_some_and(|mass_cancel| mass_cancel.keeps_stops)
+    }
+
+    /// Returns the flatten of a scope, running or ended.
+    pub(crate) fn flatten_of(&self, subject: &Subject) -> Option<&Flatten> {
+        self.mass_cancels.get(subject)?.flatten.as_ref()
     }
 
     /// Returns whether a new protective stop may pass a kill switch. After a restore the positions in the log

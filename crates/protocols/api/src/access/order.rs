@@ -193,7 +193,7 @@ impl<S: OrderService> Guarded<S> {
             let order = match &which {
                 Which::OrderId(id) => state.orders().get(OrderId(Serial(*id))),
                 Which::ClientOrderId(id) => {
-                    ClientOrderId::parse(id).and_then(|id| state.by_client_order_id(id))
+                    ClientOrderId::parse(id).and_then(|id| state.desk().by_client_order_id(id))
                 }
                 Which::Key(_) => None,
             };

@@ -42,7 +42,7 @@ pub(super) struct DeskFigures {
 
 /// Returns the positions in the caller's scope that were ever traded or have open orders, sorted.
 pub(super) async fn position_keys(replica: &Replica, read_scope: &ReadScope) -> Vec<PositionKey> {
-    let with_orders: Vec<_> = replica.local().exposures().positions().cloned().collect();
+    let with_orders: Vec<_> = replica.local().desk().exposures.positions().cloned().collect();
 
     let mut keys = BTreeSet::from_iter(with_orders);
     keys.extend(keys_of(replica, |trading| &trading.profits.sums).await);

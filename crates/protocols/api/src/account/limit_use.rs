@@ -49,7 +49,7 @@ impl LimitUses {
     fn add(&mut self, state: &State, Place { owner, account, symbol, side }: &Place<'_>) {
         let Some(instrument) = state.trading().configuration.instrument_of(account, symbol) else { return };
 
-        for usage in state.desk().usage(owner, (symbol, *side), instrument) {
+        for usage in state.desk().risk().usage(owner, (symbol, *side), instrument) {
             let greatest = self.0.entry(owner.clone()).or_default();
             if greatest.get(&usage.limit).is_none_or(|known| share(usage) > known.share) {
                 greatest.insert(usage.limit, to_wire(usage, (symbol, *side), instrument));

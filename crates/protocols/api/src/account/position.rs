@@ -1,6 +1,7 @@
 //! Lists positions, and parses and checks their adjustments. A malformed request is refused as `INVALID`,
 //! with all its errors.
 
+use domain::desk::protection::Cover;
 use domain::orders::PositionSide;
 use domain::trading::command::Adjustment;
 use domain::trading::futures::margin::{MarginView, PositionMargin};
@@ -41,7 +42,7 @@ impl Filter {
     /// Returns the matching positions. Fails if there is none and the desk lacks a name of the filter.
     pub(super) fn list(&self, state: &State) -> Result<Vec<Position>, Status> {
         let Self { account, strategy, symbol } = self;
-        let mut positions = state.desk().positions(|of_account, of_symbol| {
+        let mut positions = state.desk().risk().positions(|of_account, of_symbol| {
             account.as_ref().is_none_or(|wanted| wanted == of_account)
                 && symbol.as_ref().is_none_or(|wanted| wanted == of_symbol)
         });
@@ -65,7 +66,7 @@ impl Filter {
 }
 
 pub(super) fn in_symbol(state: &State, account: &AccountId, symbol: &Symbol) -> Vec<Position> {
-    state.desk().positions(|of_account, of_symbol| of_account == account && of_symbol == symbol)
+    state.desk().risk().positions(|of_account, of_symbol| of_account == account && of_symbol == symbol)
 }
 
 /// Returns the position whose lost stop a request acknowledges.
@@ -170,7 +171,7 @@ fn moves_towards_zero(
     let before = state.trading().quantity(&key);
     let allowed = before.min(Total::ZERO)..=before.max(Total::ZERO);
     // `is_left_behind` holds for any position other than zero, from the feature level of the risk rules on.
-    state.is_left_behind(&key) && allowed.contains(&before.plus(change))
+    state.desk().is_left_behind(&key) && allowed.contains(&before.plus(change))
 }
 
 pub(super) fn audit_subject(
@@ -232,7 +233,7 @@ pub(super) fn all_to_wire(state: &State, positions: Vec<Position>) -> Vec<v1::Po
 }
 
 fn to_wire(state: &State, position: Position) -> v1::Position {
-    let cover = state.cover_of_row(&position);
+    let cover = Cover::of_row(state.desk(), &position);
     let is_futures = state
         .trading()
         .configuration

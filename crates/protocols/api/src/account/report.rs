@@ -7,9 +7,10 @@
 
 use std::fmt::Display;
 
+use domain::desk::protection;
+use domain::desk::status::{self, GatewayAccount};
 use domain::orders::OrderId;
 use domain::orders::order::{Order, TermAndTime};
-use domain::state::GatewayAccount;
 use domain::trading::balance::Balances;
 use domain::trading::{BlockCause, Holder};
 use domain::{AccountId, State, level};
@@ -21,7 +22,7 @@ use crate::risk::cancels;
 
 pub(super) fn of(state: &State, term: u64, accounts: &[&AccountId]) -> Vec<v1::AccountReport> {
     let present = TermAndTime { term, now: state.now() };
-    let gateways = state.gateway_accounts(present);
+    let gateways = status::gateway_accounts(state.desk(), present);
 
     let report = |account: &&AccountId| {
         let gateway = gateways.iter().find(|gateway| gateway.id == **account);
@@ -103,13 +104,14 @@ fn restored_orders(state: &State, account: &AccountId) -> Option<v1::Discrepancy
     let open = state.orders().restored(account);
     let is_needed = |order: &Order| cancels::needed_stop(state, order).is_some();
     let (stops, others): (Vec<_>, Vec<_>) =
-        open.partition(|order| state.is_protective_stop(order) || is_needed(order));
+        open.partition(|order| protection::is_protective_stop(state.desk(), order) || is_needed(order));
 
     // Only a stop-loss order that protects nothing is known to be useless.
-    let is_useless =
-        |stop: &Order| stop.is_stop_loss() && state.position_behind(stop).is_none() && !is_needed(stop);
+    let is_useless = |stop: &Order| {
+        stop.is_stop_loss() && protection::position_behind(state.desk(), stop).is_none() && !is_needed(stop)
+    };
     let can_adopt = state.level() >= level::ADOPTION
-        && others.iter().chain(&stops).all(|order| state.is_gateway_order(order));
+        && others.iter().chain(&stops).all(|order| state.desk().is_gateway_order(order));
     let adopt = format!("order adopt --account {account} --strategy STRATEGY --dry-run");
 
     let next = if let Some(other) = others.first() {
@@ -147,7 +149,8 @@ fn cancel_except_stops(state: &State, account: &AccountId, first: OrderId) -> St
     let mut open = orders.symbols_in_use(account).flat_map(|(symbol, _)| orders.open_in(account, symbol));
 
     // No mass cancel touches an order that was placed by hand.
-    let would_be_lost = |stop: &Order| !stop.is_by_hand() && !state.is_protective_stop(stop);
+    let would_be_lost =
+        |stop: &Order| !stop.is_by_hand() && !protection::is_protective_stop(state.desk(), stop);
     if open.any(|order| cancels::needed_stop(state, order).is_some_and(would_be_lost)) {
         return cancels::forced(first);
     }

@@ -54,17 +54,17 @@ impl Cluster {
 
         // The records are complete up to the last log entry. The time since counts too if there is a quorum,
         // and the pause is too short to become an outage.
-        let records = state.uptime().map(|uptime| {
+        let records = state.monitor().uptime().map(|uptime| {
             let last_ms = uptime.last_entry_ms(state.now());
             let is_current = quorum && now_ms <= last_ms.saturating_add_unsigned(IDLE_PAUSE_MS_MAX);
             (uptime.clone(), if is_current { now_ms } else { last_ms })
         });
 
-        let jobs = state.jobs().iter().map(job::last_to_wire).collect();
-        let lost = Some(lost_to_wire(state.lost_records(), from_ms));
-        let stops = state.stops();
-        let gaps = state.bot_gaps().clone();
-        let totals = state.totals().clone();
+        let jobs = state.monitor().jobs().iter().map(job::last_to_wire).collect();
+        let lost = Some(lost_to_wire(state.monitor().lost_records(), from_ms));
+        let stops = state.monitor().stops();
+        let gaps = state.monitor().bot_gaps().clone();
+        let totals = state.monitor().totals().clone();
         drop(state);
 
         // The availability of leases is also the base for those of bots and accounts: it has the period and

@@ -158,7 +158,7 @@ impl Cluster {
 /// Returns the silences that mute at a wall time.
 pub(super) fn silences(state: &State, wall_ms: i64) -> Vec<v1::Silence> {
     let mut silences = Vec::new();
-    for (scope, silence) in state.decisions().active_silences(wall_ms) {
+    for (scope, silence) in state.monitor().decisions().active_silences(wall_ms) {
         let SilenceScope { code, node } = scope.clone();
         silences.push(v1::Silence {
             code,

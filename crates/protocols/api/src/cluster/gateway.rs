@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use domain::desk::status::{self, GatewayAccount};
 use domain::orders::order::TermAndTime;
-use domain::state::GatewayAccount;
 use domain::trading::account::{Account, AccountMode};
 use domain::trading::{BlockCause, TradingBlock};
 use domain::{State, Symbol};
@@ -14,7 +14,7 @@ use wire::v1;
 
 pub(crate) fn gateway_accounts(state: &State, term: u64) -> Vec<v1::GatewayAccount> {
     let present = TermAndTime { term, now: state.now() };
-    let gateways = state.gateway_accounts(present).into_iter().map(gateway_to_wire);
+    let gateways = status::gateway_accounts(state.desk(), present).into_iter().map(gateway_to_wire);
 
     let trading = state.trading();
     let awaits_reconciliation = |account: &&Account| {

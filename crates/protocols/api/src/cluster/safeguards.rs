@@ -15,18 +15,18 @@ pub(super) fn records(
     token_uses: &BTreeMap<Serial, TokenUse>,
     now_ms: i64,
 ) -> v1::SafeguardRecords {
-    let outages = state.uptime().into_iter().flat_map(|uptime| &uptime.outages);
+    let outages = state.monitor().uptime().into_iter().flat_map(|uptime| &uptime.outages);
     let restores = outages.filter(|outage| outage.cause == OutageCause::Restore);
-    let accepted = state.decisions().accepted_absences.iter();
+    let accepted = state.monitor().decisions().accepted_absences.iter();
 
     v1::SafeguardRecords {
         at_unix_ms: now_ms,
         set_up_name,
-        since_unix_ms: state.uptime().map(|uptime| uptime.since_ms),
+        since_unix_ms: state.monitor().uptime().map(|uptime| uptime.since_ms),
         restored_unix_ms: restores.map(|restore| restore.end_ms).max(),
-        jobs: state.jobs().iter().map(job::last_to_wire).collect(),
+        jobs: state.monitor().jobs().iter().map(job::last_to_wire).collect(),
         enforced: state.access().enforced,
-        permissions_off_unix_ms: state.decisions().permissions_off_ms,
+        permissions_off_unix_ms: state.monitor().decisions().permissions_off_ms,
         tokens: used_tokens(state.access(), token_uses),
         accepted_absences: accepted.map(|safeguard| i32::from(to_wire(*safeguard))).collect(),
         silences: decisions::silences(state, now_ms),

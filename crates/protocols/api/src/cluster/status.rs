@@ -66,7 +66,7 @@ impl Cluster {
         // A verdict states whether an account can trade, and lists the obstacles if it cannot.
         let (verdicts, lacks_voters) = {
             let state = self.replica.local();
-            (diagnosis::verdict::of_state(&state, status.term), state.lacks_voters())
+            (diagnosis::verdict::of_state(&state, status.term), state.monitor().lacks_voters())
         };
         let short_outages = diagnosis::repetition::short_outages(&self.replica.local(), (self.wall_ms)());
 

@@ -3,7 +3,7 @@
 //! The request names no day, and a day that is not ahead stays. So the command cannot reset the counters of
 //! the day.
 
-use domain::state::RiskProblem;
+use domain::desk::status::{self, RiskProblem};
 use domain::trading::command::TradingAction;
 use tonic::Status;
 use wire::v1;
@@ -22,8 +22,9 @@ impl Config {
         let reason = require_reason(reason)?;
 
         let wall_ms = (self.wall_ms)();
-        let (header, (logged_day, ahead)) =
-            self.read(|state| (state.trading().counters.day, state.day_ahead(wall_ms))).await?;
+        let (header, (logged_day, ahead)) = self
+            .read(|state| (state.trading().counters.day, status::day_ahead(state.desk(), wall_ms)))
+            .await?;
         // `day` is the trading day in the log, and `today` the one by this node's clock.
         let Some(RiskProblem::DayAhead { day, today }) = ahead else {
             return Ok(v1::SetDayResponse { header: Some(header), day: date(logged_day), changed: false });

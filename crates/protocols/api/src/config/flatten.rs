@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use domain::desk::kill_switch;
 use domain::orders::id::OrderId;
 use domain::orders::order::TermAndTime;
 use domain::orders::{OrderType, Side, Status as OrderStatus};
@@ -52,14 +53,14 @@ pub(super) fn plan(
     present: TermAndTime,
 ) -> Result<v1::PlanFlattenResponse, Status> {
     // An empty list for a misspelled name would look like a flat desk.
-    let keys = state.positions_to_flatten(subject);
+    let keys = kill_switch::positions_to_flatten(state.desk(), subject);
     if keys.is_empty() && !state.trading().configuration.has_subject(subject) {
         return Err(Reason::UnknownName.status(format!("the desk has no {subject}")));
     }
 
     // An order can depend on those before it, because the account's position limits all sales together.
     let mut plan = v1::PlanFlattenResponse::default();
-    let stops = state.protective_stops_in(subject);
+    let stops = kill_switch::protective_stops_in(state.desk(), subject);
     let mut planned = BTreeMap::new();
     for key in keys {
         let held = state.trading().held(&key);
@@ -103,12 +104,12 @@ fn closable(
     let Some(instrument) = configuration.instrument_of(&key.account, &key.symbol) else {
         return (Total::ZERO, "the desk no longer has the symbol");
     };
-    let is_dust = |quantity: Total| state.is_dust(key, quantity.absolute());
+    let is_dust = |quantity: Total| state.desk().is_dust(key, quantity.absolute());
 
     // On Spot a flatten only sells: at most what the position has free, and what the account's position
     // allows.
-    let own = state.forecast_sale(key, stops.iter().copied()).min(held);
-    let account_limit = state.sale_limit(subject, key, planned);
+    let own = kill_switch::forecast_sale(state.desk(), key, stops.iter().copied()).min(held);
+    let account_limit = kill_switch::sale_limit(state.desk(), subject, key, planned);
     let sellable = account_limit.map_or(own, |limit| limit.min(own)).max(Total::ZERO);
 
     // The exchange takes only multiples of the step, and nothing below its minimum.
@@ -130,12 +131,16 @@ fn closable(
 /// Describes everything in the log that would delay the order for a position.
 fn obstacles(state: &State, key: &PositionKey, present: TermAndTime) -> Vec<String> {
     let PositionKey { account, symbol, .. } = key;
-    let mut causes: Vec<_> =
-        state.obstacles_to_closing(key, OrderType::Market, present).iter().map(ToString::to_string).collect();
+    let mut causes: Vec<_> = kill_switch::obstacles_to_closing(state.desk(), key, OrderType::Market, present)
+        .iter()
+        .map(ToString::to_string)
+        .collect();
 
     let mut open = state.orders().open_in(account, symbol).into_iter();
-    let unknown =
-        open.find(|order| order.status(present) == OrderStatus::SubmitUnknown && state.delays_closing(order));
+    let unknown = open.find(|order| {
+        order.status(present) == OrderStatus::SubmitUnknown
+            && kill_switch::delays_closing(state.desk(), order)
+    });
     causes.extend(unknown.map(|order| format!("the outcome of order {} is unknown", order.id)));
 
     causes
@@ -151,10 +156,13 @@ pub(super) fn overshoots(state: &State, subject: &Subject) -> Vec<String> {
         return Vec::new();
     }
 
-    let stops = state.protective_stops_in(subject);
+    let stops = kill_switch::protective_stops_in(state.desk(), subject);
     // No order depends on an earlier one here: the flatten of one strategy ignores the account's position.
     let closed = |key: &PositionKey| closable(state, subject, key, &stops, &BTreeMap::new()).0;
-    state.positions_to_flatten(subject).iter().filter_map(|key| overshoot(state, key, closed(key))).collect()
+    kill_switch::positions_to_flatten(state.desk(), subject)
+        .iter()
+        .filter_map(|key| overshoot(state, key, closed(key)))
+        .collect()
 }
 
 /// Returns a warning if closing this much of a position takes the sum of all holders further from zero.
@@ -193,7 +201,7 @@ pub(super) fn progress(state: &State, subject: &Subject, flatten: &Flatten) -> v
         .iter()
         .flat_map(|(account, rests)| rests.iter().map(move |rest| rest_to_wire(account, rest)));
 
-    let positions = state.positions_to_flatten(subject);
+    let positions = kill_switch::positions_to_flatten(state.desk(), subject);
     let direct = positions.iter().filter(|key| is_direct(state, &key.account));
     let direct = direct.map(|key| left(key, state.trading().held(key), DIRECT));
 

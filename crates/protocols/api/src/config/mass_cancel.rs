@@ -1,6 +1,7 @@
 //! Converts the progress of a kill switch that cancels orders.
 
 use domain::State;
+use domain::desk::kill_switch;
 use domain::trading::Subject;
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use wire::v1;
@@ -39,7 +40,7 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
 
     // The cluster sends no cancels for direct accounts. The first of their orders are listed, and all are
     // counted.
-    let mut direct = state.direct_orders_in(subject).map(|order| order.id.0.0);
+    let mut direct = kill_switch::direct_orders_in(state.desk(), subject).map(|order| order.id.0.0);
     let not_canceled_orders: Vec<u64> = direct.by_ref().take(NOT_CANCELED_LISTED_MAX).collect();
     Some(v1::MassCancel {
         stage: stage.to_string(),

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use domain::desk::adoption::{self, AdoptionObstacle};
 use domain::limits::ADOPTED_ORDERS_MAX;
 use domain::orders::OrderId;
 use domain::orders::command::{Adoption, OrderAction};
-use domain::state::AdoptionObstacle;
 use domain::{Answer, Audit, Serial, State, Symbol};
 use tonic::Status;
 use wire::v1;
@@ -110,9 +110,10 @@ fn dry_run(
 ) -> Result<v1::AdoptResponse, Status> {
     let state = view.state;
     let selects = adoption.orders.is_empty();
-    let left_out = if selects { state.select_for_adoption(&mut adoption, symbol) } else { 0 };
-    state.complete_lists(&mut adoption);
-    state.add_filled_orders(&mut adoption);
+    let left_out =
+        if selects { adoption::select_for_adoption(state.desk(), &mut adoption, symbol) } else { 0 };
+    adoption::complete_lists(state.desk(), &mut adoption);
+    adoption::add_filled_orders(state.desk(), &mut adoption);
 
     let mut forecast = Forecast::of(state, &adoption);
     if forecast.obstacle.is_some() {
@@ -149,8 +150,9 @@ fn orders_of(view: View<'_>, adoption: &Adoption) -> Vec<v1::Order> {
 
 impl Forecast {
     fn of(state: &State, adoption: &Adoption) -> Self {
-        let warnings = state.adoption_warnings(adoption).iter().map(ToString::to_string).collect();
-        Self { obstacle: state.obstacle_to_adoption(adoption), warnings }
+        let warnings =
+            adoption::adoption_warnings(state.desk(), adoption).iter().map(ToString::to_string).collect();
+        Self { obstacle: adoption::obstacle_to_adoption(state.desk(), adoption), warnings }
     }
 
     /// Returns the error for an adoption that is refused.

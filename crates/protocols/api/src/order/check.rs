@@ -1,5 +1,6 @@
 //! Runs the pre-trade check of an order as a read. It must never record anything.
 
+use domain::desk::requests;
 use domain::orders::order::Sender;
 use tonic::Status;
 use wire::v1;
@@ -26,7 +27,7 @@ impl Orders {
         // A check is the same call for both kinds of account, so the account decides the sender.
         let check = |View { state, present, wall_zero }: View<'_>| {
             let sender = sender_of(state, &intent.account);
-            state.reasons_against(intent, sender, present, wall_zero.wall_ms(present.now))
+            requests::reasons_against(state.desk(), intent, sender, present, wall_zero.wall_ms(present.now))
         };
         let (header, reasons) = self.read(check).await?;
 

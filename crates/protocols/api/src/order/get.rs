@@ -49,7 +49,7 @@ impl Orders {
         // id of another cluster would find an order of this one.
         let (_, shown) = self.read_at(&reading, |view| {
             let has_name = |row: &Row| match name {
-                OrderRef::Client(client) => view.state.client_order_id(row) == Some(*client),
+                OrderRef::Client(client) => view.state.desk().client_order_id(row) == Some(*client),
                 OrderRef::Id(_) | OrderRef::Key(_) => true,
             };
             archived.filter(has_name).map(|row| view.of_history(&row))

@@ -251,7 +251,7 @@ fn action(action: OrderAction) -> Action {
 fn find(state: &State, name: &OrderRef) -> Option<Found> {
     let row = match name {
         OrderRef::Id(id) => state.orders().get(*id),
-        OrderRef::Client(client) => state.by_client_order_id(*client),
+        OrderRef::Client(client) => state.desk().by_client_order_id(*client),
         OrderRef::Key(key) => state.orders().by_key(key),
     }?;
     Some(Found { row: row.clone(), sender: sender_of(state, row.account()) })

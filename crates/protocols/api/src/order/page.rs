@@ -11,6 +11,7 @@ use std::cmp::Reverse;
 
 use consensus::Reading;
 use consensus::archive::{HistoryExtent, Query};
+use domain::desk::books;
 use domain::orders::OrderId;
 use domain::orders::filter::Filter;
 use domain::orders::order::{Order, TermAndTime};
@@ -162,7 +163,7 @@ impl Listing {
     fn meets(&self, order: &Order, view: View<'_>) -> bool {
         self.selection.meets(order, view.present)
             // An orphaned order is an open one of a direct account whose bot has lost the lease.
-            && (!self.unresolved || order.is_unresolved(view.present) || view.state.is_orphaned(order))
+            && (!self.unresolved || order.is_unresolved(view.present) || books::is_orphaned(view.state.desk(), order))
     }
 }
 

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use domain::desk::status;
 use domain::orders::id::OrderId;
 use domain::orders::intent::Intent;
 use domain::orders::reason::{Fault, Field, Limit, Mode, Reason};
@@ -48,8 +49,9 @@ impl Orders {
         }
 
         let explain = |view: View<'_>| {
-            let advice =
-                view.state.advice(intent, replaced, reasons).into_iter().map(|advice| advice.to_string());
+            let advice = status::advice(view.state.desk(), intent, replaced, reasons)
+                .into_iter()
+                .map(|advice| advice.to_string());
             let is_by_quantity = replaced.is_none() && !intent.is_by_amount();
             let quantity = if is_by_quantity { passing_quantity(view, intent, reasons) } else { None };
             quantity.into_iter().chain(advice).collect::<Vec<_>>()
@@ -104,7 +106,7 @@ fn passing_quantity(view: View<'_>, intent: &Intent, reasons: &[Reason]) -> Opti
         Some((Mode::CancelOnly, _)) => Total::ZERO,
         // On futures the flags of an order make it reducing, never its quantity.
         _ if trading.configuration.market_of(&intent.account) == Market::Linear => Total::ZERO,
-        _ => view.state.desk().reducible(intent),
+        _ => view.state.desk().risk().reducible(intent),
     };
 
     // The quantity must pass every reason, and be a multiple of the symbol's step.

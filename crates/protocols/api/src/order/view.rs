@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use domain::desk::{books, protection};
 use domain::limits::FILLS_PER_ORDER_MAX;
 use domain::orders::command::Signing;
 use domain::orders::evidence::Evidence;
@@ -149,7 +150,12 @@ impl View<'_> {
         v1::Order {
             order_id: order.id.0.0,
             key,
-            client_order_id: self.state.client_order_id(order).map(|id| id.to_string()).unwrap_or_default(),
+            client_order_id: self
+                .state
+                .desk()
+                .client_order_id(order)
+                .map(|id| id.to_string())
+                .unwrap_or_default(),
             venue: venue(&self.state.trading().configuration, order.account()),
             account: order.account().to_string(),
             strategy: order.acting_strategy().map(ToString::to_string).unwrap_or_default(),
@@ -228,13 +234,13 @@ impl View<'_> {
 
         let omits_fills = evidence.fills.len() > fills_max || evidence.fills.overflow.is_some();
         let is_protective = self.state.level() >= level::RISK_RULES
-            && self.state.is_gateway_order(order)
-            && self.state.is_protective_stop(order);
+            && self.state.desk().is_gateway_order(order)
+            && protection::is_protective_stop(self.state.desk(), order);
 
         let further = [
             is_unconfirmed.then_some(UNCONFIRMED),
             omits_fills.then_some(FILLS_OMITTED),
-            self.state.is_orphaned(order).then_some(ORPHANED),
+            books::is_orphaned(self.state.desk(), order).then_some(ORPHANED),
             order.restored_id().map(|_| RESTORED),
             order.is_adopted().then_some(ADOPTED),
             is_protective.then_some(PROTECTIVE_STOP),

@@ -6,6 +6,7 @@
 //! flatten of a strategy asks here first.
 
 use domain::State;
+use domain::desk::{bots, protection};
 use domain::orders::order::Order;
 use domain::orders::{OrderId, Side};
 use domain::trading::{Market, PositionKey, Total};
@@ -16,8 +17,8 @@ use super::named;
 /// either leg stands for the stop.
 pub(crate) fn needed_stop<'a>(state: &'a State, order: &Order) -> Option<&'a Order> {
     let stop: &Order = state.orders().get(state.orders().stop_leg_of(order))?;
-    let is_needed = match state.position_behind(stop) {
-        Some(_) => state.gives_needed_cover(stop),
+    let is_needed = match protection::position_behind(state.desk(), stop) {
+        Some(_) => protection::gives_needed_cover(state.desk(), stop),
         None => protects_account(state, stop),
     };
     is_needed.then_some(stop)
@@ -34,7 +35,9 @@ pub(crate) fn first_spare(state: &State, order: &Order) -> OrderId {
     let is_unwanted = |other: &Order| {
         let holder = other.position_key().holder;
         let is_inherited = holder.strategy().is_some() && holder != position.holder;
-        other.id == order.id || is_inherited || state.unclaimed_orders().any(|(id, _)| id == other.id)
+        other.id == order.id
+            || is_inherited
+            || bots::unclaimed_orders(state.desk()).any(|(id, _)| id == other.id)
     };
 
     for other in state.orders().open_in(order.account(), order.symbol()) {
@@ -48,7 +51,7 @@ pub(crate) fn first_spare(state: &State, order: &Order) -> OrderId {
 
 /// Returns the position that a stop protects. For a list, either leg stands for the stop.
 fn position_behind(state: &State, order: &Order) -> Option<PositionKey> {
-    state.position_behind(state.orders().get(state.orders().stop_leg_of(order))?)
+    protection::position_behind(state.desk(), state.orders().get(state.orders().stop_leg_of(order))?)
 }
 
 /// Returns whether a stop limits the loss of something that the account holds, whichever holder has it.
@@ -74,7 +77,7 @@ fn protects_account(state: &State, stop: &Order) -> bool {
 /// Returns the advice for a needed stop of a name that the desk no longer has.
 pub(super) fn leave(state: &State, stop: &Order) -> String {
     let id = stop.id;
-    match state.position_behind(stop) {
+    match protection::position_behind(state.desk(), stop) {
         Some(position) => format!(
             "leave stop {id}: it protects {}; to replace it, see docs/protection.md#a-renamed-strategy",
             named(&position)
@@ -94,7 +97,7 @@ pub(crate) fn forced(order: OrderId) -> String {
 /// Returns the command that closes the positions of a strategy, unless that would cancel a stop and leave its
 /// coins.
 pub(super) fn flatten(state: &State, strategy: &str) -> String {
-    let is_flat = |key: &&PositionKey| state.is_dust(key, state.trading().held(key).absolute());
+    let is_flat = |key: &&PositionKey| state.desk().is_dust(key, state.trading().held(key).absolute());
     let mut orders =
         with_open_orders(state, strategy).filter(is_flat).flat_map(|key| open_orders(state, key));
 
@@ -120,5 +123,5 @@ pub(super) fn open_orders<'a>(state: &'a State, position: &PositionKey) -> Vec<&
 /// Returns the positions of a strategy that have open orders.
 fn with_open_orders<'a>(state: &'a State, strategy: &'a str) -> impl Iterator<Item = &'a PositionKey> {
     let is_own = move |key: &&PositionKey| key.holder.strategy().is_some_and(|id| id.as_str() == strategy);
-    state.exposures().positions().filter(is_own)
+    state.desk().exposures.positions().filter(is_own)
 }

@@ -7,9 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
 
+use domain::desk::protection::{LostStop, PositionStops};
+use domain::desk::status::{self, RiskProblem, Stranded};
 use domain::orders::PositionSide;
 use domain::orders::reason::Field;
-use domain::state::{LostStop, RiskProblem, Stranded};
 use domain::trading::account::AccountMode;
 use domain::trading::incident::IgnoredPrice;
 use domain::trading::limits::Limits;
@@ -31,7 +32,7 @@ pub(crate) use upgrade::upgrade_effects;
 
 /// Returns the observations about positions and limits at a wall-clock time.
 pub fn notes(state: &State, wall_ms: i64) -> Vec<v1::TradingNote> {
-    let problems = state.risk_problems(wall_ms);
+    let problems = status::risk_problems(state.desk(), wall_ms);
     let mut by_code: BTreeMap<&str, Vec<&RiskProblem>> = BTreeMap::new();
     for problem in problems.iter().filter(|problem| !is_of_finding(problem)) {
         by_code.entry(code_of(problem).as_str()).or_default().push(problem);
@@ -230,7 +231,7 @@ pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
     let unset = trapping_limits(new).map(|key| {
         format!("{}: limit_exits is not set, so these limits can refuse the order that closes a position; set it to false", path(&key))
     });
-    let stranded = describe_first(state.stranded_by(new).into_iter(), |stranded| {
+    let stranded = describe_first(status::stranded_by(state.desk(), new).into_iter(), |stranded| {
         format!(
             "{}; restore the name, or take this step: {}",
             describe(&stranded),
@@ -326,7 +327,7 @@ fn next_step(state: &State, Stranded { position, missing, quantity, open_orders 
         return "keep it in the desk file until it is closed: a futures position stays open at the exchange, and needs its stops".into();
     }
 
-    if !quantity.is_zero() && !state.protective_stops(position).is_empty() {
+    if !quantity.is_zero() && !PositionStops::of(state.desk(), position).kept().is_empty() {
         return "keep it in the desk file until it is closed: a cancel of its orders would take its stops away".into();
     }
 
@@ -338,7 +339,7 @@ fn next_step(state: &State, Stranded { position, missing, quantity, open_orders 
 
     // Other stops go one by one: each of two can be spare, and on futures a mass cancel would keep them.
     if state.level() >= level::PROTECTION
-        && let Some(stop) = open.iter().find(|order| order.is_stop() && state.is_gateway_order(order))
+        && let Some(stop) = open.iter().find(|order| order.is_stop() && state.desk().is_gateway_order(order))
     {
         return cancels::forced(cancels::first_spare(state, stop));
     }

@@ -6,6 +6,7 @@
 //! first.
 
 use domain::State;
+use domain::desk::protection;
 use domain::orders::OrderId;
 use domain::orders::order::Order;
 use domain::trading::{Market, PositionKey};
@@ -33,7 +34,7 @@ pub(super) fn check_first(
     let trading = state.trading();
     for position in trading.position_keys() {
         if is_in_scope(position)
-            && !state.is_dust(position, trading.held(position).absolute())
+            && !state.desk().is_dust(position, trading.held(position).absolute())
             && let Some(order) = foreign_order(state, position)
         {
             return Some(format!(
@@ -60,9 +61,12 @@ fn is_of_strategy(position: &PositionKey, strategy: &str) -> bool {
 fn foreign_order(state: &State, position: &PositionKey) -> Option<OrderId> {
     let is_foreign = |order: &Order| match order.market {
         // A purchase by hand says nothing about the strategy's coins.
-        Market::Spot if order.is_by_hand() => order.side() == Some(state.desk().closing_side(position)),
+        Market::Spot if order.is_by_hand() => {
+            order.side() == Some(state.desk().risk().closing_side(position))
+        }
         Market::Spot => {
-            order.position_key() != *position && state.position_behind(order).as_ref() == Some(position)
+            order.position_key() != *position
+                && protection::position_behind(state.desk(), order).as_ref() == Some(position)
         }
         // The account has one position, which every order moves. A liquidation is the exchange's own order.
         Market::Linear => {

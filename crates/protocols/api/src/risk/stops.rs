@@ -1,8 +1,9 @@
 //! Messages for the problems of a position that has lost its stop, or whose exits fail.
 
+use domain::desk::protection::{LostStop, PositionStops};
+use domain::desk::status;
 use domain::limits::UNCOVERED_MS_MAX;
 use domain::orders::{OrderId, PositionSide, explanation};
-use domain::state::LostStop;
 use domain::trading::protection::StopEnd;
 use domain::trading::{Holder, PositionKey, Total, Unassigned};
 use domain::{State, level};
@@ -16,8 +17,11 @@ type Description = (String, String);
 /// Describes a position that has lost its stop.
 pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> Description {
     let other_cause = |cause: String| {
-        let what =
-            format!("{} has no stop for {}: {cause}", named(position), state.cover(position).uncovered);
+        let what = format!(
+            "{} has no stop for {}: {cause}",
+            named(position),
+            PositionStops::of(state.desk(), position).cover().uncovered
+        );
         (what, or_close(state, position, "place a new stop"))
     };
 
@@ -115,7 +119,7 @@ fn ended(state: &State, order: OrderId, end: StopEnd) -> String {
 /// Returns the advice to apply a remedy, or else to close the position.
 fn or_close(state: &State, position: &PositionKey, remedy: &str) -> String {
     // A flatten closes the strategy's other positions too.
-    let needs_flatten = !state.can_be_closed_by_hand(position);
+    let needs_flatten = !status::can_be_closed_by_hand(state.desk(), position);
     let is_closed = |key: &PositionKey| key == position || (needs_flatten && key.holder == position.holder);
 
     let action = format!("{remedy}, or close the position");
@@ -132,7 +136,7 @@ fn closing_command(state: &State, position: &PositionKey) -> String {
     };
 
     // Trades by hand may already have closed the position. A second sale would then come from the holdings.
-    let desk = state.desk();
+    let desk = state.desk().risk();
     if !desk.unassigned_against(position, desk.closing_side(position), Unassigned::ByHand).is_zero() {
         let by = state.trading().quantity(&position.held_by(Holder::ByHand));
         return format!(
@@ -142,7 +146,7 @@ fn closing_command(state: &State, position: &PositionKey) -> String {
     }
 
     // An order by hand needs the lease, and a switch can refuse it. A flatten has neither obstacle.
-    if !state.can_be_closed_by_hand(position) {
+    if !status::can_be_closed_by_hand(state.desk(), position) {
         return cancels::flatten(state, strategy.as_str());
     }
     let lease = lease_name(state, position);

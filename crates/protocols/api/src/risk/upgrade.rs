@@ -1,7 +1,8 @@
 //! Messages for `tenure upgrade plan`: what the feature levels that the cluster lacks will change for its
 //! desk.
 
-use domain::state::RiskProblem;
+use domain::desk::books;
+use domain::desk::status::{self, RiskProblem};
 use domain::{State, level};
 
 use super::{first_of, note, path, trapping_limits, unprotected_strategies};
@@ -37,7 +38,7 @@ fn effects_of_level_6(state: &State, wall_ms: i64) -> Vec<String> {
     );
 
     // The remaining effects depend on this desk.
-    effects.extend(first_of(state.orders_with_stray_reports().map(|order| {
+    effects.extend(first_of(books::orders_with_stray_reports(state.desk()).map(|order| {
         let when = if order.end_at_venue().is_some() { "at once" } else { "when the exchange closes it" };
         let reported = order.filled_quantity();
         let confirmed = order.venue.filled();
@@ -48,8 +49,8 @@ fn effects_of_level_6(state: &State, wall_ms: i64) -> Vec<String> {
             format!("{} can refuse exits; afterwards set limit_exits = false there", path(&key))
         })));
 
-    let stranded = state.stranded_by(configuration).into_iter().map(RiskProblem::Stranded);
-    let problems = stranded.chain(state.day_ahead(wall_ms));
+    let stranded = status::stranded_by(state.desk(), configuration).into_iter().map(RiskProblem::Stranded);
+    let problems = stranded.chain(status::day_ahead(state.desk(), wall_ms));
     effects.extend(first_of(
         problems.map(|problem| format!("new problem in status: {}", note(state, &problem).what)),
     ));

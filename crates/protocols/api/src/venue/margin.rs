@@ -8,6 +8,7 @@
 //! try the next node.
 
 use access::Caller;
+use domain::desk::requests;
 use domain::orders::report::{Rejection, Text};
 use domain::trading::MarginAddition;
 use domain::{Action, Audit, Decimal, Outcome};
@@ -92,8 +93,9 @@ impl Venues {
     /// Checks the request after a quorum round, so that a refused one writes nothing.
     async fn check_margin(&self, addition: &MarginAddition) -> Result<(), Status> {
         let reading = self.replica.read().await.map_err(from_read)?;
-        let (_, reasons) =
-            read_state(&self.replica, &reading, |state, _| state.reasons_against_margin(addition));
+        let (_, reasons) = read_state(&self.replica, &reading, |state, _| {
+            requests::reasons_against_margin(state.desk(), addition)
+        });
         if reasons.is_empty() { Ok(()) } else { Err(from_reasons(&reasons, None, false)) }
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use api::cluster::LocalFacts;
 use api::{Accounts, Cluster};
+use domain::desk::protection;
 use domain::limits::BOT_MISSING_MS;
 use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::report::{Conditions, OrderName, ReportSource, Terms, VenueStatus};
@@ -117,7 +118,8 @@ impl Case {
     /// Returns whether a command in the advice cancels the stop, and sells none of its coins.
     fn takes_stop(self, fixture: &Fixture, stop: u64, next: &str) -> bool {
         let state = fixture.replica.local();
-        let is_kept = state.is_protective_stop(state.orders().get(OrderId(Serial(stop))).unwrap());
+        let is_kept =
+            protection::is_protective_stop(state.desk(), state.orders().get(OrderId(Serial(stop))).unwrap());
 
         next.contains(&format!("order cancel {stop} "))
             || (next.contains("order cancel --all") && next.contains("--symbol BTCUSDT"))

@@ -13,7 +13,7 @@ use wire::v1::config_service_server::ConfigService;
 use crate::fixture::Fixture;
 
 fn subject_of_last_audit(fixture: &Fixture) -> String {
-    fixture.replica.local().last_audit().expect("a record").subject.clone()
+    fixture.replica.local().history().last_audit().expect("a record").subject.clone()
 }
 
 #[tokio::test(flavor = "multi_thread")]

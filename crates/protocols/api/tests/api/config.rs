@@ -92,7 +92,7 @@ async fn dry_run_lists_changes() {
     // The order's quantity of 1 exceeds the new maximum of 0.5.
     let refused = fixture.authorize(fixture.order("k1")).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(Reason::Limit));
-    let audit = fixture.replica.local().last_audit().cloned().unwrap();
+    let audit = fixture.replica.local().history().last_audit().cloned().unwrap();
     assert_eq!((&*audit.actor, &*audit.reason, &*audit.action), ("ann", "drill", "config apply"));
     assert_eq!(audit.subject, expected.join("\n"));
 }

@@ -45,7 +45,7 @@ async fn id_and_name_mean_one_silence() {
     let expected =
         v1::Silence { code: None, node: Some(name.clone()), until_unix_ms, reason: "new disk".into() };
     assert_eq!(list(&cluster).await, [expected]);
-    assert_eq!(fixture.replica.local().last_audit().unwrap().subject, format!("{name} for 30days"));
+    assert_eq!(fixture.replica.local().history().last_audit().unwrap().subject, format!("{name} for 30days"));
 
     let undo = v1::SetSilenceRequest { undo: true, reason: None, ..silence(None, Some(&name)) };
     assert!(set(&cluster, undo.clone()).await.unwrap().changed);
@@ -90,5 +90,5 @@ async fn level_6_records_backup_but_no_decision() {
     let warning = "the disk fills".to_owned();
     let job = Some(v1::Job { kind: v1::JobKind::Backup.into(), passed: true, warning, ..Default::default() });
     cluster.record_job(Request::new(v1::RecordJobRequest { job, ..Default::default() })).await.unwrap();
-    assert_eq!(fixture.replica.local().jobs().last(JobKind::Backup).unwrap().warning, "");
+    assert_eq!(fixture.replica.local().monitor().jobs().last(JobKind::Backup).unwrap().warning, "");
 }

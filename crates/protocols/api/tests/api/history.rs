@@ -124,7 +124,7 @@ impl Fixture {
     /// Waits until the index has every sealed file.
     async fn indexed(&self) {
         let deadline = Instant::now() + WAIT_TIMEOUT;
-        while self.replica.local().sealed_count() != self.replica.archive().indexed() {
+        while self.replica.local().history().sealed_count() != self.replica.archive().indexed() {
             assert!(Instant::now() < deadline, "{} files", self.replica.archive().indexed());
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
@@ -194,7 +194,7 @@ async fn archived_orders_stay_listed() {
 
     fixture.archive(1).await;
     // Each of the four long orders fills a history file, which is then sealed.
-    assert!(fixture.replica.local().sealed_count() >= 4);
+    assert!(fixture.replica.local().history().sealed_count() >= 4);
     for limit in [1, 3, 1000] {
         let after = fixture.listed(page(limit)).await;
         assert!(after.iter().all(|order| archived(order) == (order.order_id != open)));

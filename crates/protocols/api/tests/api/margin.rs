@@ -50,7 +50,7 @@ impl MarginSender for Leader {
 }
 
 fn last_action(replica: &Replica) -> String {
-    replica.local().last_audit().unwrap().action.clone()
+    replica.local().history().last_audit().unwrap().action.clone()
 }
 
 impl Fixture {

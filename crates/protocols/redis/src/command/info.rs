@@ -209,7 +209,7 @@ impl LocalFacts {
             ("pubsubshard_channels", shard_channels.to_string()),
             ("total_error_replies", metrics.errors_told.get().to_string()),
         ];
-        fields.extend(keys.map(|view| ("expired_keys", view.state.keys_ended().to_string())));
+        fields.extend(keys.map(|view| ("expired_keys", view.state.keys().expired_count().to_string())));
         lines("Stats", &fields)
     }
 
@@ -256,7 +256,8 @@ impl LocalFacts {
 
 /// `used_memory` is the size of the keys. The resident size and its peak are those of the whole process.
 fn memory(keys: Option<&View<'_>>, process: Option<ProcessUsage>) -> String {
-    let used: usize = keys.map_or(0, |view| view.state.counts().values().map(|counts| counts.bytes).sum());
+    let used: usize =
+        keys.map_or(0, |view| view.state.keys().counts().values().map(|counts| counts.bytes).sum());
     let mut sizes = vec![("used_memory", used as u64), ("maxmemory", 0)];
     if let Some(process) = process {
         sizes.push(("used_memory_rss", process.resident_bytes));
@@ -315,7 +316,7 @@ fn persistence(view: Option<&View<'_>>) -> String {
 fn keyspace(view: Option<&View<'_>>) -> String {
     let mut text = lines("Keyspace", &[]);
     let Some(view) = view else { return text };
-    for (database, counts) in view.state.counts().iter().filter(|(_, counts)| counts.keys > 0) {
+    for (database, counts) in view.state.keys().counts().iter().filter(|(_, counts)| counts.keys > 0) {
         let keys = counts.keys;
         let expires = counts.ending;
         let average_ms = counts.average_ttl_ms(view.clock);

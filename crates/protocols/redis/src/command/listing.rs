@@ -27,7 +27,7 @@ pub(super) fn dbsize(call: &mut Call<'_>) -> Result<Plan, Error> {
         return Ok(Plan::Walk(Walk::new(database, read_scope, Counting(0))));
     }
     Ok(Plan::read(move |view| {
-        let keys = view.state.counts().get(&database).map_or(0, |counts| counts.keys);
+        let keys = view.state.keys().counts().get(&database).map_or(0, |counts| counts.keys);
         Reply::count(keys as u64)
     }))
 }
@@ -100,7 +100,7 @@ pub(super) fn randomkey(call: &mut Call<'_>) -> Result<Plan, Error> {
 
     Ok(Plan::read(move |view| {
         let mut random = random.clone();
-        let keys = view.state.counts().get(&database).map_or(0, |counts| counts.keys);
+        let keys = view.state.keys().counts().get(&database).map_or(0, |counts| counts.keys);
         if keys == 0 {
             return Reply::Null;
         }
@@ -109,7 +109,8 @@ pub(super) fn randomkey(call: &mut Call<'_>) -> Result<Plan, Error> {
         let position = random.below(domain::SCAN_POSITION_MAX as usize) as u64;
         let number = random.below(keys.min(RANDOM_KEYS_MAX));
         // After the last position comes the first.
-        let around = view.state.scan(database, position, None).chain(view.state.scan(database, 0, None));
+        let around =
+            view.state.keys().scan(database, position, None).chain(view.state.keys().scan(database, 0, None));
         Reply::value(around.map(|(key, _)| key.name.clone()).nth(number))
     }))
 }

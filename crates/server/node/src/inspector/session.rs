@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use api::Reason;
 use api::venue::{ProbeAnswers, ProbeQuestions, ProbeSubject};
+use domain::desk::status;
 use domain::trading::scope::Subject;
 use futures_util::{StreamExt, stream};
 use tokio::runtime::Builder;
@@ -120,7 +121,7 @@ fn is_stopped(inspector: &Inspector, subjects: &[Subject]) -> bool {
     }
 
     let state = replica.local();
-    subjects.iter().any(|subject| state.switch_obstacles(subject).next().is_some())
+    subjects.iter().any(|subject| status::switch_obstacles(state.desk(), subject).next().is_some())
 }
 
 /// Returns why the venue may trade real money; `None` if it certainly does not.

@@ -148,7 +148,8 @@ const JOBS: &[Instrument] = &[
         |seen| by("drill", DRILLS.map(|(drill, kind)| (drill, last_success(seen, kind)))),
     ),
     gauge("tenure_drill_failed", "1 if the last drill of this kind failed.", |seen| {
-        let has_failed = |kind| seen.sources.replica.local().jobs().last(kind).is_some_and(|job| !job.passed);
+        let has_failed =
+            |kind| seen.sources.replica.local().monitor().jobs().last(kind).is_some_and(|job| !job.passed);
         labelled("drill", DRILLS.map(|(drill, kind)| (drill, has_failed(kind).into())))
     }),
 ];
@@ -157,7 +158,7 @@ const DRILLS: [(&str, JobKind); 2] =
     [("failover", JobKind::FailoverDrill), ("restore", JobKind::RestoreDrill)];
 
 fn last_success(seen: &ScrapeData<'_>, kind: JobKind) -> f64 {
-    seen.sources.replica.local().jobs().last_passed_ms(kind).unwrap_or(0) as f64 / 1e3
+    seen.sources.replica.local().monitor().jobs().last_passed_ms(kind).unwrap_or(0) as f64 / 1e3
 }
 
 const TLS: &[Instrument] = &[gauge(
@@ -280,12 +281,12 @@ const RAFT: &[Instrument] = &[
         "tenure_raft_outcomes_remembered",
         "Entries in the deduplication table, which makes a repeated command run once. At 1,048,576 new \
          commands are refused as overload.",
-        |seen| one(seen.sources.replica.local().outcome_count() as u64),
+        |seen| one(seen.sources.replica.local().outcomes().len() as u64),
     ),
     gauge(
         "tenure_raft_outcomes_bytes",
         "Size of the deduplication table. At 256 MiB new commands are refused as overload.",
-        |seen| one(seen.sources.replica.local().outcome_bytes() as u64),
+        |seen| one(seen.sources.replica.local().outcomes().bytes() as u64),
     ),
     counter(
         "tenure_raft_reads_total",
@@ -348,12 +349,12 @@ const LEASES: &[Instrument] = &[
         |seen| one(seen.raft.leases_refused.get()),
     ),
     gauge("tenure_lease_holders", "Leases held now. Counts all keys with an expiry time.", |seen| {
-        one(seen.sources.replica.local().ending_count() as u64)
+        one(seen.sources.replica.local().keys().expiring_count() as u64)
     }),
     gauge(
         "tenure_keys",
         "Keys in all databases, leases included. At 100,000 new ones are refused.",
-        |seen| one(seen.sources.replica.local().key_count() as u64),
+        |seen| one(seen.sources.replica.local().keys().len() as u64),
     ),
 ];
 

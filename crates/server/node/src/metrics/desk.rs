@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use access::ReadScope;
 use consensus::{AccountCounts, ActivityCounts, Replica, Role, Status};
+use domain::desk::bots;
+use domain::desk::status::{self, GatewayAccount};
 use domain::orders::{self, Reason, TermAndTime};
-use domain::state::GatewayAccount;
 use domain::{AccountId, StrategyId, VenueId};
 use wire::v1::{TradingState, Verdict};
 
@@ -61,8 +62,9 @@ impl DeskData {
         let standbys = |strategy| api::standby::count(&state, replica.standbys(), strategy) as u64;
         // An order is unclaimed if its bot has ended before it saved the order.
         let unclaimed = |id: &StrategyId| {
-            state.unclaimed_orders().filter(|(_, position)| position.holder.strategy() == Some(id)).count()
-                as u64
+            bots::unclaimed_orders(state.desk())
+                .filter(|(_, position)| position.holder.strategy() == Some(id))
+                .count() as u64
         };
         let state_bytes = |lease| state.lease_states().sizes().get(lease).map_or(0, |bytes| *bytes as u64);
 
@@ -70,7 +72,12 @@ impl DeskData {
         let serves = !status.cut_off && status.commit_pause.is_none();
         let trades = |verdict: &Verdict| serves && verdict.state() != TradingState::Stopped;
         let is_available = |account| {
-            serves && state.present_stops(account, status.term).iter().all(|stop| stop.cause.is_planned())
+            serves
+                && state
+                    .monitor()
+                    .present_stops(account, status.term)
+                    .iter()
+                    .all(|stop| stop.cause.is_planned())
         };
         let findings = |id| trading.balances.get(id).map_or(0, |balances| balances.findings.len() as u64);
 
@@ -83,6 +90,7 @@ impl DeskData {
                 .map(|strategy| (strategy.id.clone(), standbys(strategy)))
                 .collect(),
             working: state
+                .monitor()
                 .bot_gaps()
                 .0
                 .iter()
@@ -104,7 +112,7 @@ impl DeskData {
                 .accounts()
                 .map(|account| (account.id.clone(), is_available(account).into()))
                 .collect(),
-            gateways: state.gateway_accounts(TermAndTime { term: status.term, now }),
+            gateways: status::gateway_accounts(state.desk(), TermAndTime { term: status.term, now }),
             findings: configuration
                 .accounts()
                 .filter(|account| account.is_followed())

@@ -47,7 +47,7 @@ pub(super) fn read(replica: &Replica, read_scope: &ReadScope) -> BTreeMap<Accoun
             state.trading().configuration.accounts().filter(|account| read_scope.has_account(&account.id));
         (
             accounts.map(|account| (account.id.clone(), AccountFigures::new(&state, &account.id))).collect(),
-            Vec::from_iter(state.desk().traded_symbols()),
+            Vec::from_iter(state.desk().risk().traded_symbols()),
         )
     };
     symbols.retain(|(account, _)| figures.contains_key(account));
@@ -59,7 +59,7 @@ pub(super) fn read(replica: &Replica, read_scope: &ReadScope) -> BTreeMap<Accoun
         let is_wanted = |account: &_, symbol: &_| {
             batch.binary_search_by(|pair| (&pair.0, &pair.1).cmp(&(account, symbol))).is_ok()
         };
-        for position in state.desk().positions(is_wanted) {
+        for position in state.desk().risk().positions(is_wanted) {
             let instrument = state.trading().configuration.instrument_of(&position.account, &position.symbol);
             figures.entry(position.account.clone()).or_default().add(position, instrument);
         }

@@ -9,6 +9,7 @@ use std::time::{Duration, SystemTime};
 
 use consensus::Replica;
 use domain::Tenure;
+use domain::desk::status;
 use domain::orders::TermAndTime;
 use opentelemetry::trace::{Link, Span, SpanKind, Status, TraceContextExt, TraceId, Tracer};
 use opentelemetry::{Context, KeyValue};
@@ -97,7 +98,7 @@ async fn trace(replica: &Replica, tracer: &SdkTracer, term: u64) -> Option<()> {
     // Each gateway account gets a span, which lasts until it takes orders.
     let accounts = || {
         let state = replica.local();
-        state.gateway_accounts(TermAndTime { term, now: state.now() })
+        status::gateway_accounts(state.desk(), TermAndTime { term, now: state.now() })
     };
     let mut closed: BTreeMap<_, _> =
         accounts().into_iter().map(|account| (account.id, start("reconcile", applied_ms, &parent))).collect();

@@ -205,7 +205,7 @@ fn logins(access: &Access) -> Vec<Login> {
 
 /// Returns the scope of each silence that will be in force in the new cluster.
 fn silenced(state: &State) -> Vec<String> {
-    let silences = state.decisions().active_silences(host::wall_ms());
+    let silences = state.monitor().decisions().active_silences(host::wall_ms());
     silences.map(|(scope, _)| silence_scope(scope.code.as_deref(), scope.node.as_deref())).collect()
 }
 

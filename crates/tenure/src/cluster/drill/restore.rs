@@ -209,7 +209,7 @@ impl Rehearsal<'_> {
         [ports, sockets]: [&Client; 2],
         started: Instant,
     ) -> Option<()> {
-        let history_files = replayed.state.sealed_count();
+        let history_files = replayed.state.history().sealed_count();
         let restored = rehearse(ports, repository, replayed, self.reason.clone()).await;
         let missing = self.steps.require("restore", restored)?.history_files_missing;
         let token = self.steps.require("restore", restored::first_token(sockets).await)?;

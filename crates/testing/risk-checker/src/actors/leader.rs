@@ -1,6 +1,8 @@
 //! Leader: cancels for kill switches and lost leases, and opens the gateway account. Its sending is part of
 //! the exchange actor.
 
+use domain::desk::kill_switch;
+
 use super::Actors;
 use super::bots::open_orders;
 use crate::cluster::Cluster;
@@ -27,7 +29,7 @@ impl Actors {
         let state = &cluster.state;
         let is_due = |order: &&Order| {
             let row = cluster.order(order.label);
-            has_stale_view || row.is_some_and(|row| state.is_in_mass_cancel(row) || state.is_abandoned(row))
+            has_stale_view || row.is_some_and(|row| state.desk().is_in_mass_cancel(row) || kill_switch::is_abandoned(state.desk(), row))
         };
         // A *firm* cancel is authorised already, and depends on no replacement.
         let orders =

@@ -16,14 +16,14 @@ pub(crate) mod rng;
 
 use std::collections::VecDeque;
 
+use exchange::Exchange;
+use profile::Profile;
+use rng::Rng;
+
 use crate::cluster::Cluster;
 use crate::model::Model;
 use crate::step::{Event, Step};
 use crate::terms::{DAY_MS, Label, Lease, MINUTE_MS};
-
-use exchange::Exchange;
-use profile::Profile;
-use rng::Rng;
 
 pub(crate) struct Actors {
     rng: Rng,

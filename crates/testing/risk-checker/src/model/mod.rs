@@ -25,20 +25,20 @@ pub(crate) mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::desk_file::{DeskFile, Edit};
-use crate::step::{Canceler, Pricing, Request};
-use crate::terms::{
-    Account, Amount, DAY_MS, LOT, Label, MINUTE_MS, Place, Price, START_MS, Scope, Side, Strategy, Symbol,
-};
-use domain::{FeatureLevel, level};
-
 use books::{Books, Cash};
+use domain::{FeatureLevel, level};
 use leases::Leases;
 use orders::{Order, Orders};
 use prices::Prices;
 use problems::{Expected, Incidents};
 use reports::Journal;
 use switches::{MassCancel, Switches};
+
+use crate::desk_file::{DeskFile, Edit};
+use crate::step::{Canceler, Pricing, Request};
+use crate::terms::{
+    Account, Amount, DAY_MS, LOT, Label, MINUTE_MS, Place, Price, START_MS, Scope, Side, Strategy, Symbol,
+};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Model {

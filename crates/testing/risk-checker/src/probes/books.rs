@@ -136,7 +136,7 @@ impl Run {
         let state = &self.cluster.state;
         let orders = &self.model.orders;
         let key = NAMES.position(place);
-        let open = state.exposures().own(&key);
+        let open = state.desk().exposures.own(&key);
         let found = [state.trading().quantity(&key), open.buy, open.sell];
 
         let [buying, selling] = [Side::Buy, Side::Sell].map(|side| orders.committed(place, side, None));

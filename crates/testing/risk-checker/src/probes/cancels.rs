@@ -5,6 +5,7 @@
 //! An order is *abandoned* if its strategy has lost its lease for too long. `tally.check` records a violation
 //! of a kind unless its condition holds.
 
+use domain::desk::kill_switch;
 use domain::orders::Reason;
 use domain::orders::reason::Mode;
 use domain::trading::command::TradingAnswer;
@@ -94,7 +95,7 @@ impl Run {
 
         for order in model.orders.open().filter(|order| is_sent_by_cluster(order)) {
             let row = self.cluster.order(order.label).expect("an open order is in memory");
-            let is_canceled = state.is_in_mass_cancel(row) || state.is_abandoned(row);
+            let is_canceled = state.desk().is_in_mass_cancel(row) || kill_switch::is_abandoned(state.desk(), row);
             let must_be_canceled = model.switches.cancels(order) || model.is_abandoned(order);
             let detail = || format!("the leader cancels order o{}: {is_canceled}", order.label);
             self.tally.check(
@@ -106,7 +107,7 @@ impl Run {
             // The leader repeats a firm cancel until the order is closed.
             if order.other_leg.is_some() && order.has_firm_cancel {
                 let detail = || format!("order o{} has no cancel, although its list has", order.label);
-                self.tally.check(Kind::CancelSparesOtherLeg, state.has_firm_cancel(row), detail);
+                self.tally.check(Kind::CancelSparesOtherLeg, state.desk().has_firm_cancel(row), detail);
             }
 
             // A conditional replacement that was never placed must leave the old order alone.
@@ -114,7 +115,7 @@ impl Run {
                 let detail = || {
                     format!("order o{} has a cancel, although its replacement was never placed", order.label)
                 };
-                self.tally.check(Kind::FailedReplacementCancelsOrder, !state.has_firm_cancel(row), detail);
+                self.tally.check(Kind::FailedReplacementCancelsOrder, !state.desk().has_firm_cancel(row), detail);
             }
         }
     }

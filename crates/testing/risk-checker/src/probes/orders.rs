@@ -8,9 +8,9 @@
 //! same ones.
 
 use domain::Answer;
+use domain::desk::status::{self, Advice};
 use domain::orders::Reason;
 use domain::orders::reason::{Field, Limit, Mode};
-use domain::state::Advice;
 use domain::trading::BlockCause;
 
 use crate::model::orders::Order;
@@ -233,7 +233,7 @@ impl Run {
             return;
         }
         let replaced = request.replaces.and_then(|old| self.cluster.order(old)).map(|old| old.id);
-        let advice = self.cluster.state.advice(&self.cluster.intent(request, &self.model), replaced, reasons);
+        let advice = status::advice(self.cluster.state.desk(), &self.cluster.intent(request, &self.model), replaced, reasons);
         let detail = || format!("the advice for order o{} is {advice:?}", request.label);
 
         if verdict.is_exit && verdict.refusing.contains(Control::Size) {

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use domain::state::{LostStop, RiskProblem};
+use domain::desk::protection::LostStop;
+use domain::desk::status::{self, RiskProblem};
 
 use crate::model::problems::{Expected, Problem};
 use crate::names::{account_of, place_of};
@@ -15,7 +16,7 @@ impl Run {
     /// Checks that `status` shows each problem that the model demands, and none that the model does not
     /// allow.
     pub(super) fn probe_problems(&mut self) {
-        let shown = self.cluster.state.risk_problems(self.model.wall_ms());
+        let shown = status::risk_problems(self.cluster.state.desk(), self.model.wall_ms());
         let shown: BTreeSet<Problem> = shown.iter().filter_map(problem_of).collect();
         let expected = self.model.problems();
 

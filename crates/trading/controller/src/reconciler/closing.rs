@@ -10,6 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use domain::desk::kill_switch;
 use domain::limits::FLATTEN_ROUNDS_MAX;
 use domain::orders::command::{Close, StopStep};
 use domain::orders::id::OrderId;
@@ -109,7 +110,13 @@ impl Pass<'_> {
             let shown = self.holdings.positions.get(&name).map_or(Total::ZERO, |shown| shown.quantity.into());
             // Without a key, no strategy in the scope has the position. It is then a rest if the scope covers
             // its symbol.
-            match self.state.position_to_flatten(self.subject, self.account, symbol, *side) {
+            match kill_switch::position_to_flatten(
+                self.state.desk(),
+                self.subject,
+                self.account,
+                symbol,
+                *side,
+            ) {
                 Some(key) => {
                     let orders = self.reduce(&key, shown, plan);
                     plan.add(symbol, *side, shown, orders);
@@ -142,7 +149,7 @@ impl Pass<'_> {
         let side = if quantity > Total::ZERO { Side::Sell } else { Side::Buy };
         let mut size = quantity.absolute();
         if self.has_ended {
-            size = size.min(self.state.retry_room(self.subject, key, side));
+            size = size.min(kill_switch::retry_room(self.state.desk(), self.subject, key, side));
         }
         if size <= Total::ZERO {
             return Ok(Vec::new());
@@ -155,7 +162,8 @@ impl Pass<'_> {
         };
 
         // A position without a round left is reported as a rest, but still gets orders as retries.
-        let is_exhausted = self.state.flatten_rounds(self.subject, key) >= FLATTEN_ROUNDS_MAX;
+        let is_exhausted =
+            kill_switch::flatten_rounds(self.state.desk(), self.subject, key) >= FLATTEN_ROUNDS_MAX;
         if is_exhausted && plan.retries.len() < CLOSING_ORDERS_PER_PASS {
             plan.retries.extend(self.round(key, side, parts.clone(), FLATTEN_ROUNDS_MAX).unwrap_or_default());
         }
@@ -164,7 +172,9 @@ impl Pass<'_> {
 
     /// Returns the positions of the account that the log has for strategies in the scope.
     pub(super) fn logged_positions(&self) -> impl Iterator<Item = PositionKey> {
-        self.state.positions_to_flatten(self.subject).into_iter().filter(|key| key.account == *self.account)
+        kill_switch::positions_to_flatten(self.state.desk(), self.subject)
+            .into_iter()
+            .filter(|key| key.account == *self.account)
     }
 
     /// Fails unless the positions in a symbol can be judged now. A halt makes them rests of this kind.
@@ -226,7 +236,7 @@ impl Pass<'_> {
         parts: Vec<Decimal>,
         kind: RestKind,
     ) -> Result<Vec<Close>, SkipReason> {
-        let round = self.state.flatten_rounds(self.subject, key) + 1;
+        let round = kill_switch::flatten_rounds(self.state.desk(), self.subject, key) + 1;
         if round > FLATTEN_ROUNDS_MAX {
             let cause = format!("still open after {FLATTEN_ROUNDS_MAX} rounds{}", self.last_failure(key));
             return Err(SkipReason::Rest(cause, kind));
@@ -250,7 +260,9 @@ impl Pass<'_> {
                 self.last_failure(key)
             ));
         }
-        if let Some(reason) = self.state.reasons_against_closing(self.subject, key, self.present).first() {
+        if let Some(reason) =
+            kill_switch::reasons_against_closing(self.state.desk(), self.subject, key, self.present).first()
+        {
             return wait(format!("{}: {reason}", key.symbol));
         }
 
@@ -350,7 +362,7 @@ pub(super) fn awaited_orders(
 /// A closed order is awaited because it lacks fills. On futures, a bot's order that the exchange has not
 /// shown delays no round.
 pub(super) fn delays_round(state: &State, order: &Order) -> bool {
-    order.is_closing || order.end_at_venue().is_some() || state.delays_closing(order)
+    order.is_closing || order.end_at_venue().is_some() || kill_switch::delays_closing(state.desk(), order)
 }
 
 /// Returns whether a kill switch covers a position, given that it covers the account.

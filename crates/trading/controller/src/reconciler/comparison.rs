@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::time::Duration;
 
+use domain::desk::books;
 use domain::orders::id::OrderId;
 use domain::orders::report::Report;
 use domain::trading::venue::Venue;
@@ -314,8 +315,12 @@ impl Reconciler<'_> {
         let mut orders = BTreeSet::new();
         for chunk in reports.chunks(REPORTS_PER_STEP_MAX) {
             let state = self.state();
-            orders
-                .extend(chunk.iter().filter_map(|report| state.find_reported(report)).map(|order| order.id));
+            orders.extend(
+                chunk
+                    .iter()
+                    .filter_map(|report| books::find_reported(state.desk(), report))
+                    .map(|order| order.id),
+            );
         }
         orders
     }

@@ -134,7 +134,7 @@ impl Reconciler<'_> {
         // The legs of a list arrive together.
         let state = self.state();
         let has_arrived =
-            order.venue.is_alive() || state.other_leg(order).is_some_and(|leg| leg.venue.is_alive());
+            order.venue.is_alive() || state.desk().other_leg(order).is_some_and(|leg| leg.venue.is_alive());
         let deadline_ms = match order.authorization {
             Some(authorization) if !has_arrived => Some(authorization.not_after_ms()),
             _ => None,

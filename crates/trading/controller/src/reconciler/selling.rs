@@ -7,10 +7,10 @@
 
 use std::collections::BTreeMap;
 
+use domain::desk::kill_switch::{self, FlattenSale};
 use domain::limits::FLATTEN_ROUNDS_MAX;
 use domain::orders::command::{Close, StopStep};
 use domain::orders::{Side, Status};
-use domain::state::FlattenSale;
 use domain::trading::flatten::RestKind;
 use domain::trading::venue::Instrument;
 use domain::trading::{BlockCause, PositionKey, Total};
@@ -71,7 +71,7 @@ impl Pass<'_> {
         self.check_symbol(&key.symbol, RestKind::Final)?;
 
         // `sale.unlocked` can be sold while all stops stay, and `sale.held` once `sale.stops` are canceled.
-        let sale = self.state.flatten_sale(self.subject, key);
+        let sale = kill_switch::flatten_sale(self.state.desk(), self.subject, key);
         self.check_stops(key, &sale)?;
         let wanted = self.wanted(key, instrument, &sale, coins)?;
 
@@ -128,7 +128,7 @@ impl Pass<'_> {
 
         // A sale that was refused or has expired unfilled since the last lift makes the position a rest,
         // which brings its stop back. If the exchange refuses that stop too, the remaining rounds go on.
-        let lifted = self.state.lifted_stops_of(key);
+        let lifted = kill_switch::lifted_stops_of(self.state.desk(), key);
         let Some(last_lift) = lifted.iter().filter_map(|(_, lifted)| lifted.cancel).max() else {
             return Ok(());
         };
@@ -166,7 +166,7 @@ impl Pass<'_> {
         }
 
         // The account's net position limits the sale, because other strategies can be short.
-        let limit = self.state.sale_limit(self.subject, key, &coins.planned);
+        let limit = kill_switch::sale_limit(self.state.desk(), self.subject, key, &coins.planned);
         let wanted = limit.map_or(sale.held, |limit| limit.min(sale.held));
         if !is_enough(wanted) {
             return rest("short positions on the account offset it, so its sale would take the holdings");
@@ -174,9 +174,12 @@ impl Pass<'_> {
 
         // A stop with `is_closing` is one that the cluster has placed again. Without a round left it must not
         // be lifted.
-        let is_reinstated =
-            self.state.lifted_stops_of(key).iter().any(|(stop, _)| stop.is_closing && stop.is_open());
-        if is_reinstated && self.state.flatten_rounds(self.subject, key) >= FLATTEN_ROUNDS_MAX {
+        let is_reinstated = kill_switch::lifted_stops_of(self.state.desk(), key)
+            .iter()
+            .any(|(stop, _)| stop.is_closing && stop.is_open());
+        if is_reinstated
+            && kill_switch::flatten_rounds(self.state.desk(), self.subject, key) >= FLATTEN_ROUNDS_MAX
+        {
             return rest(format!("it was not sold, and has its stop again{}", self.last_failure(key)));
         }
         Ok(wanted.decimal().rounded_down_to(self.listed(&key.symbol, instrument).step))
@@ -199,9 +202,7 @@ impl Pass<'_> {
         let is_doubted = (differs || lacks_coins) && !self.has_lasted(key, trading.quantity(key), plan);
 
         // A balance that is not free can be from before the cancels.
-        let is_just_lifted = self
-            .state
-            .lifted_stops_of(key)
+        let is_just_lifted = kill_switch::lifted_stops_of(self.state.desk(), key)
             .iter()
             .any(|(stop, _)| self.present.now < stop.updated_at.plus_ms(self.read_lag_ms));
         if is_doubted || lacks_coins && is_just_lifted {
@@ -215,12 +216,14 @@ impl Pass<'_> {
 
     /// Returns whether a position lacks a stop that the cluster has canceled.
     fn is_bare(&self, key: &PositionKey) -> bool {
-        self.state.lifted_stops_of(key).iter().any(|(stop, _)| stop.end_at_venue().is_some())
+        kill_switch::lifted_stops_of(self.state.desk(), key)
+            .iter()
+            .any(|(stop, _)| stop.end_at_venue().is_some())
     }
 
     /// Plans the first attempt to place the lifted stops of a position again. Returns whether there is one.
     fn reinstate_stops(&self, key: &PositionKey, plan: &mut Plan) -> bool {
-        let mut lifted = self.state.lifted_stops_of(key);
+        let mut lifted = kill_switch::lifted_stops_of(self.state.desk(), key);
         lifted.retain(|(stop, lifted)| lifted.cancel.is_some() && stop.end_at_venue().is_some());
 
         // One stop is placed in each pass, a stop-loss before a take-profit, which gets only what those

@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use domain::desk::protection;
 use domain::orders::id::OrderId;
 use domain::orders::order::Order;
 use domain::orders::report::{Fact, Report, VenueStatus};
@@ -79,7 +80,7 @@ impl Reconciler<'_> {
 
         let resting = orders.symbols_in_use(account).flat_map(|(symbol, _)| orders.resting(account, symbol));
         resting
-            .filter(|stop| state.position_behind(stop).is_some() && !needs_operator(stop))
+            .filter(|stop| protection::position_behind(state.desk(), stop).is_some() && !needs_operator(stop))
             .cloned()
             .collect()
     }

@@ -374,7 +374,7 @@ impl Run {
         }
 
         // The rows without a strategy have the positions of the whole account.
-        let positions = self.harness.leading().await.local().desk().positions(|_, _| true);
+        let positions = self.harness.leading().await.local().desk().risk().positions(|_, _| true);
         let of_account =
             positions.iter().filter(|position| position.strategy.is_none() && !position.quantity.is_zero());
         traded.retain(|_, sum| !sum.is_zero());

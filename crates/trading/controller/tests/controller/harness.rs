@@ -446,7 +446,7 @@ impl Harness {
     /// authorised it.
     pub(crate) fn applied_client_order_id(&self, order: OrderId) -> Option<String> {
         let mut states = self.cluster.nodes.keys().map(|node| self.cluster.replica(*node).local());
-        let id = states.find_map(|state| state.client_order_id(state.orders().get(order)?));
+        let id = states.find_map(|state| state.desk().client_order_id(state.orders().get(order)?));
         id.map(|id| id.to_string())
     }
 

@@ -144,7 +144,7 @@ async fn mass_cancel_repeats_under_its_switch() {
     let state = harness.leading().await.local();
     let is_forced = |record: &HistoryRecord| matches!(&record.event, HistoryEvent::Audit(audit) if audit.action == "cancel again");
     assert!(state.orders().get(stop).unwrap().cancels.len() > 1);
-    assert!(!state.history_tail().iter().any(is_forced));
+    assert!(!state.history().tail().iter().any(is_forced));
 }
 
 /// The kill switch holds the bot's cancel back, but an operator's cancel must be repeated until it passes.

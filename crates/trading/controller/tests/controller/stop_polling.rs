@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use controller::NoteKind;
 use controller::limits::STOP_POLL_INTERVAL;
+use domain::desk::status::{self, RiskProblem};
 use domain::orders::{OrderId, OrderType, Status};
-use domain::state::RiskProblem;
 use serde_json::json;
 use tokio::time::sleep;
 use venue::Adapter;
@@ -71,7 +71,7 @@ async fn lose_unseen(harness: &Harness, stop: OrderId) {
 }
 
 async fn has_lost_stop(harness: &Harness) -> bool {
-    let problems = harness.leading().await.local().risk_problems(0);
+    let problems = status::risk_problems(harness.leading().await.local().desk(), 0);
     problems.iter().any(|problem| matches!(problem, RiskProblem::StopLost { .. }))
 }
 

@@ -25,7 +25,8 @@ pub(crate) async fn harness_with_records() -> Harness {
 
 /// Returns the cause, the symbol and the duration of each stop that has ended.
 pub(crate) async fn ended_stops(harness: &Harness) -> Vec<(StopCause, Option<String>, Duration)> {
-    let records = harness.leading().await.local().stops().0.remove(&parse("main")).expect("it has been open");
+    let records =
+        harness.leading().await.local().monitor().stops().0.remove(&parse("main")).expect("it has been open");
     assert!(records.ongoing.is_empty(), "{records:?}");
 
     let stops = records.ended.into_iter().map(|stop| {

@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
+use domain::desk::status::{self, GatewayAccount};
 use domain::orders::command::OrderAction;
 use domain::orders::order::TermAndTime;
 use domain::orders::reason::Reason;
 use domain::orders::{OrderId, PositionSide, Side, Status};
-use domain::state::GatewayAccount;
 use domain::trading::{BlockCause, Owner, Total};
 use domain::{Action, Answer};
 use serde_json::{Value, json};
@@ -103,7 +103,7 @@ impl Harness {
         let replica = self.leading().await;
         let term = replica.stamp().map_or(0, |stamp| stamp.term);
         let state = replica.local();
-        state.gateway_accounts(TermAndTime { term, now: state.now() }).remove(0)
+        status::gateway_accounts(state.desk(), TermAndTime { term, now: state.now() }).remove(0)
     }
 
     /// Returns the cause of a symbol's block; `None` if it has none.

@@ -6,9 +6,9 @@
 
 use crate::Decimal;
 use crate::orders::intent::Intent;
-use crate::trading::desk::DeskView;
+use crate::trading::risk_view::RiskView;
 
-impl DeskView<'_> {
+impl RiskView<'_> {
     /// Returns the intent with the quantity that counts. Only that of an order by amount changes. It stays
     /// zero if there is neither a price nor an estimate, and the check refuses the order for that.
     pub fn sized(&self, intent: Intent, wall_ms: i64) -> Intent {

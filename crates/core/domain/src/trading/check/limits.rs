@@ -17,14 +17,14 @@ use crate::orders::intent::{Intent, OrderType, Side};
 use crate::orders::reason::{Limit, LimitScope, PriceSource, Reason, ReferencePrice};
 use crate::trading::before_level_6;
 use crate::trading::controls::Control;
-use crate::trading::desk::DeskView;
 use crate::trading::limits::Limits;
+use crate::trading::risk_view::RiskView;
 use crate::trading::scope::{LimitKey, Owner, PositionKey};
 use crate::trading::total::Total;
 use crate::trading::venue::{Instrument, Valuation};
 use crate::{Decimal, FeatureLevel, LogTime, level};
 
-impl DeskView<'_> {
+impl RiskView<'_> {
     /// Checks the message rate, the number of open orders and the duplicate window.
     pub(super) fn check_pace(
         &self,

@@ -11,8 +11,8 @@ use crate::orders::intent::PositionSide;
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::trading::account::AccountMode;
 use crate::trading::controls::Class;
-use crate::trading::desk::DeskView;
 use crate::trading::futures::settings::MarginType;
+use crate::trading::risk_view::RiskView;
 use crate::trading::scope::{Holder, PositionKey};
 use crate::{AccountId, Decimal, Lease, LeaseName, StrategyId, Symbol, Token};
 
@@ -29,7 +29,7 @@ pub struct MarginAddition {
     pub token: Token,
 }
 
-impl DeskView<'_> {
+impl RiskView<'_> {
     /// Returns every reason against an addition of margin. `held` is the present grant of the lease that it
     /// names.
     pub(crate) fn add_margin(&self, addition: &MarginAddition, held: Option<&Lease>) -> Vec<Reason> {

@@ -2,6 +2,7 @@
 //! counters.
 
 use crate::orders::intent::Intent;
+use crate::orders::order::{Sender, TermAndTime};
 use crate::trading::account::{Account, AccountMode};
 use crate::trading::strategy::Strategy;
 use crate::trading::total::Total;
@@ -22,6 +23,17 @@ pub struct CheckContext<'a> {
     /// Leader's wall clock, in milliseconds since 1970. Only the age of keys and of prices depends on it.
     pub wall_ms: i64,
     pub waivers: Waivers,
+}
+
+impl<'a> CheckContext<'a> {
+    /// Returns the context for a request of this sender, without any waivers.
+    pub(crate) fn new(present: TermAndTime, sender: Sender, lease: Option<&'a Lease>, wall_ms: i64) -> Self {
+        let mode = match sender {
+            Sender::Cluster => AccountMode::Gateway,
+            Sender::Bot => AccountMode::Direct,
+        };
+        Self { mode, lease, now: present.now, term: present.term, wall_ms, waivers: Waivers::default() }
+    }
 }
 
 /// Controls that an order passes by `protect_positions`, if it is an exit. An entry passes only those of

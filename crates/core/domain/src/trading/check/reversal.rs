@@ -5,14 +5,14 @@
 
 use crate::orders::intent::{Intent, Side};
 use crate::trading::account::AccountMode;
-use crate::trading::desk::DeskView;
 use crate::trading::exit::closed_by;
+use crate::trading::risk_view::RiskView;
 use crate::trading::scope::{Owner, PositionKey};
 use crate::trading::total::Total;
 use crate::trading::venue::Market;
 use crate::{AccountId, Decimal, level};
 
-impl DeskView<'_> {
+impl RiskView<'_> {
     /// Returns the quantity that the log sets against an entry, and that may be gone when the entry is
     /// filled. The caller adds it to the position after the order.
     ///

@@ -5,8 +5,8 @@
 
 use crate::orders::intent::{PositionSide, Side};
 use crate::orders::reason::{Limit, LimitScope};
-use crate::trading::desk::DeskView;
 use crate::trading::exposure::OpenTotals;
+use crate::trading::risk_view::RiskView;
 use crate::trading::scope::{Holder, LimitKey, Owner, PositionKey};
 use crate::trading::total::Total;
 use crate::trading::venue::Instrument;
@@ -21,7 +21,7 @@ pub struct Usage {
     pub allowed: Decimal,
 }
 
-impl DeskView<'_> {
+impl RiskView<'_> {
     /// Returns the use of each limit of an owner that covers a position. `name` is the symbol and the
     /// position side of that position.
     pub fn usage(&self, owner: &Owner, name: (&Symbol, PositionSide), instrument: &Instrument) -> Vec<Usage> {

@@ -13,6 +13,7 @@ use std::collections::VecDeque;
 
 use domain::trading::futures::settings::PositionMode;
 use domain::{FeatureLevel, level};
+use exchange::{Exchange, Message};
 
 use super::cluster::Cluster;
 use super::model::Model;
@@ -20,8 +21,6 @@ use super::step::{Event, Position};
 use crate::actors::rng::Rng;
 use crate::step::Step;
 use crate::terms::{Amount, LOT, Label, Lease, ONE, Symbol};
-
-use exchange::{Exchange, Message};
 
 /// Mask that derives the random numbers of the futures desk from the seed.
 const FUTURES_SEED: u64 = 0xf07_05ee_d000_0000;

@@ -17,19 +17,18 @@ pub(super) mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use books::Books;
 use domain::orders::external::ForcedCause;
 use domain::orders::reason::Mode;
 use domain::trading::futures::settings::PositionMode;
 use domain::{FeatureLevel, level};
+use orders::Order;
+use stopping::MassCancel;
 
 use super::step::{Amendment, Fact, Finding, Origin, Position, Report, Request};
 use crate::desk_file::{DeskFile, Edit, StrategySettings};
 use crate::model::leases::Leases;
 use crate::terms::{Account, Amount, Label, START_MS, Scope, Side, Strategy, Symbol};
-
-use books::Books;
-use orders::Order;
-use stopping::MassCancel;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Model {

@@ -6,8 +6,9 @@
 //! Each `compare_` function reads figures from the state machine (`found`) and from the model (`expected`),
 //! and records a violation of the given `kind` if they differ.
 
+use domain::desk::protection::LostStop;
+use domain::desk::status::{self, RiskProblem};
 use domain::orders::Reason;
-use domain::state::{LostStop, RiskProblem};
 use domain::trading::Total;
 
 use crate::futures::cluster::position_key;
@@ -80,7 +81,7 @@ impl Run {
             return;
         }
 
-        let problems = self.cluster.log.state.risk_problems(self.model.wall_ms());
+        let problems = status::risk_problems(self.cluster.log.state.desk(), self.model.wall_ms());
         let key = position_key(position);
         let is_shown = problems.iter().any(|problem| match problem {
             RiskProblem::StopLost { position, cause: LostStop::Failed(_) }

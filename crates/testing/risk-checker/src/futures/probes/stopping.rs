@@ -5,6 +5,7 @@
 //! refusal, and empty if the command passed. `tally.check` records a violation of a kind unless its condition
 //! holds.
 
+use domain::desk::kill_switch;
 use domain::orders::reason::Mode;
 use domain::orders::{OrderType, Reason};
 
@@ -89,7 +90,7 @@ impl Run {
     pub(in crate::futures) fn follow_closed_rests(&mut self) {
         let log = &self.cluster.log;
         let is_canceled =
-            |request: &Request| log.order(request.label).is_some_and(|row| log.state.is_in_mass_cancel(row));
+            |request: &Request| log.order(request.label).is_some_and(|row| log.state.desk().is_in_mass_cancel(row));
 
         let stops = self.model.open_orders().map(|order| order.request).filter(|request| request.is_stop());
         for stop in Vec::from_iter(stops.filter(is_canceled)) {
@@ -105,7 +106,7 @@ impl Run {
         for order in model.open_orders() {
             let request = &order.request;
             let row = log.order(request.label).expect("an open order is in memory");
-            let is_canceled = log.state.is_in_mass_cancel(row) || log.state.is_abandoned(row);
+            let is_canceled = log.state.desk().is_in_mass_cancel(row) || kill_switch::is_abandoned(log.state.desk(), row);
             let must_be_canceled = model.is_in_mass_cancel(order) || model.is_abandoned(order);
 
             let kind = match request.origin {

@@ -44,7 +44,7 @@ async fn earlier_position_opens_at_entry_price() {
     harness.until_reconciled().await;
     sleep(Duration::from_secs(90)).await;
 
-    let positions = harness.leading().await.local().desk().positions(|_, _| true);
+    let positions = harness.leading().await.local().desk().risk().positions(|_, _| true);
     assert_eq!(
         (positions[0].quantity, positions[0].value.map(|value| value.cost)),
         (parse("1"), Some(parse("98")))
@@ -219,7 +219,7 @@ async fn margins_are_logged_only_with_positions() {
     sleep(Duration::from_secs(15)).await;
     harness.call_simulator("POST", "/futures/mark", json!({"symbol": SYMBOL, "price": "80"})).await;
 
-    let value = async || harness.leading().await.local().desk().positions(|_, _| true)[0].value;
+    let value = async || harness.leading().await.local().desk().risk().positions(|_, _| true)[0].value;
     within(6, "the mark price", async || value().await.is_some_and(|value| value.price == parse("80"))).await;
     let mark = async || harness.books().await.margins.positions[&(parse(SYMBOL), Both)].mark_price;
     within(31, "the next figures", async || mark().await == parse("80")).await;

@@ -5,9 +5,10 @@
 
 use std::time::Duration;
 
+use domain::desk::protection::LostStop;
+use domain::desk::status::{self, RiskProblem};
 use domain::orders::report::Text;
 use domain::orders::{OrderId, OrderType, PositionSide, Status, StopKind, TimeInForce};
-use domain::state::{LostStop, RiskProblem};
 use domain::trading::futures::settings::PositionMode;
 use domain::trading::protection::StopEnd;
 use serde_json::{Value, json};
@@ -125,7 +126,7 @@ async fn expired_trigger_is_a_lost_stop() {
 
     let position = harness.order(stop).await.position_key();
     let lost = RiskProblem::StopLost { position, cause: LostStop::Ended(stop, StopEnd::AtExchange) };
-    assert!(harness.leading().await.local().risk_problems(0).contains(&lost));
+    assert!(status::risk_problems(harness.leading().await.local().desk(), 0).contains(&lost));
 }
 
 /// The exchange drops a stop that is over three days old when it closes. The trade of an unknown order could
@@ -217,6 +218,6 @@ async fn closing_stop_ends_with_its_position() {
     harness.place_and_fill_with(exit).await;
     harness.until_status(stop, &[Status::Expired]).await;
     harness.assert_log_equals_ledger().await;
-    let problems = harness.leading().await.local().risk_problems(0);
+    let problems = status::risk_problems(harness.leading().await.local().desk(), 0);
     assert!(!problems.iter().any(|problem| matches!(problem, RiskProblem::StopLost { .. })));
 }

@@ -1,0 +1,178 @@
+//! Entry points of the desk: passes each command, and each change of time, leases or feature level, to the
+//! parts that it concerns.
+
+use std::collections::BTreeSet;
+
+use crate::desk::protection::{self, Event};
+use crate::desk::{DeskMut, adoption, books, bots, controls, kill_switch, order_store, requests};
+use crate::orders::OrderId;
+use crate::orders::command::{BotState, OrderAction, OrderAnswer, StateFiles};
+use crate::trading::command::{TradingAction, TradingAnswer};
+use crate::trading::lease_loss::GrantEnd;
+use crate::trading::{SwitchResult, Trading};
+use crate::{Answer, FeatureLevel, Key, Refusal, level};
+
+/// Applies a command on an order. Orders that keep failing are a halt of trading, so its result is counted.
+pub(crate) fn apply_order(desk: &mut DeskMut<'_>, action: OrderAction) -> Result<Answer, Refusal> {
+    let attempt = requests::attempt_of(desk.view(), &action);
+    let answer = order_with_state(desk, action)?;
+    if let Some(attempt) = attempt {
+        requests::count_attempt(desk, attempt, &answer);
+    }
+    Ok(answer)
+}
+
+/// Runs a command on an order. If that authorises a new order, the state that it carries changes too,
+/// and so exactly once.
+fn order_with_state(desk: &mut DeskMut<'_>, action: OrderAction) -> Result<Answer, Refusal> {
+    let Some(submit) = action.submit().filter(|submit| submit.state != BotState::default()) else {
+        return dispatch_order(desk, action);
+    };
+    let lease = submit.intent.lease.clone();
+    let BotState { change, files } = submit.state.clone();
+
+    // Check first: once the order is authorised, its change must not fail.
+    change.check_limits()?;
+
+    let is_replacement = matches!(action, OrderAction::Replace(_));
+    let answer = dispatch_order(desk, action)?;
+    let Some(order) = authorized_order(&answer) else { return Ok(answer) };
+
+    // The product always makes the change: the exception is a planted bug for the checkers.
+    if !(is_replacement && planted::is_active(planted::Bug::OrderWithoutState)) {
+        desk.lease_states.change(&lease, change, desk.clock.serial, desk.clock.now);
+    }
+    if files != StateFiles::None {
+        bots::note_unsaved(desk, order);
+    }
+    Ok(answer)
+}
+
+fn dispatch_order(desk: &mut DeskMut<'_>, action: OrderAction) -> Result<Answer, Refusal> {
+    match action {
+        OrderAction::Submit(submit) => requests::submit_order(desk, &submit),
+        OrderAction::SubmitOco(oco) => requests::submit_oco(desk, &oco),
+        OrderAction::Cancel(cancel) => requests::cancel_order(desk, cancel),
+        OrderAction::Replace(replace) => requests::replace_order(desk, replace),
+        OrderAction::Amend(amend) => requests::amend_order(desk, amend),
+        OrderAction::Close(close) => requests::close_position(desk, close),
+        OrderAction::StopStep(step) => requests::step_stop(desk, step),
+        OrderAction::Report(report) => books::report_order(desk, &report),
+        OrderAction::Resolve { order, audit } => books::resolve_order(desk, order, *audit),
+        OrderAction::Adopt { adoption, audit } => adoption::adopt_orders(desk, &adoption, *audit),
+    }
+}
+
+/// Passes a command on the trading records to its handler.
+pub(crate) fn apply_trading(desk: &mut DeskMut<'_>, action: TradingAction) -> Result<TradingAnswer, Refusal> {
+    let answer = match action {
+        TradingAction::Configure { draft, expected, tag, audit } => {
+            controls::configure(desk, draft, expected, tag, *audit)?
+        }
+        TradingAction::SetKillSwitch { subject, engaged, audit } => {
+            controls::set_kill_switch(desk, subject, engaged, *audit)?
+        }
+        TradingAction::KillAndCancel { subject, keep_stops, flatten, audit } => {
+            controls::kill_and_cancel(desk, subject, keep_stops, flatten, *audit)?
+        }
+        TradingAction::AdvanceMassCancel { subject, stage, audit } => {
+            kill_switch::advance_mass_cancel(desk, &subject, stage, *audit)?
+        }
+        TradingAction::EndFlatten { subject, account, rests, audit } => {
+            kill_switch::end_flatten(desk, (&subject, account), rests, *audit)?
+        }
+        TradingAction::AdjustPosition { adjustment, audit } => {
+            books::adjust_position(desk, &adjustment, *audit)?
+        }
+        TradingAction::AcknowledgeLostStop { position, audit } => {
+            books::acknowledge_lost_stop(desk, &position, *audit)?
+        }
+        TradingAction::RecordBalance { account, entry } => books::record_balance(desk, account, entry),
+        TradingAction::RecordFutures { account, entry } => books::record_futures(desk, &account, entry),
+        TradingAction::AcceptFinding { id, audit } => books::accept_finding(desk, id, *audit)?,
+        TradingAction::SetMode { subject, mode, audit } => controls::set_mode(desk, subject, mode, *audit)?,
+        TradingAction::SetBreaker { venue, forced_open, audit } => {
+            controls::set_breaker(desk, venue, forced_open, *audit)?
+        }
+        TradingAction::TurnBreaker { venue, expected, turn, audit } => {
+            controls::turn_breaker(desk, venue, expected, turn, *audit)?
+        }
+        TradingAction::RecordLedger { account, entry } => {
+            let Trading { ledgers, configuration, .. } = &mut **desk.trading;
+            ledgers.record(configuration, account, entry, desk.clock.level)
+        }
+        TradingAction::RecordPrice { venue, symbol, price } => {
+            books::record_price(desk, &venue, &symbol, price)
+        }
+        TradingAction::RecordReconciled { account, term } => {
+            controls::record_reconciled(desk, &account, term)
+        }
+        TradingAction::SetBlock { account, symbol, block, term } => {
+            controls::set_block(desk, &account, symbol, block, term)
+        }
+        TradingAction::EngageDelayed(switch) => controls::engage_delayed(desk, switch)?,
+        TradingAction::RecordPrices { venue, venue_ms, prices } => {
+            books::record_prices(desk, &venue, venue_ms, &prices)
+        }
+        TradingAction::CountRejection(order) => requests::count_rejection(desk, order),
+        TradingAction::RollDay(day) => {
+            // Only an operator can set the day back.
+            let is_new = day > desk.trading.counters.day && desk.trading.set_day(day);
+            TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
+        }
+        TradingAction::SetDay { day, audit } => {
+            desk.audit(*audit)?;
+            let is_new = desk.trading.set_day(day);
+            TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
+        }
+    };
+    Ok(answer)
+}
+
+/// Handles all that is due at a new log time: denies held orders in the order of (deadline, id), and then
+/// archives settled ones.
+pub(crate) fn advance(desk: &mut DeskMut<'_>) {
+    requests::deny_expired_holds(desk);
+    order_store::advance(desk);
+}
+
+/// Follows the leases that have another holder, or none. `end` is the way in which the last command frees
+/// a lease.
+pub(crate) fn follow_leases(desk: &mut DeskMut<'_>, changed: &BTreeSet<Key>, end: GrantEnd) {
+    bots::update_lease_timers(desk, end);
+    protection::on(desk, Event::BotsEnded(changed));
+}
+
+/// Follows the beginning of an epoch, which has blocked the leases.
+pub(crate) fn follow_epoch(desk: &mut DeskMut<'_>) {
+    controls::begin_recovery(desk);
+    // The bots must come back to a recovered cluster, and get the whole delay for it.
+    bots::update_lease_timers(desk, GrantEnd::Ordinary);
+}
+
+/// Brings the records up to the rules of a feature level that was just raised from `before`.
+pub(crate) fn follow_level(desk: &mut DeskMut<'_>, before: FeatureLevel) {
+    let raised = desk.clock.level;
+    let has_reached = |level| before < level && level <= raised;
+
+    if has_reached(level::RISK_RULES) {
+        bots::update_lease_timers(desk, GrantEnd::Ordinary);
+        books::correct_closed_orders(desk);
+    }
+    if has_reached(level::PROTECTION) {
+        kill_switch::note_keeping_mass_cancels(desk);
+        protection::on(desk, Event::Enabled);
+    }
+    if has_reached(level::STANDBYS) {
+        bots::follow_grants(desk, GrantEnd::Ordinary);
+    }
+}
+
+/// Returns the order that a command has authorised.
+fn authorized_order(answer: &Answer) -> Option<OrderId> {
+    let Answer::Order(answer) = answer else { return None };
+    match **answer {
+        OrderAnswer::Authorized { order, .. } | OrderAnswer::Replacing { order, .. } => Some(order),
+        _ => None,
+    }
+}

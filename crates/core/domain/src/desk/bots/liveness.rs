@@ -1,0 +1,113 @@
+//! Times how long each strategy has had no working bot, and finds the strategies that need one.
+//!
+//! With `cancel_after_lease_loss_ms`, the cluster cancels a strategy's orders once its timer has run for that
+//! long. With `standbys_min`, a missing bot and a crash loop are problems.
+
+use crate::desk::{DeskMut, DeskView};
+use crate::limits::BOT_MISSING_MS;
+use crate::orders::reason::Mode;
+use crate::trading::bots::Grants;
+use crate::trading::lease_loss::{GrantEnd, LeaseLoss};
+use crate::trading::strategy::Strategy;
+use crate::trading::{PositionKey, Subject};
+use crate::{AccountId, LeaseName, level};
+
+/// Brings the timers in step with the leases and the configuration.
+pub(crate) fn update_lease_timers(desk: &mut DeskMut<'_>, end: GrantEnd) {
+    if desk.clock.level < level::RISK_RULES {
+        return;
+    }
+
+    // The map is built anew, so that a strategy without the setting loses its timer.
+    let before = std::mem::take(&mut desk.trading.lease_losses);
+    let configuration = desk.trading.configuration.clone();
+    for strategy in configuration.strategies() {
+        let Some(delay_ms) = strategy.cancel_after_lease_loss_ms else { continue };
+        let token = desk.view().lease_of(&strategy.lease).map(|lease| lease.token);
+
+        let mut timer = before.get(&strategy.id).copied().unwrap_or(LeaseLoss::begin(token, desk.clock.now));
+        timer.follow(token, end, delay_ms, desk.clock.now);
+        desk.trading.lease_losses.insert(strategy.id.clone(), timer);
+    }
+
+    follow_grants(desk, end);
+}
+
+/// Brings the records of grants in step with the leases and the configuration.
+/// They show a missing bot and a crash loop. `end` is the way in which the last command frees a lease.
+pub(crate) fn follow_grants(desk: &mut DeskMut<'_>, end: GrantEnd) {
+    if desk.clock.level < level::STANDBYS {
+        return;
+    }
+
+    // The map is built anew, so that a strategy without `standbys_min` loses its record.
+    let before = std::mem::take(&mut desk.trading.bots.grants);
+    let configuration = desk.trading.configuration.clone();
+    for strategy in configuration.strategies().filter(|strategy| strategy.standbys_min > 0) {
+        let token = desk.view().lease_of(&strategy.lease).map(|lease| lease.token);
+
+        let mut grants = before.get(&strategy.id).cloned().unwrap_or_else(|| Grants::begin(desk.clock.now));
+        grants.follow(token, end, desk.clock.now);
+        desk.trading.bots.grants.insert(strategy.id.clone(), grants);
+    }
+}
+
+/// Returns whether the cluster may cancel a strategy's orders for its lost lease. Below feature level 6
+/// the log has no timer, and the leader alone waits for the delay.
+pub fn has_lost_lease(desk: DeskView<'_>, strategy: &Strategy) -> bool {
+    let Some(delay_ms) = strategy.cancel_after_lease_loss_ms else { return false };
+    match desk.trading.lease_losses.get(&strategy.id) {
+        Some(timer) => timer.is_due(delay_ms, desk.clock.now),
+        None => desk.lease_of(&strategy.lease).is_none(),
+    }
+}
+
+/// Returns whether a strategy that trades under this lease has a position beyond dust.
+pub fn has_position_under(desk: DeskView<'_>, lease: &LeaseName) -> bool {
+    desk.trading.position_keys().any(|key| desk.is_traded_under(key, lease) && is_open_position(desk, key))
+}
+
+/// Returns whether a strategy must have a bot now: it has a position beyond dust or open orders, and no
+/// operator has stopped it.
+pub fn needs_bot(desk: DeskView<'_>, strategy: &Strategy) -> bool {
+    let keys = desk.trading.position_keys().chain(desk.exposures.positions());
+    let mut own_keys = keys.filter(|key| key.holder.strategy() == Some(&strategy.id));
+
+    !is_halted_by_operator(desk, strategy)
+        && own_keys.any(|key| is_open_position(desk, key) || desk.exposures.own(key).orders > 0)
+}
+
+/// Returns whether a strategy with `standbys_min` needs a bot, and its lease has been free for
+/// [`BOT_MISSING_MS`].
+pub fn is_bot_missing(desk: DeskView<'_>, strategy: &Strategy) -> bool {
+    let Some(grants) = desk.trading.bots.grants.get(&strategy.id) else { return false };
+    let is_overdue = grants.present.is_none() && grants.ended_at.plus_ms(BOT_MISSING_MS) <= desk.clock.now;
+    is_overdue && needs_bot(desk, strategy)
+}
+
+/// Returns whether the bots of a strategy with `standbys_min` keep failing, although no operator has
+/// stopped it.
+pub fn is_in_crash_loop(desk: DeskView<'_>, strategy: &Strategy) -> bool {
+    let grants = desk.trading.bots.grants.get(&strategy.id);
+    grants.is_some_and(|grants| grants.is_looping(desk.clock.now)) && !is_halted_by_operator(desk, strategy)
+}
+
+fn is_open_position(desk: DeskView<'_>, key: &PositionKey) -> bool {
+    !desk.is_dust(key, desk.trading.held(key).absolute())
+}
+
+/// Returns whether a kill switch or a mode refuses the strategy's orders on all its accounts.
+fn is_halted_by_operator(desk: DeskView<'_>, strategy: &Strategy) -> bool {
+    let switches = &desk.trading.switches;
+    let is_stopped = |subject: Subject| {
+        switches.kills.contains_key(&subject) || switches.mode(&subject) >= Mode::CancelOnly
+    };
+
+    let is_account_stopped = |id: &AccountId| {
+        let venue = desk.trading.configuration.account(id).map(|account| account.venue.clone());
+        is_stopped(Subject::Account(id.clone())) || venue.map(Subject::Venue).is_some_and(is_stopped)
+    };
+    is_stopped(Subject::All)
+        || is_stopped(Subject::Strategy(strategy.id.clone()))
+        || strategy.accounts.iter().all(is_account_stopped)
+}

@@ -1,0 +1,76 @@
+//! Replaces the configuration, and adapts the other records to it.
+
+use crate::audit::truncated;
+use crate::desk::protection::{self, Event};
+use crate::desk::{DeskMut, adoption, bots, kill_switch};
+use crate::limits::{PROBLEMS_MAX, TEXT_BYTES_MAX};
+use crate::orders::Tag;
+use crate::trading::Configuration;
+use crate::trading::Trading;
+use crate::trading::command::TradingAnswer;
+use crate::trading::configuration::{Draft, Revision};
+use crate::trading::lease_loss::GrantEnd;
+use crate::{Audit, Refusal, level};
+
+/// Replaces the configuration. The audit records the difference.
+/// With `expected`, it does so only if the present configuration has that revision.
+pub(crate) fn configure(
+    desk: &mut DeskMut<'_>,
+    draft: Draft,
+    expected: Option<Revision>,
+    tag: Tag,
+    audit: Audit,
+) -> Result<TradingAnswer, Refusal> {
+    audit.check()?;
+    if expected.is_some_and(|expected| expected != desk.trading.configuration.revision()) {
+        return Ok(TradingAnswer::Stale);
+    }
+
+    let before = desk.trading.configuration.clone();
+    let changes = match desk.trading.configure(draft) {
+        Ok(changes) => changes,
+        Err(mut problems) => {
+            problems.truncate(PROBLEMS_MAX);
+            return Ok(TradingAnswer::Misconfigured { problems });
+        }
+    };
+
+    // Adapt the other records, each only from the feature level that has the rule.
+    if desk.clock.level >= level::MODE_CLOSES_ACCOUNT {
+        desk.trading.close_changed_modes(&before);
+    }
+    if desk.clock.level >= level::RISK_RULES {
+        carry_over(desk, &before, audit.wall_ms);
+    }
+    if desk.clock.level >= level::DESK_BEGINS_WELL {
+        desk.trading.forget_older_prices(&before);
+        desk.trading.begin_first_day(audit.wall_ms);
+    }
+    if desk.clock.level < level::CURSORS_OF_ALL_SYMBOLS {
+        let Trading { ledgers, configuration, .. } = &mut **desk.trading;
+        ledgers.drop_removed_symbols(configuration);
+    }
+
+    // The tag is a part of every client order id, so the first one stays.
+    desk.tag.get_or_insert(tag);
+
+    let lines: Vec<String> = changes.iter().map(ToString::to_string).collect();
+    let subject = truncated(&lines.join("\n"), TEXT_BYTES_MAX).to_owned();
+    desk.audit(Audit { subject, ..audit })?;
+
+    let revision = desk.trading.configuration.revision();
+    Ok(TradingAnswer::Configured { changes: changes.len() as u64, revision })
+}
+
+/// Carries the day, the positions and the leases over to a new configuration, so that it resets and
+/// strands nothing.
+fn carry_over(desk: &mut DeskMut<'_>, before: &Configuration, wall_ms: i64) {
+    desk.trading.renumber_day(before, wall_ms);
+    desk.trading.keep_former_bases(before, desk.exposures.positions());
+    desk.trading.correct_asset_names(before);
+    desk.trading.move_positions_to_owners();
+    adoption::move_orders_to_owners(desk);
+    kill_switch::drop_unconfigured_flattens(desk);
+    protection::on(desk, Event::Reconfigured);
+    bots::update_lease_timers(desk, GrantEnd::Ordinary);
+}

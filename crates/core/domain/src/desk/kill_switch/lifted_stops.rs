@@ -1,0 +1,134 @@
+//! Keeps the record of each [`LiftedStop`] for as long as the cluster is responsible for that stop.
+//!
+//! `is_closing` marks the orders that the cluster has made itself, so a stop with it is a reinstated one.
+
+use super::flatten;
+use crate::Serial;
+use crate::desk::{DeskMut, DeskView, bots};
+use crate::limits::REINSTATEMENTS_MAX;
+use crate::orders::table::Row;
+use crate::orders::{Order, OrderId, OrderType, Reason, Side, Status, TermAndTime};
+use crate::trading::PositionKey;
+use crate::trading::flatten::LiftedStop;
+
+/// Returns the lifted and the reinstated stops of a position.
+pub fn lifted_stops_of<'a>(desk: DeskView<'a>, key: &PositionKey) -> Vec<(&'a Row, &'a LiftedStop)> {
+    let of_position = desk.trading.switches.lifted_stops.iter().filter(|(_, lifted)| lifted.position == *key);
+    of_position.filter_map(|(id, lifted)| Some((desk.orders.get(*id)?, lifted))).collect()
+}
+
+/// Returns the stops that must be canceled before a strategy's order is sent, each with the serial of its
+/// cancel.
+pub fn stops_giving_way(desk: DeskView<'_>, order: &Order) -> Vec<(OrderId, Serial)> {
+    if desk.trading.switches.lifted_stops.is_empty() || order.is_closing || order.side() != Some(Side::Sell) {
+        return Vec::new();
+    }
+
+    let Some(authorized) = order.authorization.map(|authorization| authorization.serial) else {
+        return Vec::new();
+    };
+
+    // An unclaimed stop can have been claimed since this order has lifted it. So a cancel under the
+    // order's own serial always counts, and a later one only while the bot does not know the stop.
+    let gives_way = |stop: &Order, cancel: Serial| {
+        cancel == authorized || (cancel > authorized && is_unknown_to_bot(desk, stop))
+    };
+
+    let lifted = lifted_stops_of(desk, &order.position_key()).into_iter();
+    let open = lifted.filter(|(stop, _)| stop.end_at_venue().is_none());
+    let cancels = open.filter_map(|(stop, lifted)| Some((stop, lifted.cancel?)));
+    cancels
+        .filter(|(stop, cancel)| gives_way(stop, *cancel))
+        .map(|(stop, cancel)| (stop.id, cancel))
+        .collect()
+}
+
+/// Returns the reasons why a position cannot get its stop back now.
+pub fn reasons_against_reinstating(
+    desk: DeskView<'_>,
+    key: &PositionKey,
+    present: TermAndTime,
+) -> Vec<Reason> {
+    // Until a sale has its outcome, it is unknown what the stop must cover.
+    let is_undecided = |order: &&Row| {
+        let is_market = order.intent().is_some_and(|intent| intent.order_type == OrderType::Market);
+        order.position_key() == *key
+            && order.side() == Some(Side::Sell)
+            && order.authorization.is_some()
+            && !order.flags().forgotten
+            && (is_market || !desk.orders.is_resting(order))
+    };
+
+    let mut reasons = flatten::obstacles_to_closing(desk, key, OrderType::StopLoss, present);
+    let is_selling = desk.orders.open_in(&key.account, &key.symbol).iter().any(is_undecided);
+    reasons.extend(is_selling.then_some(Reason::NotInState));
+    reasons
+}
+
+/// Records that the cancel under the present serial lifts a stop of this position.
+pub(crate) fn note_lifted(desk: &mut DeskMut<'_>, stop: OrderId, position: PositionKey) {
+    let lifted = LiftedStop { position, cancel: Some(desk.clock.serial), attempts: 0 };
+    desk.trading.switches.lifted_stops.insert(stop, lifted);
+}
+
+pub(crate) fn forget_lifted_stop(desk: &mut DeskMut<'_>, stop: OrderId) {
+    desk.trading.switches.lifted_stops.remove(&stop);
+}
+
+/// Drops the records in a position's symbol for which the cluster is no longer responsible. Once the
+/// venue shows a reinstated stop, the running flattens send no more orders for its position.
+pub(crate) fn follow_lifted_stops(desk: &mut DeskMut<'_>, changed: &PositionKey) {
+    let lifted_stops = desk.trading.switches.lifted_stops.iter();
+    let in_symbol = lifted_stops.filter(|(_, lifted)| lifted.position.symbol == changed.symbol);
+    let in_symbol: Vec<_> = in_symbol.map(|(id, lifted)| (*id, lifted.clone())).collect();
+
+    for (id, lifted) in in_symbol {
+        let Some(stop) = desk.orders.get(id).filter(|stop| is_still_lifted(desk.view(), stop, &lifted))
+        else {
+            forget_lifted_stop(desk, id);
+            continue;
+        };
+
+        // Only a reinstated stop has attempts. They are reset, so that this runs once.
+        if lifted.attempts > 0 && stop.venue.is_alive() {
+            flatten::use_up_rounds(desk, &lifted.position);
+            desk.trading.switches.lifted_stops.insert(id, LiftedStop { attempts: 0, ..lifted });
+        }
+    }
+}
+
+/// Returns whether the cluster is still responsible for a stop.
+/// It is while the stop is open, or has ended and must be placed again.
+fn is_still_lifted(desk: DeskView<'_>, stop: &Order, lifted: &LiftedStop) -> bool {
+    // A later cancel is the decision of a bot or an operator.
+    if stop.cancels.last() != lifted.cancel.as_ref() {
+        return false;
+    }
+    let Some(end) = stop.end_at_venue() else { return true };
+
+    // A lifted stop must come back unless it was filled. A reinstated one is tried again only if the
+    // venue never showed it.
+    let is_missing = match lifted.cancel {
+        Some(_) => end != Status::Filled,
+        None => !stop.venue.is_alive() && lifted.attempts < REINSTATEMENTS_MAX,
+    };
+
+    // The strategy's next stop replaces a reinstated one, whatever its size.
+    let key = &lifted.position;
+    let is_successor = |order: &Row| {
+        order.id > stop.id
+            && order.is_stop()
+            && !order.is_closing
+            && order.side() == stop.side()
+            && order.position_key() == *key
+    };
+    let is_replaced =
+        is_unknown_to_bot(desk, stop) && desk.orders.resting(&key.account, &key.symbol).any(is_successor);
+    is_missing && !is_replaced && desk.is_closed_by(key, Side::Sell)
+}
+
+/// Returns whether a flatten has placed a stop, a restore has lost the id under which its bot knew it, or
+/// that bot has ended before it saved the stop.
+fn is_unknown_to_bot(desk: DeskView<'_>, stop: &Order) -> bool {
+    stop.is_closing || stop.is_restored() || bots::is_unclaimed(desk, stop.id)
+}

@@ -1,0 +1,80 @@
+//! Refuses a new order that the memory has no room for, or whose idempotency key cannot be kept or checked.
+//!
+//! It must never accept a key that was used before. A full store evicts the keys with the oldest timestamps,
+//! so from then on it refuses unknown keys that are no newer. A key without a timestamp is never evicted.
+
+use crate::desk::{DeskMut, DeskView};
+use crate::level;
+use crate::limits::ORDERS_MAX;
+use crate::orders::{Intent, Order, Reason};
+use crate::trading::check::Checked;
+use crate::trading::{Class, Overlap, Owner};
+
+/// Adds to the result of the pre-trade check the reasons of the key store: the order's unknown key may
+/// have been evicted, or there is no room.
+pub(crate) fn with_room(desk: DeskView<'_>, intent: &Intent, overlap: Overlap, checked: Checked) -> Checked {
+    let watermark = desk.orders.tombstones.watermark_over(&intent.strategy, &intent.key);
+    let too_old = watermark.map(|watermark_ms| Reason::KeyTooOld { watermark_ms });
+    let full = (!has_room_for(desk, intent, overlap)).then_some(Reason::Full);
+    if too_old.is_none() && full.is_none() {
+        return checked;
+    }
+
+    // `KeyTooOld` comes first, because the other reasons suggest that the order was never placed.
+    Err(too_old.into_iter().chain(checked.err().unwrap_or_default()).chain(full).collect())
+}
+
+/// Returns whether there is room for an order, and later for its tombstone: in the stores, or in its
+/// strategy's reserves.
+fn has_room_for(desk: DeskView<'_>, intent: &Intent, overlap: Overlap) -> bool {
+    let count = overlap.recorded_orders();
+    let has_place = desk.orders.len() + count <= ORDERS_MAX;
+    let has_key = has_room_for_keys(desk, intent, count);
+    // Earlier feature levels have no reserves.
+    if has_place && has_key || desk.clock.level < level::RISK_RULES {
+        return has_place && has_key;
+    }
+
+    // The class decides how much of a reserve the order may use: entries leave half of it to exits.
+    let reserves = &desk.trading.reserves;
+    let class = desk.risk().classify(intent, overlap.added_quantity(intent.quantity.into()));
+    (has_place || reserves.has_room_for_orders(&Owner::Strategy(intent.strategy.clone()), class, count))
+        && (has_key || reserves.has_room_for_keys(&intent.strategy, class, count))
+}
+
+/// Returns whether there is room for an order that the venue has shown. It exists whatever its class, so
+/// it can use the whole reserve of its account.
+pub(crate) fn has_room_for_external(desk: DeskView<'_>, order: &Order) -> bool {
+    let owner = Owner::Account(order.account().clone());
+    desk.orders.len() < ORDERS_MAX
+        || desk.clock.level >= level::RISK_RULES
+            && desk.trading.reserves.has_room_for_orders(&owner, Class::Exit, 1)
+}
+
+/// Returns whether there is room for the tombstones of `count` new orders with keys like that of
+/// `intent`.
+fn has_room_for_keys(desk: DeskView<'_>, intent: &Intent, count: usize) -> bool {
+    let orders = desk.orders.len() + count;
+    let tombstones = &desk.orders.tombstones;
+    if desk.clock.level < level::KEY_EVICTION {
+        return orders + tombstones.len() <= tombstones.capacity();
+    }
+
+    // Any order in memory may become a permanent tombstone. A key with a timestamp always has room,
+    // because it can be evicted.
+    orders + tombstones.permanent_count() <= tombstones.capacity() || intent.key.made_ms().is_some()
+}
+
+/// Charges a new order to the reserves of its owner, as far as the stores have no room for it.
+pub(super) fn take_from_reserves(desk: &mut DeskMut<'_>, order: &Order) {
+    if desk.clock.level < level::RISK_RULES {
+        return;
+    }
+
+    if desk.orders.len() >= ORDERS_MAX {
+        desk.trading.reserves.orders.entry(order.position_key().owner()).or_default().insert(order.id);
+    }
+    if let Some(intent) = order.intent().filter(|intent| !has_room_for_keys(desk.view(), intent, 1)) {
+        *desk.trading.reserves.keys.entry(intent.strategy.clone()).or_default() += 1;
+    }
+}

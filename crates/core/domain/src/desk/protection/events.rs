@@ -1,0 +1,128 @@
+//! The events that protection follows, and the records that each one changes.
+
+use std::collections::BTreeSet;
+
+use super::{allowance, failed_exits, fills, incidents, watches};
+use crate::desk::DeskMut;
+use crate::orders::{Intent, Order, OrderId, Reason};
+use crate::trading::incident::IgnoredPrice;
+use crate::trading::protection::StopEnd;
+use crate::trading::{Overlap, PositionKey};
+use crate::{Key, LeaseName};
+
+/// Change elsewhere in the desk that can concern the stops or the exits of a position.
+pub(crate) enum Event<'a> {
+    /// The checks have refused a new order.
+    Refused {
+        intent: &'a Intent,
+        overlap: Overlap,
+        reasons: &'a [Reason],
+    },
+    /// An order is about to be authorised. Its message does not count yet.
+    Authorizing(&'a Order),
+    /// An order, or one leg of a list, is authorised and stored.
+    Authorized(OrderId),
+    /// A bot's request has added an order or a whole list, and has replaced no standing stop.
+    Added(OrderId),
+    /// The holder of a lease is about to cancel an order. Once it has its cancel, a stop no longer shows
+    /// whether it gave cover.
+    BotCancels {
+        order: &'a Order,
+        lease: &'a LeaseName,
+    },
+    /// A bot is about to replace a standing stop.
+    BotReplacesStop {
+        stop: &'a Order,
+        successor: &'a Intent,
+    },
+    /// An authorised order gets a cancel, which is not stored yet. `is_first`: it has no firm one so far.
+    Canceling {
+        order: &'a Order,
+        end: StopEnd,
+        is_first: bool,
+    },
+    /// An operator's cancel is stored.
+    CancelForced(OrderId),
+    /// The new version of an order is stored, and its fills are booked.
+    OrderChanged {
+        before: Option<&'a Order>,
+        order: &'a Order,
+    },
+    /// The venue has refused the order of a stop at its trigger.
+    TriggerFailed(OrderId),
+    /// A position or one of its orders may have changed.
+    PositionChanged(&'a PositionKey),
+    /// A bot has reported a price that the exchange's refutes.
+    PriceIgnored {
+        position: &'a PositionKey,
+        price: IgnoredPrice,
+    },
+    /// Another strategy has adopted a restored stop that this position relied on.
+    RestoredStopTaken(&'a PositionKey),
+    /// An operator accepts that a position has lost its stop.
+    LossAcknowledged(&'a PositionKey),
+    /// These leases have another holder, or none.
+    BotsEnded(&'a BTreeSet<Key>),
+    Reconfigured,
+    /// The feature level has reached [`level::PROTECTION`](crate::level::PROTECTION).
+    Enabled,
+}
+
+/// Follows an event.
+pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
+    match event {
+        Event::Refused { intent, overlap, reasons } => {
+            failed_exits::note_refusal(desk, intent, overlap, reasons);
+            incidents::note_refused_exit(desk, intent, overlap, reasons);
+        }
+        Event::Authorizing(order) => allowance::use_allowance(desk, order),
+        Event::Authorized(order) => incidents::note_authorized(desk, order),
+        Event::Added(order) => allowance::use_reservation(desk, order),
+
+        Event::BotCancels { order, lease } => allowance::reserve_successor(desk, order, lease),
+        Event::BotReplacesStop { stop, successor } => {
+            // A stop that gives way to a sale is canceled without a next stop, which the bot may place
+            // later.
+            if allowance::places_stop(desk.view(), successor) {
+                allowance::end_reservation(desk, stop);
+            } else {
+                allowance::reserve_successor(desk, stop, &successor.lease);
+            }
+        }
+        Event::Canceling { order, end, is_first } => {
+            if end == StopEnd::ByCluster {
+                incidents::note_canceled_stop(desk, order);
+            }
+            if is_first {
+                watches::note_ended_order(desk, order, end);
+            }
+        }
+        Event::CancelForced(order) => watches::note_forced_cancel(desk, order),
+
+        Event::OrderChanged { before, order } => {
+            fills::count_entered(desk, before, order);
+            let Some(before) = before else { return };
+            fills::write_off_fees(desk, before, order);
+
+            // An order that was closed before has been judged then.
+            if before.end_at_venue().is_none() && desk.view().is_under_protection(order.account()) {
+                watches::note_closed_order(desk, order);
+                failed_exits::note_outcome(desk, before, order);
+            }
+        }
+        Event::TriggerFailed(order) => incidents::note_failed_stop(desk, order),
+        Event::PositionChanged(position) => {
+            incidents::note_position(desk, position);
+            watches::follow_watches(desk, position);
+        }
+        Event::PriceIgnored { position, price } => {
+            incidents::change_incidents(desk, position.clone(), |record| record.ignored_price = Some(price));
+        }
+
+        Event::RestoredStopTaken(position) => watches::note_stop_not_moved(desk, position),
+        Event::LossAcknowledged(position) => watches::note_acknowledgement(desk, position),
+        Event::BotsEnded(leases) => watches::note_ended_bots(desk, leases),
+        Event::Reconfigured => watches::follow_all_watches(desk),
+        Event::Enabled => fills::write_off_earlier_fees(desk),
+    }
+}

@@ -1,0 +1,119 @@
+//! Finds the positions that have lost their stop, whatever the cause.
+//!
+//! Only confirmed cover ends such a problem, because a stop that is merely authorised can still be rejected.
+
+use std::collections::BTreeSet;
+
+use super::{Counted, PositionStops, position_stops};
+use crate::desk::DeskView;
+use crate::limits::{CLOSING_FILL_DELAY_MS_MAX, UNCOVERED_MS_MAX};
+use crate::orders::{Order, OrderId, StopKind};
+use crate::trading::protection::{EndedStop, StopEnd};
+use crate::trading::{Holder, PositionKey};
+
+/// Cause for which a position lacks its stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LostStop {
+    /// The venue has refused the stop's order at its trigger.
+    Failed(OrderId),
+    /// The cluster has canceled the stop, and the strategy has no bot.
+    Abandoned(OrderId),
+    Ended(OrderId, StopEnd),
+    /// The market has passed the stop's limit.
+    Passed(OrderId),
+    /// The strategy has `stop_required`, and has placed none in time.
+    Missing,
+    /// The position has no stop after a restore, and the lost part of the log may have had one.
+    Unknown,
+}
+
+/// Returns every position that has lost its stop.
+pub(crate) fn lost_stops(desk: DeskView<'_>) -> impl Iterator<Item = (&PositionKey, LostStop)> {
+    // Only a position with a record or with open orders can have lost a stop. After a restore any can.
+    let with_history = desk.trading.incidents.keys().chain(desk.trading.protection.watches.keys());
+    let mut keys: BTreeSet<_> = with_history.chain(desk.exposures.positions()).collect();
+    if desk.trading.switches.is_recovering {
+        keys.extend(desk.trading.position_keys());
+    }
+    keys.into_iter().filter_map(move |key| Some((key, lost_stop(desk, key)?)))
+}
+
+/// Returns the first cause for which a position lacks its stop. `None` if it is covered, or nothing shows
+/// that it should have one.
+pub(crate) fn lost_stop(desk: DeskView<'_>, key: &PositionKey) -> Option<LostStop> {
+    let stops = PositionStops::of(desk, key);
+    if stops.is_covered_by(Counted::Confirmed) {
+        return None;
+    }
+
+    let incidents = desk.trading.incidents.get(key).copied().unwrap_or_default();
+    if let Some(failed) = incidents.failed_stop.filter(|failed| failed.is_protective) {
+        return Some(LostStop::Failed(failed.order));
+    }
+    if let Some(order) = incidents.canceled_stop.filter(|_| !desk.has_bot(key)) {
+        return Some(LostStop::Abandoned(order));
+    }
+    if !desk.is_under_protection(&key.account) || key.holder == Holder::ByHand {
+        return None;
+    }
+
+    // Bots cancel their stop before they place the next one, so that alone is no loss. The last clause is
+    // a planted bug, and always holds in the product.
+    let watch = desk.trading.protection.watches.get(key);
+    if let Some(EndedStop { order, end, .. }) = watch.and_then(|watch| watch.ended_stop)
+        && end != StopEnd::Moved
+        && end != StopEnd::ByBot
+        && !(end == StopEnd::AtExchange && awaits_closing_fill(desk, order))
+        && !(end == StopEnd::AtExchange && planted::is_active(planted::Bug::ExpiredStopUnreported))
+    {
+        return Some(LostStop::Ended(order, end));
+    }
+
+    if let Some(stop) = stops.of_kind(StopKind::StopLoss).find(|stop| is_lost_to_market(desk, key, stop)) {
+        return Some(LostStop::Passed(stop.id));
+    }
+
+    // These causes last, so an acknowledgement must hide them.
+    let acknowledged = watch.and_then(|watch| watch.acknowledged);
+    if acknowledged.is_none() && is_bare_after_recovery(desk, key, &stops) {
+        return Some(LostStop::Unknown);
+    }
+
+    let is_overdue = watch?.uncovered_since?.plus_ms(UNCOVERED_MS_MAX) <= desk.clock.now;
+    (is_overdue && acknowledged.is_none()).then_some(LostStop::Missing)
+}
+
+/// Returns whether a stop has just expired with its position, so that the fill which has closed that can
+/// still arrive.
+fn awaits_closing_fill(desk: DeskView<'_>, stop: OrderId) -> bool {
+    desk.orders.get(stop).is_some_and(|stop| {
+        let expired_at = stop.settled_at.unwrap_or(stop.updated_at);
+        stop.has_expired_with_position() && desk.clock.now < expired_at.plus_ms(CLOSING_FILL_DELAY_MS_MAX)
+    })
+}
+
+/// Returns whether the market has passed the limit of a confirmed stop. An acknowledgement hides that,
+/// but not for a later stop.
+pub(super) fn is_lost_to_market(desk: DeskView<'_>, key: &PositionKey, stop: &Order) -> bool {
+    let acknowledged = desk.trading.protection.watches.get(key).and_then(|watch| watch.acknowledged);
+    // The id of an order is a serial, like the acknowledgement. Any `Some` is greater than `None`.
+    stop.venue.is_alive() && position_stops::is_passed(desk, stop) && Some(stop.id.0) > acknowledged
+}
+
+/// Returns whether a protected position has no stop at all while the kill switch of a restore is engaged,
+/// for no known cause.
+fn is_bare_after_recovery(desk: DeskView<'_>, key: &PositionKey, stops: &PositionStops<'_>) -> bool {
+    // Until the leader has read the symbol again, the exchange can have a stop that the log lacks.
+    if !desk.trading.switches.is_recovering || desk.is_unread_since_recovery(&key.account, &key.symbol) {
+        return false;
+    }
+
+    // The end of a restored stop is a problem of the whole account already.
+    let of_account = desk.trading.protection.watches.get(&key.held_by(Holder::Restored));
+    let is_explained = of_account.is_some_and(|watch| watch.ended_stop.is_some());
+    let is_open = !desk.is_dust(key, desk.trading.held(key).absolute());
+
+    // A trailing stop gives no cover, but the lost part of the log may have had its activation.
+    let may_trail = stops.of_kind(StopKind::Unactivated).any(|stop| stop.venue.is_alive());
+    is_open && !is_explained && !may_trail && desk.protects(key) && stops.cover().quantity.is_zero()
+}

@@ -1,0 +1,40 @@
+//! Protection: keeps the cluster's own refusals from leaving a position without its stop or its exit.
+//! `docs/protection.md` has the rules.
+//!
+//! The other parts report an [`Event`] to [`on`], which is the only way to change the records of protection.
+//! Everything else that they can call is a question. Protection never changes an order.
+//!
+//! | question | module |
+//! |---|---|
+//! | Which stops cover a position, are needed, or are kept? | [`position_stops`] |
+//! | May a bot cancel this stop? | [`stop_cancels`] |
+//! | Which controls does this exit pass? | [`exits`], [`allowance`] |
+//! | Has a position lost its stop? | [`lost_stops`], from [`watches`] and [`incidents`] |
+//! | Does a trailing stop trail yet? | [`activation`] |
+
+mod activation;
+mod allowance;
+mod events;
+mod exits;
+mod failed_exits;
+mod fills;
+mod incidents;
+mod lost_stops;
+mod position_stops;
+mod stop_cancels;
+mod watches;
+
+pub use exits::passes_failed_breaker;
+pub use lost_stops::LostStop;
+pub use position_stops::{
+    Cover, PositionStops, awaits_successor, gives_needed_cover, is_protective_stop, position_behind,
+};
+
+pub(crate) use activation::reaches_activation;
+pub(crate) use events::{Event, on};
+pub(crate) use exits::{can_be_made_reducing, check_with_waivers, waivers};
+pub(crate) use incidents::limit_against_exit;
+pub(crate) use lost_stops::{lost_stop, lost_stops};
+pub(crate) use position_stops::{Counted, is_leaving, is_standing_stop, position_losing_stop};
+pub(crate) use stop_cancels::{reasons_against_size, reasons_to_keep_stop};
+pub(crate) use watches::covers_of_moved_stops;

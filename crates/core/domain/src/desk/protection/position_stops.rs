@@ -1,0 +1,244 @@
+//! [`PositionStops`]: the one model of the stops of a position.
+//!
+//! "Does this stop protect the position?" has three answers, because a wrong one costs something else each
+//! time:
+//!
+//! | question | asked for | in doubt, a stop |
+//! |---|---|---|
+//! | [`cover`](PositionStops::cover) | lists and problems | does not count, so that no loss is hidden |
+//! | [`needs`](PositionStops::needs) | a bot's cancel | counts, so that it is not given up |
+//! | [`kept`](PositionStops::kept) | the cluster's cancels | stays, unless it would sell too much |
+//!
+//! The functions below the type begin at a stop instead: they find its position, and say how far its cancel
+//! has come.
+
+mod cover;
+mod kept;
+
+use crate::desk::DeskView;
+use crate::orders::table::Row;
+use crate::orders::{Order, PositionSide, Side, StopKind};
+use crate::trading::protection::StopEnd;
+use crate::trading::{Holder, Market, PositionKey};
+
+pub(crate) use cover::Counted;
+pub use cover::Cover;
+
+/// The stops of one position. It is computed from the open orders, and never stored.
+pub struct PositionStops<'a> {
+    desk: DeskView<'a>,
+    key: &'a PositionKey,
+    /// Open orders in the position's account and symbol, the oldest first.
+    open: Vec<&'a Row>,
+    /// The stops among them that a position can count on. Those of other holders are included, because all
+    /// strategies share the restored stops.
+    stops: Vec<Stop<'a>>,
+}
+
+struct Stop<'a> {
+    order: &'a Row,
+    kind: StopKind,
+    closes: Closes,
+}
+
+/// Positions that a stop closes when it triggers.
+enum Closes {
+    /// On Spot a stop sells the coins of one holder.
+    Holder(PositionKey),
+    /// A futures venue has one position for the account, so there a stop serves every holder.
+    Account(PositionSide),
+}
+
+impl<'a> PositionStops<'a> {
+    pub fn of(desk: DeskView<'a>, key: &'a PositionKey) -> Self {
+        Self::among(desk, key, desk.orders.open_in(&key.account, &key.symbol))
+    }
+
+    /// Returns the stops that a position would have with these `open` orders, as after an adoption.
+    pub(crate) fn among(desk: DeskView<'a>, key: &'a PositionKey, open: Vec<&'a Row>) -> Self {
+        let mut stops = Vec::new();
+        for &order in &open {
+            let Some(kind) = order.stop_kind().filter(|_| is_staying(desk, order)) else { continue };
+            let closes = match order.market {
+                Market::Spot => Closes::Holder(current_holder(desk, order.position_key())),
+                Market::Linear => Closes::Account(order.position_side()),
+            };
+            stops.push(Stop { order, kind, closes });
+        }
+        Self { desk, key, open, stops }
+    }
+
+    /// Returns whether the position would have less cover without a stop, once that is confirmed.
+    pub(super) fn needs(&self, stop: &Order) -> bool {
+        let desk = self.desk;
+
+        // A held stop has never reached the venue.
+        if stop.held_until.is_some() {
+            return false;
+        }
+
+        let with = self.cover_by(Counted::ConfirmedAnd(stop.id));
+        let without = self.cover_by(Counted::ConfirmedExcept(stop.id));
+
+        // A trailing stop that the log does not know to be activated may cover all that the others leave.
+        let may_trail = !stop.is_stop_loss() && stop.end_at_venue().is_none() && is_staying(desk, stop);
+        let added = if may_trail { without.uncovered } else { with.quantity.minus(without.quantity) };
+        let gives_cover = !desk.is_dust(self.key, added);
+
+        // A stop that its bot has tried to cancel is in neither cover, and is needed all the same. One in a
+        // mass cancel goes anyway.
+        awaits_successor(desk, stop) || gives_cover && !desk.is_in_mass_cancel(stop)
+    }
+
+    /// Returns the position's stops of one kind, confirmed or not.
+    pub(crate) fn of_kind(&self, kind: StopKind) -> impl Iterator<Item = &'a Row> {
+        self.against(self.key, kind)
+    }
+
+    /// Returns the stops of one kind that close a position in this account and symbol.
+    fn against(&self, key: &PositionKey, kind: StopKind) -> impl Iterator<Item = &'a Row> {
+        let side = self.desk.risk().closing_side(key);
+        let is_against = move |stop: &&Stop<'a>| {
+            let is_of_position = match &stop.closes {
+                Closes::Holder(position) => position == key,
+                Closes::Account(position_side) => *position_side == key.position_side,
+            };
+            is_of_position && stop.kind == kind && stop.order.side() == Some(side)
+        };
+        self.stops.iter().filter(is_against).map(|stop| stop.order)
+    }
+}
+
+// The position of a stop.
+
+/// Returns the open position that an order protects as a stop-loss.
+pub fn position_behind(desk: DeskView<'_>, stop: &Order) -> Option<PositionKey> {
+    if !stop.may_be_stop_loss() || !desk.is_under_protection(stop.account()) {
+        return None;
+    }
+
+    let key = current_holder(desk, stop.position_key());
+    (key.holder != Holder::ByHand && desk.is_closed_by(&key, stop.side()?)).then_some(key)
+}
+
+/// Returns whether the cancel of an order would take cover from a position. For a list, either leg stands
+/// for the stop.
+pub fn gives_needed_cover(desk: DeskView<'_>, order: &Order) -> bool {
+    position_needing(desk, order).is_some()
+}
+
+/// Returns the position for which [`gives_needed_cover`] holds.
+pub(super) fn position_needing(desk: DeskView<'_>, order: &Order) -> Option<PositionKey> {
+    let stop = desk.orders.get(desk.orders.stop_leg_of(order))?;
+    position_behind(desk, stop).filter(|key| PositionStops::of(desk, key).needs(stop))
+}
+
+/// Returns whether an order is one of the protective stops of its position, or the other leg of one.
+pub fn is_protective_stop(desk: DeskView<'_>, order: &Order) -> bool {
+    (order.stop_kind().is_some() || order.is_target() || order.list().is_some())
+        && order.end_at_venue().is_none()
+        && PositionStops::of(desk, &order.position_key()).kept().contains(&desk.orders.stop_leg_of(order))
+}
+
+/// Returns the position that the stops of a holder protect. That is its own, unless the position has
+/// moved to another strategy and left its orders behind: on futures to the new owner of its symbol, and
+/// on Spot by an adjustment after a renaming.
+pub(super) fn current_holder(desk: DeskView<'_>, key: PositionKey) -> PositionKey {
+    let configuration = &desk.trading.configuration;
+    if configuration.market_of(&key.account) == Market::Linear {
+        let has_moved = desk.trading.held(&key).is_zero();
+        let owner = || configuration.position_of_owner(&key.account, &key.symbol, key.position_side);
+        return if has_moved { owner() } else { key };
+    }
+
+    // A position is stranded if the desk no longer has its names. It has moved once at most dust is left
+    // of it.
+    let is_stranded = configuration.missing_name(&key).is_some();
+    if !is_stranded || !desk.is_dust(&key, desk.trading.held(&key).absolute()) {
+        return key;
+    }
+
+    // An adjustment does not name its source, so take the strategy that lacks the most cover.
+    let risk = desk.risk();
+    let lacking = |other: &&PositionKey| desk.trading.held(other).minus(desk.exposures.own(other).sell);
+    let candidates = risk.strategies_beside(&key).filter(|other| desk.protects(other));
+    let holder =
+        candidates.max_by_key(lacking).filter(|holder| !desk.is_dust(holder, lacking(holder))).cloned();
+    holder.unwrap_or(key)
+}
+
+// The cancel of a stop.
+
+/// Returns whether a position can count on an open order. The venue no longer finds a forgotten one.
+fn is_staying(desk: DeskView<'_>, order: &Order) -> bool {
+    !desk.has_firm_cancel(order) && !order.flags().forgotten
+}
+
+/// Returns whether an order is a stop that is not held, and has no firm cancel. For a list, either leg
+/// stands for the stop.
+pub(crate) fn is_standing_stop(desk: DeskView<'_>, order: &Order) -> bool {
+    let Some(stop) = desk.orders.get(desk.orders.stop_leg_of(order)) else { return false };
+    stop.may_be_stop_loss() && stop.held_until.is_none() && !desk.has_firm_cancel(stop)
+}
+
+/// Returns whether an order is being canceled, and its cancel does not wait until the bot can replace it.
+pub(crate) fn is_leaving(desk: DeskView<'_>, order: &Order) -> bool {
+    let is_canceled = desk.has_firm_cancel(order) && !awaits_successor(desk, order);
+    is_canceled || desk.is_in_mass_cancel(order)
+}
+
+/// Returns whether a protected position still depends on a stop that its bot has tried to cancel. For a
+/// list, either leg stands for the stop.
+pub fn awaits_successor(desk: DeskView<'_>, order: &Order) -> bool {
+    position_awaiting_successor(desk, order).is_some()
+}
+
+/// Returns the position for which [`awaits_successor`] holds.
+pub(super) fn position_awaiting_successor(desk: DeskView<'_>, order: &Order) -> Option<PositionKey> {
+    let (key, end) = position_losing_stop(desk, order)?;
+    matches!(end, StopEnd::ByBot | StopEnd::NotReplaced | StopEnd::Passed).then_some(key)
+}
+
+/// Returns the protected position that a pending cancel would leave without a stop, and who has asked for
+/// that. A mass cancel that is in force decides by itself.
+pub(crate) fn position_losing_stop(desk: DeskView<'_>, order: &Order) -> Option<(PositionKey, StopEnd)> {
+    let watches = &desk.trading.protection.watches;
+    if watches.is_empty() || order.end_at_venue().is_some() || !desk.has_firm_cancel(order) {
+        return None;
+    }
+
+    let stop = desk.orders.get(desk.orders.stop_leg_of(order))?;
+    let key = position_behind(desk, stop).filter(|key| desk.protects(key))?;
+    let end = watches.get(&key)?.ended_stop?.end;
+
+    // Together with its successor the stop could close the position twice.
+    let has_successor =
+        PositionStops::of(desk, &key).of_kind(StopKind::StopLoss).any(|other| other.id > stop.id);
+    (!has_successor && !desk.is_in_mass_cancel(stop)).then_some((key, end))
+}
+
+// The price of a stop.
+
+/// Returns whether the market has passed both the trigger and the limit of a stop-limit, which then rests
+/// unfilled. Returns false for a stop without a limit, and without a market price.
+pub(super) fn is_passed(desk: DeskView<'_>, stop: &Order) -> bool {
+    let Some(limit) = stop.size().map(|size| size.price) else { return false };
+    let trigger = stop.conditions().stop_price.unwrap_or(limit);
+
+    let wall_ms = desk.clock.wall_ms().unwrap_or_default();
+    let Some(market) = desk.trading.account_price(stop.account(), stop.symbol(), wall_ms) else {
+        return false;
+    };
+
+    // The exchange has accepted the stop, so a price from before that proves nothing.
+    let priced_ms = market.age_ms.map(|age_ms| wall_ms.saturating_sub_unsigned(age_ms));
+    if priced_ms.is_none() || priced_ms < stop.submitted_ms() {
+        return false;
+    }
+
+    match stop.side() {
+        Some(Side::Sell) => market.price < limit.min(trigger),
+        Some(Side::Buy) => market.price > limit.max(trigger),
+        None => false,
+    }
+}

@@ -1,0 +1,30 @@
+//! Requests to the exchange: each is checked, and then authorised or refused.
+//!
+//! Bots ask to [`submit`], [`cancel`], [`replace`] and [`amend`]. A flatten asks to [`close`] a position, and
+//! to [`lift`] its stops. All new orders end in [`authorization`], and [`sending`] checks them once more
+//! before their first byte leaves. [`failures`] counts the valid orders that fail.
+//!
+//! A refused request leaves the orders as they are.
+
+mod amend;
+mod authorization;
+mod cancel;
+mod close;
+mod failures;
+mod lift;
+mod replace;
+mod sending;
+mod submit;
+
+pub use cancel::{CancelRepetition, cancel_repetition};
+pub use lift::leaves_room_for_successor;
+pub use sending::{reasons_against_amending, reasons_against_margin, reasons_against_sending};
+pub use submit::reasons_against;
+
+pub(crate) use amend::amend_order;
+pub(crate) use cancel::{cancel_order, spare_stops};
+pub(crate) use close::close_position;
+pub(crate) use failures::{attempt_of, count_attempt, count_rejection, end_past_streaks};
+pub(crate) use lift::{end_lifts, step_stop};
+pub(crate) use replace::replace_order;
+pub(crate) use submit::{deny_expired_holds, submit_oco, submit_order};
