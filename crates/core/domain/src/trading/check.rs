@@ -19,7 +19,7 @@ use crate::orders::reason::{Fault, Field, Mode, Reason, Scope};
 use crate::trading::account::Account;
 use crate::trading::block::BlockCause;
 use crate::trading::breaker::Breaker;
-use crate::trading::controls::{Class, Control};
+use crate::trading::controls::{Class, Control, Waivers};
 use crate::trading::risk_view::RiskView;
 use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
@@ -38,7 +38,7 @@ mod usage;
 pub use margin::MarginAddition;
 use objections::Objections;
 use request::ConfiguredRecords;
-pub use request::{CheckContext, CheckedCancel, Overlap, Waivers};
+pub use request::{CheckContext, CheckedCancel, Overlap};
 pub use usage::Usage;
 
 /// Valuation of an order that may be sent, which must be kept with it, or every reason against the order. The
@@ -106,7 +106,7 @@ impl RiskView<'_> {
         // be canceled before that sale, and would be gone if the sale then failed.
         let passes_failed_breaker = self.level >= level::PROTECTION
             && (account.market() == Market::Linear || intent.order_type.has_stop());
-        let waivers = Waivers { failed_breaker: passes_failed_breaker, ..Waivers::default() };
+        let waivers = Waivers { only_exit: passes_failed_breaker, ..Waivers::default() };
         let mut objections = Objections::against(Class::Exit, waivers);
         objections.add_faults(check_account_mode(Some(account), request));
 

@@ -55,14 +55,24 @@ impl Class {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Control {
     Lease,
+    /// A kill switch that cancels stops or flattens, and any kill switch after a restore.
+    StrictKillSwitch,
+    /// Any other kill switch.
     KillSwitch,
-    /// The modes `cancel-only` and `halted`, also by `on_difference`.
-    StoppingMode,
+    Halted,
+    /// The mode `cancel-only`, also by `on_difference`.
+    CancelOnly,
+    /// A circuit breaker that failed requests have opened, while the venue is reachable and demands no pause.
+    FailedBreaker,
+    /// Any other open circuit breaker.
     Breaker,
     TradingBlock,
     ExchangeRules,
     MessageRate,
     DuplicateWindow,
+    /// The price collar, for a limit order whose price is better than the market's.
+    CollarOnBetterPrice,
+    /// The price collar, for any other order.
     PriceCollar,
     /// A `position_max` over several strategies or accounts, whose position the order takes further from
     /// zero.
@@ -93,40 +103,73 @@ pub enum Effect {
     ByLimitExits,
     /// The control applies unless the operator has asked to keep stops.
     ByKeepStops,
+    /// The control applies unless the order has [`Waivers::missing_stop`].
+    ByMissingStop,
+    /// The control applies unless the order has [`Waivers::only_exit`].
+    ByOnlyExit,
+    /// The control applies unless the order has [`Waivers::allowance`].
+    ByAllowance,
+    /// The control applies unless the order has both that and [`Waivers::successor`]. Other strategies can use
+    /// up a rate at any time after the cancel of a stop, so this is the one waiver that an entry can have.
+    BySuccessor,
+    /// The control applies unless the order has [`Waivers::protected`].
+    ByProtection,
 }
 
-/// Choices of the operator on which an [`Effect`] can depend.
+/// The operator's choices and the order's waivers, on which an [`Effect`] can depend.
 #[derive(Clone, Copy, Debug)]
-pub struct Choices {
+pub struct Circumstances {
     pub limit_exits: bool,
     pub keep_stops: bool,
+    pub waivers: Waivers,
 }
 
-impl Default for Choices {
+/// The *waivers* of an order: the grounds on which `protect_positions` lets it pass a control.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Waivers {
+    /// Its position is protected.
+    pub protected: bool,
+    /// It is a resting stop for a part of the position that has none.
+    pub missing_stop: bool,
+    /// It need not wait for the answer to another exit of its strategy.
+    pub only_exit: bool,
+    /// Its strategy's allowance has room for it.
+    pub allowance: bool,
+    /// It can take the place of a stop that its position has lost or given up.
+    pub successor: bool,
+}
+
+impl Default for Circumstances {
     fn default() -> Self {
-        Self { limit_exits: true, keep_stops: false }
+        Self { limit_exits: true, keep_stops: false, waivers: Waivers::default() }
     }
 }
 
 impl Control {
     /// Returns the effects on an entry, an exit and a protective stop.
     pub fn effects(self) -> [Effect; 3] {
-        use Effect::{Applies, ByKeepStops, ByLimitExits, Passes};
+        use Effect::{
+            Applies, ByAllowance, ByKeepStops, ByLimitExits, ByMissingStop, ByOnlyExit, ByProtection,
+            BySuccessor, Passes,
+        };
 
         match self {
             // A planted bug, which the checkers must find. It is absent from the product.
             Self::DailyLoss if planted::is_active(Bug::LossLimitTrapsExit) => [Applies, Applies, Applies],
 
             Self::Lease
-            | Self::KillSwitch
-            | Self::StoppingMode
+            | Self::StrictKillSwitch
+            | Self::Halted
             | Self::Breaker
             | Self::TradingBlock
             | Self::ExchangeRules
-            | Self::MessageRate
             | Self::DuplicateWindow
             | Self::PriceCollar
             | Self::SharedPosition => [Applies, Applies, Applies],
+            Self::KillSwitch | Self::CancelOnly => [Applies, Applies, ByMissingStop],
+            Self::FailedBreaker => [Applies, ByOnlyExit, ByOnlyExit],
+            Self::MessageRate => [BySuccessor, ByAllowance, ByAllowance],
+            Self::CollarOnBetterPrice => [Applies, ByProtection, Applies],
             Self::Size => [Applies, ByLimitExits, ByLimitExits],
             Self::Position
             | Self::DailyLoss
@@ -139,12 +182,18 @@ impl Control {
     }
 
     /// Returns whether the control can refuse or cancel an order of this class.
-    pub fn applies_to(self, class: Class, choices: Choices) -> bool {
+    pub fn applies_to(self, class: Class, circumstances: Circumstances) -> bool {
+        let Circumstances { limit_exits, keep_stops, waivers } = circumstances;
         match self.effects()[class as usize] {
             Effect::Applies => true,
             Effect::Passes => false,
-            Effect::ByLimitExits => choices.limit_exits,
-            Effect::ByKeepStops => !choices.keep_stops,
+            Effect::ByLimitExits => limit_exits,
+            Effect::ByKeepStops => !keep_stops,
+            Effect::ByMissingStop => !waivers.missing_stop,
+            Effect::ByOnlyExit => !waivers.only_exit,
+            Effect::ByAllowance => !waivers.allowance,
+            Effect::BySuccessor => !(waivers.allowance && waivers.successor),
+            Effect::ByProtection => !waivers.protected,
         }
     }
 }
@@ -152,14 +201,18 @@ impl Control {
 words! {
     Control {
         Lease => "the lease",
-        KillSwitch => "a kill switch",
-        StoppingMode => "the modes `cancel-only` and `halted`",
-        Breaker => "the circuit breaker",
+        StrictKillSwitch => "a kill switch that cancels stops or flattens, or after a restore",
+        KillSwitch => "any other kill switch",
+        Halted => "the mode `halted`",
+        CancelOnly => "the mode `cancel-only`",
+        FailedBreaker => "a circuit breaker that failed requests have opened",
+        Breaker => "any other open circuit breaker",
         TradingBlock => "a closed account or symbol",
         ExchangeRules => "the exchange's rules",
         MessageRate => "`message_rate`",
         DuplicateWindow => "`duplicate_window_ms`",
-        PriceCollar => "`price_collar_bps`",
+        CollarOnBetterPrice => "`price_collar_bps`, for a limit that is better than the market",
+        PriceCollar => "`price_collar_bps`, for any other price",
         SharedPosition => "a shared `position_max`, if the order takes that position further from zero",
         Size => "`quantity_max`, `notional_max`, `daily_notional_max`, `open_orders_max`",
         Position => "any other `position_max`",
@@ -175,6 +228,11 @@ words! {
         Passes => "passes",
         ByLimitExits => "passes with `limit_exits = false`",
         ByKeepStops => "stays with `keep_stops`",
+        ByMissingStop => "passes for an uncovered part ¹",
+        ByOnlyExit => "passes one at a time ¹",
+        ByAllowance => "has an allowance ¹",
+        BySuccessor => "has an allowance after a canceled or lost stop ¹",
+        ByProtection => "passes ¹",
     }
 }
 

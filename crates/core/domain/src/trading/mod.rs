@@ -75,9 +75,9 @@ pub mod venue;
 
 pub use block::{BlockCause, TradingBlock, TradingBlocks};
 pub use breaker::{Breaker, BreakerTransition, Phase};
-pub use check::{CheckContext, CheckedCancel, MarginAddition, Overlap, Waivers};
+pub use check::{CheckContext, CheckedCancel, MarginAddition, Overlap};
 pub use configuration::{Configuration, Day, Draft, Problem, Revision};
-pub use controls::Class;
+pub use controls::{Class, Waivers};
 pub use counters::Counters;
 pub use execution::Execution;
 pub use exposure::{Exposures, OrderExposure};

@@ -13,7 +13,7 @@ use crate::orders::command::{BotState, StateFiles};
 use crate::orders::{Intent, Order, OrderId, Reason};
 use crate::trading::bots::UnsavedOrder;
 use crate::trading::check::Checked;
-use crate::trading::controls::{Choices, Control};
+use crate::trading::controls::{Circumstances, Control};
 use crate::trading::{Overlap, PositionKey};
 use crate::{Answer, Audit, LeaseName, Refusal};
 
@@ -44,7 +44,7 @@ pub(crate) fn with_saved_state(
 
     // `Control::SavedState` applies only to entries.
     let class = desk.risk().classify(intent, overlap.added_quantity(intent.quantity.into()));
-    if spares_exits && !Control::SavedState.applies_to(class, Choices::default()) {
+    if spares_exits && !Control::SavedState.applies_to(class, Circumstances::default()) {
         return checked;
     }
 

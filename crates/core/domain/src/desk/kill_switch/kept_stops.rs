@@ -12,7 +12,7 @@ use crate::desk::protection::{self, PositionStops};
 use crate::desk::{DeskMut, DeskView, bots};
 use crate::orders::table::Orders;
 use crate::orders::{Order, OrderId};
-use crate::trading::controls::{Choices, Control};
+use crate::trading::controls::{Circumstances, Control};
 use crate::trading::mass_cancel::MassCancel;
 use crate::trading::{Class, Market, PositionKey, Subject, Trading};
 use crate::{AccountId, Symbol, level};
@@ -121,8 +121,9 @@ pub(super) fn keep_restored_lists_whole(desk: &mut DeskMut<'_>, account: &Accoun
 /// Returns whether a mass cancel takes a protective stop. It never takes one of futures: a leveraged position
 /// would be unprotected.
 pub(crate) fn cancels_stop(stop: &Order, keep_stops: bool) -> bool {
-    let choices = Choices { keep_stops: keep_stops || stop.market == Market::Linear, ..Choices::default() };
-    Control::MassCancel.applies_to(Class::ProtectiveStop, choices)
+    let circumstances =
+        Circumstances { keep_stops: keep_stops || stop.market == Market::Linear, ..Circumstances::default() };
+    Control::MassCancel.applies_to(Class::ProtectiveStop, circumstances)
 }
 
 /// Records the state of an order in a mass cancel. The target leg of a list stays for as long as its stop leg

@@ -25,13 +25,13 @@ pub(crate) fn check_with_waivers(
         let mut waivers = waivers(desk, intent, None, request);
 
         // Only an additional stop passes a switch. A replacement would take the old one away first.
-        waivers.switches &= overlap == Overlap::None;
+        waivers.missing_stop &= overlap == Overlap::None;
 
         // The replacement of a standing stop uses up no reservation, so it could pass by one for ever.
         let replaces_stop = replaced.is_some_and(|old| position_stops::is_standing_stop(desk, old));
         if !replaces_stop && allowance::reservation_for(desk, intent).is_some() {
-            waivers.message_rate = true;
-            waivers.is_successor = true;
+            waivers.allowance = true;
+            waivers.successor = true;
         }
 
         if waivers == Waivers::default() {
@@ -42,7 +42,7 @@ pub(crate) fn check_with_waivers(
     })
 }
 
-/// Returns the controls that an order passes if it is an exit, even without a reservation. `id` is set
+/// Returns the waivers that an order has even without a reservation. `id` is set
 /// once the order is authorised.
 pub(crate) fn waivers(
     desk: DeskView<'_>,
@@ -57,15 +57,14 @@ pub(crate) fn waivers(
 
     let present = TermAndTime { term: request.term, now: request.now };
     Waivers {
-        switches: is_resting_stop(desk, intent, request.wall_ms)
+        missing_stop: is_resting_stop(desk, intent, request.wall_ms)
             && fits_uncovered_part(desk, &key, intent, id),
         // A strategy sends one exit at a time to a failing venue. An authorised one has had its turn.
-        failed_breaker: id.is_some() || !has_exit_in_flight(desk, intent, present),
-        message_rate: allowance::allowance_wait_ms(desk, &intent.strategy) == 0,
-        // The check itself waives the collar only for a price that is better than the market's.
-        better_price: true,
+        only_exit: id.is_some() || !has_exit_in_flight(desk, intent, present),
+        allowance: allowance::allowance_wait_ms(desk, &intent.strategy) == 0,
+        protected: true,
         // After a restore the bot may have canceled a restored stop, whose position is not its own yet.
-        is_successor: lacks_successor(desk, &key, intent.side)
+        successor: lacks_successor(desk, &key, intent.side)
             || lacks_successor(desk, &key.held_by(Holder::Restored), intent.side),
     }
 }

@@ -85,7 +85,7 @@ fn check_amendment(
     let notional = order.valuation.as_ref().map_or(Total::ZERO, |valuation| valuation.notional(counted));
 
     // An amendment has no waivers but that of the collar: the order rests, so the position has its exit.
-    let waivers = Waivers { better_price: desk.protects(&order.position_key()), ..Waivers::default() };
+    let waivers = Waivers { protected: desk.protects(&order.position_key()), ..Waivers::default() };
     let request = CheckContext { waivers, ..request };
     // `with_agreement` adds a reason while the states of the nodes differ without a majority.
     let checked = desk.with_agreement(desk.risk().amend(amended, (counted.into(), notional), &request));

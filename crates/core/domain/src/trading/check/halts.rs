@@ -5,13 +5,13 @@
 //! replicated state, and must never change.
 
 use super::objections::Objections;
-use super::request::{CheckContext, Waivers};
+use super::request::CheckContext;
 use crate::orders::intent::Intent;
 use crate::orders::reason::{Fault, Field, Mode, Reason, Scope};
 use crate::trading::account::Account;
 use crate::trading::breaker::{Breaker, Phase};
 use crate::trading::configuration::Configuration;
-use crate::trading::controls::{Choices, Class, Control};
+use crate::trading::controls::{Class, Control, Waivers};
 use crate::trading::risk_view::RiskView;
 use crate::trading::scope::{Holder, PositionKey, Subject};
 use crate::{Symbol, TraderId, level};
@@ -94,16 +94,13 @@ impl RiskView<'_> {
         let switches = &self.trading.switches;
         for subject in self.subjects_of(key, trader).filter(|subject| switches.kills.contains_key(subject)) {
             let market = self.trading.configuration.market_of(&key.account);
-            let is_waived = objections.waivers.switches && switches.admits_stops(&subject, market);
-            if !is_waived {
-                objections.add(Control::KillSwitch, [Reason::Killed(subject.scope())]);
-            }
+            let admits_stops = switches.admits_stops(&subject, market);
+            let control = if admits_stops { Control::KillSwitch } else { Control::StrictKillSwitch };
+            objections.add(control, [Reason::Killed(subject.scope())]);
         }
 
         for (scope, mode) in self.modes(key, trader) {
-            if refuses(mode, objections) {
-                objections.add(control_of(mode), [Reason::Mode(scope, mode)]);
-            }
+            objections.add(control_of(mode), [Reason::Mode(scope, mode)]);
         }
     }
 
@@ -116,13 +113,15 @@ impl RiskView<'_> {
         breaker_stops: impl Fn(&Breaker) -> bool,
         objections: &mut Objections,
     ) {
-        // A waiver passes only a breaker that failed requests have opened, never one that an operator has
-        // forced open.
         let is_forced_open = self.trading.switches.breakers.contains_key(&account.venue);
-        let is_waived = |breaker: &Breaker| objections.waivers.failed_breaker && breaker.admits_exits();
-        let breaker = self.trading.breakers.get(&account.venue).filter(|breaker| !is_waived(breaker));
-        let is_open = is_forced_open || breaker.is_some_and(breaker_stops);
-        objections.add(Control::Breaker, is_open.then_some(Reason::BreakerOpen));
+        if is_forced_open {
+            objections.add(Control::Breaker, [Reason::BreakerOpen]);
+        } else if let Some(breaker) = self.trading.breakers.get(&account.venue)
+            && breaker_stops(breaker)
+        {
+            let control = if breaker.admits_exits() { Control::FailedBreaker } else { Control::Breaker };
+            objections.add(control, [Reason::BreakerOpen]);
+        }
 
         if let Some((control, reason)) = self.block(account, symbol, objections, request) {
             objections.add(control, [reason]);
@@ -156,7 +155,7 @@ impl RiskView<'_> {
         // A difference in a balance can restrict the account to exits. An exit that passes it must still meet
         // the block of its symbol.
         if let Some((mode, block)) = self.trading.difference_stop(&account.id, self.level)
-            && refuses(mode, objections)
+            && objections.is_subject_to(control_of(mode))
         {
             return Some((control_of(mode), Reason::Closed(block)));
         }
@@ -200,15 +199,13 @@ impl RiskView<'_> {
     }
 }
 
-/// Returns whether a mode other than normal refuses an order.
-fn refuses(mode: Mode, objections: &Objections) -> bool {
-    let is_waived = mode == Mode::CancelOnly && objections.waivers.switches;
-    control_of(mode).applies_to(objections.class, Choices::default()) && !is_waived
-}
-
 /// Returns the control of a mode other than normal.
 fn control_of(mode: Mode) -> Control {
-    if mode == Mode::ReduceOnly { Control::ReduceOnly } else { Control::StoppingMode }
+    match mode {
+        Mode::ReduceOnly => Control::ReduceOnly,
+        Mode::CancelOnly => Control::CancelOnly,
+        _ => Control::Halted,
+    }
 }
 
 impl Configuration {

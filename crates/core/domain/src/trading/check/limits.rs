@@ -33,9 +33,7 @@ impl RiskView<'_> {
         now: LogTime,
         objections: &mut Objections,
     ) {
-        if !objections.waivers.message_rate {
-            objections.add(Control::MessageRate, self.check_message_rate(intent, overlap.messages(), now));
-        }
+        objections.add(Control::MessageRate, self.check_message_rate(intent, overlap.messages(), now));
 
         for (key, limits) in self.limits(intent) {
             // The limit applies to the number of open orders after this request.
@@ -146,9 +144,9 @@ impl RiskView<'_> {
 
             if let Some(reference) = reference {
                 let reason = outside_collar(intent, limits, scope, reference, self.level);
-                let is_waived =
-                    objections.waivers.better_price && is_better_than_market(intent, reference.price);
-                objections.add(Control::PriceCollar, reason.filter(|_| !is_waived));
+                let is_better = is_better_than_market(intent, reference.price);
+                let control = if is_better { Control::CollarOnBetterPrice } else { Control::PriceCollar };
+                objections.add(control, reason);
             } else {
                 // A collar does not concern an order without a price of its own.
                 lacks_price |= limits.price_collar_bps.is_some() && intent.price.is_some();

@@ -6,11 +6,10 @@
 
 use super::check_lease;
 use super::objections::Objections;
-use super::request::Waivers;
 use crate::orders::intent::PositionSide;
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::trading::account::AccountMode;
-use crate::trading::controls::Class;
+use crate::trading::controls::{Class, Waivers};
 use crate::trading::futures::settings::MarginType;
 use crate::trading::risk_view::RiskView;
 use crate::trading::scope::{Holder, PositionKey};

@@ -2,23 +2,20 @@
 //!
 //! A [`Control`] that does not apply to an order's [`Class`] must never refuse the order.
 
-use super::request::Waivers;
 use crate::orders::reason::Reason;
-use crate::trading::controls::{Choices, Class, Control};
+use crate::trading::controls::{Circumstances, Class, Control, Waivers};
 use crate::trading::limits::Limits;
 
 /// Reasons against an order so far. Their order is a part of the replicated state, and must not change.
 pub(super) struct Objections {
     pub(super) class: Class,
-    /// Controls that this order passes as an exception, as by `protect_positions`.
-    pub(super) waivers: Waivers,
+    waivers: Waivers,
     pub(super) reasons: Vec<Reason>,
 }
 
 impl Objections {
-    /// Begins an empty list for an order of this class. It keeps only the waivers that hold for the class.
+    /// Begins an empty list for an order of this class.
     pub(super) fn against(class: Class, waivers: Waivers) -> Self {
-        let waivers = if class.is_exit() { waivers } else { waivers.for_entry() };
         Self { class, waivers, reasons: Vec::new() }
     }
 
@@ -27,9 +24,14 @@ impl Objections {
         self.reasons.extend(faults);
     }
 
-    /// Adds the reasons of a control, if it applies to the class of the order.
+    /// Returns whether a control applies to the order.
+    pub(super) fn is_subject_to(&self, control: Control) -> bool {
+        control.applies_to(self.class, Circumstances { waivers: self.waivers, ..Circumstances::default() })
+    }
+
+    /// Adds the reasons of a control, if it applies to the order.
     pub(super) fn add(&mut self, control: Control, reasons: impl IntoIterator<Item = Reason>) {
-        if control.applies_to(self.class, Choices::default()) {
+        if self.is_subject_to(control) {
             self.reasons.extend(reasons);
         }
     }
@@ -44,7 +46,7 @@ impl Objections {
     /// Returns whether the limits on size in a table apply to the order. An exit passes them with
     /// `limit_exits = false`.
     pub(super) fn is_sized_by(&self, limits: &Limits) -> bool {
-        let choices = Choices { limit_exits: limits.limits_exits(), ..Choices::default() };
-        Control::Size.applies_to(self.class, choices)
+        let circumstances = Circumstances { limit_exits: limits.limits_exits(), ..Circumstances::default() };
+        Control::Size.applies_to(self.class, circumstances)
     }
 }

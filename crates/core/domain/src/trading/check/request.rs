@@ -4,6 +4,7 @@
 use crate::orders::intent::Intent;
 use crate::orders::order::{Sender, TermAndTime};
 use crate::trading::account::{Account, AccountMode};
+use crate::trading::controls::Waivers;
 use crate::trading::strategy::Strategy;
 use crate::trading::total::Total;
 use crate::trading::venue::Instrument;
@@ -33,29 +34,6 @@ impl<'a> CheckContext<'a> {
             Sender::Bot => AccountMode::Direct,
         };
         Self { mode, lease, now: present.now, term: present.term, wall_ms, waivers: Waivers::default() }
-    }
-}
-
-/// Controls that an order passes by `protect_positions`, if it is an exit. An entry passes only those of
-/// [`Waivers::for_entry`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Waivers {
-    /// The mode `cancel-only`, and the kill switches that admit stops.
-    pub switches: bool,
-    /// A circuit breaker that failed requests have opened.
-    pub failed_breaker: bool,
-    pub message_rate: bool,
-    /// The price collar, for a price that is better than the market's.
-    pub better_price: bool,
-    /// Whether the order can take the place of a stop that its position has lost or given up.
-    pub is_successor: bool,
-}
-
-impl Waivers {
-    /// Returns the waivers that remain for an entry: that of the message rates for the successor of a stop,
-    /// and otherwise none. Other strategies can use up a rate at any time after the cancel of that stop.
-    pub fn for_entry(self) -> Self {
-        Self { message_rate: self.message_rate && self.is_successor, ..Self::default() }
     }
 }
 
