@@ -7,7 +7,8 @@
 //! Modules, in reading order: [`value`] (types), this file (keys of any type), [`expiry`], [`strings`],
 //! [`leases`], [`blocks`] (keys from before a recovery), [`alteration`] (changes of collections), [`hash`],
 //! [`list`], [`set`], [`sorted_set`] with their parts [`insertion_order_map`], [`index_range`] and [`score`],
-//! [`list_move`] (from one list to another), and [`scan`] (listing keys in small steps).
+//! [`list_move`] (from one list to another), [`reads`], [`scan`] (listing keys in small steps), and
+//! [`storage`] (digest and snapshots).
 //!
 //! Invariants:
 //! * `due` has exactly the keys with an expiry, sorted by it.
@@ -23,6 +24,7 @@
 //! A key's *place* is its share of `KEYS_MAX`.
 
 pub mod alteration;
+mod alteration_result;
 mod blocks;
 mod expiry;
 pub mod hash;
@@ -98,6 +100,11 @@ impl Entry {
     /// Returns the remaining time at the log time `now`, at least 1 ms, or `None` if the key does not expire.
     pub fn remaining_ms(&self, now: LogTime) -> Option<u64> {
         self.expires_at.map(|end| end.remaining_ms(now).max(1))
+    }
+
+    /// Whether the key is blocked: it expires, and its token is from before a recovery of the cluster.
+    pub(crate) fn is_blocked(&self, epoch: Epoch) -> bool {
+        self.expires_at.is_some() && self.token.epoch() < epoch
     }
 }
 

@@ -14,7 +14,7 @@ use crate::orders::table::Orders;
 use crate::orders::{Reason, Tag};
 use crate::trading::check::Checked;
 use crate::trading::exposure::Exposures;
-use crate::trading::{PositionKey, RiskView, Trading};
+use crate::trading::{RiskView, Trading};
 use crate::{Lease, LeaseName, Members};
 
 /// Read access to the desk. Every rule that changes nothing takes it as its first argument.
@@ -62,11 +62,6 @@ impl<'a> DeskView<'a> {
     pub(crate) fn lease_of(self, name: &LeaseName) -> Option<Lease> {
         let entry = self.cluster.keys.get(&name.key()).filter(|entry| !entry.is_blocked(self.clock.epoch))?;
         entry.lease(self.clock.now).ok()
-    }
-
-    /// Returns whether the lease of the position's strategy is held.
-    pub(super) fn has_bot(self, position: &PositionKey) -> bool {
-        self.strategy_of(position).is_some_and(|strategy| self.lease_of(&strategy.lease).is_some())
     }
 
     /// Returns whether the configuration names a lease.

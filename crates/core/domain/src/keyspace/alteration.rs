@@ -7,6 +7,7 @@
 use crate::Key;
 use std::sync::Arc;
 
+use super::alteration_result::AlterationResult;
 use super::hash::{Hash, HashChange};
 use super::list::{List, ListChange};
 use super::set::{Set, SetChange};
@@ -27,20 +28,6 @@ pub enum Alteration {
 
 /// Length of the longest 64-bit integer in decimal.
 const INTEGER_BYTES_MAX: usize = 20;
-
-/// Result of an alteration on a copy of the value.
-pub(super) struct AlterationResult {
-    pub(super) answer: Answer,
-    /// Whether anything was written, even an equal value: the key then gets a new revision.
-    pub(super) written: bool,
-}
-
-impl AlterationResult {
-    /// Returns the result of a change that affected `count` elements.
-    pub(super) fn affected(count: usize) -> Self {
-        Self { answer: Answer::Count(count as u64), written: count > 0 }
-    }
-}
 
 impl Keyspace {
     /// Applies an alteration to a copy of the value, so that a refused one changes nothing. The parameter

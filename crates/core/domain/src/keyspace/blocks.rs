@@ -12,13 +12,6 @@ use super::{Change, Entry, Keyspace};
 use crate::limits::LOCK_TTL_MS_MAX;
 use crate::{Action, Epoch, Key, Refusal, SetCondition, level};
 
-impl Entry {
-    /// Whether the key is blocked: it expires, and its token is from before a recovery of the cluster.
-    pub(crate) fn is_blocked(&self, epoch: Epoch) -> bool {
-        self.expires_at.is_some() && self.token.epoch() < epoch
-    }
-}
-
 impl Action {
     /// Whether the action acquires or renews a lease. Redis clients acquire one with `SET NX`.
     pub(crate) fn acquires_lease(&self) -> bool {

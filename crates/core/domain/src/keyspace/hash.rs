@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use super::alteration::AlterationResult;
+use super::alteration_result::AlterationResult;
 use super::insertion_order_map::InsertionOrderMap;
 use super::strings;
 use super::summed::{Elements, digest_of};

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use super::alteration::AlterationResult;
+use super::alteration_result::AlterationResult;
 use super::index_range::{place, span};
 use super::summed::{Elements, digest_of};
 use crate::limits::ELEMENT_BYTES;

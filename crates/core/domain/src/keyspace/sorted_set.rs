@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::alteration::AlterationResult;
+use super::alteration_result::AlterationResult;
 use super::index_range::span;
 use super::score::Score;
 use super::summed::{Elements, digest_of};

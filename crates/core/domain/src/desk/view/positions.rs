@@ -21,6 +21,11 @@ impl<'a> DeskView<'a> {
         self.strategy_of(position).is_some_and(|strategy| strategy.lease == *lease)
     }
 
+    /// Returns whether the lease of the position's strategy is held.
+    pub(crate) fn has_bot(self, position: &PositionKey) -> bool {
+        self.strategy_of(position).is_some_and(|strategy| self.lease_of(&strategy.lease).is_some())
+    }
+
     /// Returns whether an account is *under protection*: the rules of protection hold for it, which need
     /// feature level 7 and the cluster to send its orders.
     pub(crate) fn is_under_protection(self, account: &AccountId) -> bool {
