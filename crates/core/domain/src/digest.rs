@@ -7,6 +7,9 @@
 //! The digest is computed at each checkpoint, for each snapshot, and for each write of the state store. A
 //! node that differs from the majority goes out of service. An image with another digest than the recorded
 //! one is refused.
+//!
+//! An enum that is hashed by its number states the number of each variant. It must never change, or old
+//! snapshots would be refused.
 
 use std::fmt;
 

@@ -7,40 +7,40 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// The timestamp of the entry is from a leader of another term.
-    StaleStamp,
+    StaleStamp = 0,
     /// The command's turn in the log came after its `valid_until`. If it was sent more than once, an earlier
     /// copy may have run.
-    Late,
+    Late = 1,
     /// The deduplication table is full: [`limits::OUTCOMES_MAX`](crate::limits::OUTCOMES_MAX) or
     /// [`limits::OUTCOMES_BYTES_MAX`](crate::limits::OUTCOMES_BYTES_MAX).
-    Overload,
+    Overload = 2,
     /// The command would exceed the maximum number of keys ([`limits::KEYS_MAX`](crate::limits::KEYS_MAX)) or
     /// the limits on scripts ([`limits::SCRIPTS_MAX`](crate::limits::SCRIPTS_MAX),
     /// [`limits::SCRIPTS_BYTES_MAX`](crate::limits::SCRIPTS_BYTES_MAX)) or on silences.
-    Full,
+    Full = 3,
     /// The value is not a 64-bit decimal integer.
-    NotAnInteger,
+    NotAnInteger = 4,
     /// The result exceeds 64 bits.
-    Overflow,
+    Overflow = 5,
     /// A key, value, script, text or list exceeds its limit, or the database does not exist.
-    TooLarge,
+    TooLarge = 6,
     /// The TTL of a lease or of a key is out of range.
-    InvalidTtl,
+    InvalidTtl = 7,
     /// The command has a wall-clock expiry that no leader converted to a TTL.
-    WallClock,
+    WallClock = 8,
     /// The key to be renamed or changed does not exist.
-    NoSuchKey,
+    NoSuchKey = 9,
     /// The transaction has an action that is not allowed in one. Allowed are actions on keys, scripts and
     /// orders, and messages.
-    NotOnKeys,
+    NotOnKeys = 10,
     /// The key has another type of value than the action needs.
-    WrongKind,
+    WrongKind = 11,
     /// The list index is out of range.
-    OutOfRange,
+    OutOfRange = 12,
     /// The sum of the scores is not a number: infinity plus negative infinity.
-    NotANumber,
+    NotANumber = 13,
     /// A request with another fingerprint has run under this id.
-    ReusedId,
+    ReusedId = 14,
     /// The command would change a key that is blocked after a recovery or a restore.
-    Blocked,
+    Blocked = 15,
 }

@@ -38,15 +38,15 @@ pub struct Tenure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// The new leader had heard no leader since its own start.
-    Start,
+    Start = 0,
     /// The connection to the old leader broke.
-    Crash,
+    Crash = 1,
     /// The old leader sent nothing until the election timeout.
-    Timeout,
+    Timeout = 2,
     /// An operator handed leadership over.
-    Transfer,
+    Transfer = 3,
     /// The old leader was drained for a planned stop.
-    Drain,
+    Drain = 4,
 }
 
 impl Cause {

@@ -10,19 +10,19 @@ use std::fmt;
 /// [`Role::Backup`].
 pub const DRILL_LEASE: &str = "tenure-drill";
 
-/// Role of a user. The digest has the position of a variant, so a new one belongs at the end.
+/// Role of a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Role {
     /// Reads leases, keys, orders and the state of the cluster.
-    Viewer,
+    Viewer = 0,
     /// Also acquires leases, writes keys, and submits and cancels orders.
-    Trader,
+    Trader = 1,
     /// Also stops and resumes trading, and drains nodes.
-    Operator,
+    Operator = 2,
     /// Also changes the desk, the members, the users and the feature level. Has all leases and accounts.
-    Admin,
+    Admin = 3,
     /// Only makes backups and restore drills, and reports them. Has [`DRILL_LEASE`], and no account.
-    Backup,
+    Backup = 4,
 }
 
 impl Role {

@@ -22,9 +22,9 @@ pub struct Authorization {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sender {
     /// The node that leads in the term of the authorisation.
-    Cluster,
+    Cluster = 0,
     /// The bot that was authorised.
-    Bot,
+    Bot = 1,
 }
 
 impl Authorization {

@@ -11,31 +11,31 @@ use crate::orders::order::Order;
 use crate::orders::report::UnknownCause;
 use crate::words::words;
 
-/// Contradiction between the reports about an order. Digests contain its position: add new ones at the end.
+/// Contradiction between the reports about an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Contradiction {
     /// The venue had an order that it refused.
-    AliveAndRefused,
+    AliveAndRefused = 0,
     /// The venue had an order whose absence was proven.
-    AliveAndAbsent,
+    AliveAndAbsent = 1,
     /// The venue had an order that its sender never sent.
-    AliveAndNotSent,
+    AliveAndNotSent = 2,
     /// The venue had an order that was never authorised.
-    AliveAndNotAuthorized,
+    AliveAndNotAuthorized = 3,
     /// The sender reports that it never sent the order, but the venue refused it or the sending failed.
-    SentAndNotSent,
-    CanceledAndExpired,
+    SentAndNotSent = 4,
+    CanceledAndExpired = 5,
     /// The venue reported the order as filled, and also as canceled or expired with less than its quantity.
-    FilledAndEndedShort,
-    TwoVenueOrderIds,
+    FilledAndEndedShort = 6,
+    TwoVenueOrderIds = 7,
     /// A fill was reported with different values, or there are more fills than the listed layout keeps.
-    FillsDiffer,
+    FillsDiffer = 8,
     /// More was busted than was traded.
-    BustedBeyondFilled,
+    BustedBeyondFilled = 9,
     /// The venue has the order on the other side, or for the other position.
-    OtherSide,
+    OtherSide = 10,
     /// There are more fills than an order keeps.
-    TooManyFills,
+    TooManyFills = 11,
 }
 
 words! {

@@ -3,15 +3,15 @@
 use crate::words::words;
 
 /// Cause of a *forced* order: one that a futures venue places by itself to close a position, as in a
-/// liquidation. Digests contain the position of each variant: add new ones at the end.
+/// liquidation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ForcedCause {
     /// The margin was used up.
-    Liquidation,
+    Liquidation = 0,
     /// Auto-deleveraging: the position took over the other side of another account's liquidation.
-    Adl,
+    Adl = 1,
     /// The contract was delisted.
-    Settlement,
+    Settlement = 2,
 }
 
 words! {

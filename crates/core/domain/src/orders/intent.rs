@@ -22,8 +22,8 @@ use crate::{AccountId, AlgorithmId, Decimal, LeaseName, OrderKey, StrategyId, Sy
 /// Side of an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Side {
-    Buy,
-    Sell,
+    Buy = 0,
+    Sell = 1,
 }
 
 /// Position that an order trades. A futures account in hedge mode has two in each symbol, and any other
@@ -32,11 +32,11 @@ pub enum Side {
 pub enum PositionSide {
     /// The only position, which can be long or short.
     #[default]
-    Both,
+    Both = 0,
     /// Never below zero.
-    Long,
+    Long = 1,
     /// Never above zero.
-    Short,
+    Short = 2,
 }
 
 words! {
@@ -51,30 +51,30 @@ words! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum OrderType {
     /// At `price` or better.
-    Limit,
+    Limit = 0,
     /// Post-only: at `price` or better, and never by taking resting orders.
-    LimitMaker,
+    LimitMaker = 1,
     /// At any price.
-    Market,
+    Market = 2,
     /// A market order as soon as the market is at `stop_price` or worse.
-    StopLoss,
+    StopLoss = 3,
     /// A limit order as soon as the market is at `stop_price` or worse.
-    StopLossLimit,
+    StopLossLimit = 4,
     /// A market order as soon as the market is at `stop_price` or better.
-    TakeProfit,
+    TakeProfit = 5,
     /// A limit order as soon as the market is at `stop_price` or better.
-    TakeProfitLimit,
+    TakeProfitLimit = 6,
 }
 
 /// Time in force: handling of the quantity that is not traded at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TimeInForce {
     /// Good till canceled: the quantity rests until it is canceled.
-    Gtc,
+    Gtc = 0,
     /// Immediate or cancel: the quantity expires.
-    Ioc,
+    Ioc = 1,
     /// Fill or kill: the whole order expires.
-    Fok,
+    Fok = 2,
 }
 
 /// An *intent* is an order as a bot requested it. Exactly this is sent to the venue, to the digit.

@@ -45,28 +45,27 @@ pub struct Options {
     pub made_reducing: bool,
 }
 
-/// Price that triggers a stop on futures. Digests contain its position: add new ones at the end.
+/// Price that triggers a stop on futures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WorkingType {
     /// Price of the last trade.
-    ContractPrice,
+    ContractPrice = 0,
     /// Price at which the venue values and liquidates positions.
-    MarkPrice,
+    MarkPrice = 1,
 }
 
-/// Action of the venue when the order would trade with another one of the same owner. Digests contain its
-/// position: add new ones at the end.
+/// Action of the venue when the order would trade with another one of the same owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SelfTradePrevention {
     /// The orders trade.
-    None,
-    ExpireMaker,
-    ExpireTaker,
-    ExpireBoth,
+    None = 0,
+    ExpireMaker = 1,
+    ExpireTaker = 2,
+    ExpireBoth = 3,
     /// Both orders lose the quantity that they would trade.
-    Decrement,
+    Decrement = 4,
     /// As `Decrement`; between two accounts the assets move all the same.
-    Transfer,
+    Transfer = 5,
 }
 
 words! {

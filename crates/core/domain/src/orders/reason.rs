@@ -154,34 +154,34 @@ pub enum Fault {
 /// Kind of scope that a switch or a mode covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scope {
-    All,
-    Venue,
-    Account,
-    Strategy,
-    Trader,
-    Symbol,
+    All = 0,
+    Venue = 1,
+    Account = 2,
+    Strategy = 3,
+    Trader = 4,
+    Symbol = 5,
 }
 
 /// Trading mode: how much trading is allowed. Each mode allows less than the one before.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mode {
     #[default]
-    Normal,
+    Normal = 0,
     /// Cancels, and orders that make a position smaller.
-    ReduceOnly,
+    ReduceOnly = 1,
     /// Cancels only.
-    CancelOnly,
+    CancelOnly = 2,
     /// Nothing.
-    Halted,
+    Halted = 3,
 }
 
 /// Scope of a limit: an account or a strategy, for all that it trades or for one symbol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LimitScope {
-    Account,
-    AccountSymbol,
-    Strategy,
-    StrategySymbol,
+    Account = 0,
+    AccountSymbol = 1,
+    Strategy = 2,
+    StrategySymbol = 3,
 }
 
 /// Price that an order's price is compared with.
@@ -197,29 +197,29 @@ pub struct ReferencePrice {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PriceSource {
     /// Reported by the venue.
-    Venue,
+    Venue = 0,
     /// Last fill of the desk.
-    Fill,
+    Fill = 1,
     /// Configured `reference_price` of the symbol.
-    Configuration,
+    Configuration = 2,
     /// Stop price of the order itself.
-    Stop,
+    Stop = 3,
 }
 
 /// Kind of limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Limit {
     /// Price collar; the allowed price is the farthest from the reference price on the order's side.
-    PriceCollar,
-    Quantity,
-    Notional,
+    PriceCollar = 0,
+    Quantity = 1,
+    Notional = 2,
     /// Position, if every open order on the same side is filled.
-    Position,
-    OpenOrders,
+    Position = 3,
+    OpenOrders = 4,
     /// Notional of a day, including open orders.
-    DailyNotional,
+    DailyNotional = 5,
     /// Greatest loss of the day so far.
-    DailyLoss,
+    DailyLoss = 6,
 }
 
 impl Limit {

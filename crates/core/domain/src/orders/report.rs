@@ -58,9 +58,9 @@ pub enum ReportSource {
 pub enum Weight {
     /// Shown to clients, but settles nothing until the venue confirms it.
     #[default]
-    Hint,
+    Hint = 0,
     /// Counts as much as a report of the venue.
-    Evidence,
+    Evidence = 1,
 }
 
 /// The *terms* of an order, such as its side, quantity and price, as its venue describes them. Where they
@@ -152,15 +152,15 @@ pub struct Rejection {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum UnknownCause {
     /// No answer came in time.
-    Timeout,
+    Timeout = 0,
     /// The connection was closed before the answer was complete.
-    Reset,
+    Reset = 1,
     /// The venue failed, or answers that it does not know the outcome.
-    ServerError,
+    ServerError = 2,
     /// The sender stopped, or was cut off, while it was sending.
-    SenderLost,
+    SenderLost = 3,
     /// The answer could not be understood.
-    NotUnderstood,
+    NotUnderstood = 4,
 }
 
 /// Outcome of a cancel.

@@ -27,13 +27,13 @@ use crate::{Decimal, LogTime, Serial};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Presence {
     #[default]
-    AsReported,
+    AsReported = 0,
     /// The venue no longer finds it.
-    Forgotten,
+    Forgotten = 1,
     /// An operator has confirmed that the venue no longer has it.
-    Gone,
+    Gone = 2,
     /// The venue no longer has it, and all its trades are logged.
-    Ended,
+    Ended = 3,
 }
 
 /// A *resolution* is an operator's decision about an unresolved order. It records the differences that the

@@ -39,14 +39,14 @@ pub struct PresentBot {
     pub phase: Phase,
 }
 
-/// Phase of a grant. It only advances, so a late report changes nothing. Digests contain its position.
+/// Phase of a grant. It only advances, so a late report changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
     /// The holder has made no report. Its bot counts as working.
-    Granted,
-    Starting,
-    Working,
-    Ended,
+    Granted = 0,
+    Starting = 1,
+    Working = 2,
+    Ended = 3,
 }
 
 /// Change of phase that a holder has reported.
@@ -68,16 +68,16 @@ pub struct Gap {
     pub end_ms: Option<i64>,
 }
 
-/// Way in which a bot has stopped working. Digests contain its position: add new ones at the end.
+/// Way in which a bot has stopped working.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GapCause {
     /// It was stopped in order, as for a hand-over.
-    Released,
-    Failed,
-    Expired,
-    Hung,
+    Released = 0,
+    Failed = 1,
+    Expired = 2,
+    Hung = 3,
     /// Its machine had no route to the exchange.
-    CutOff,
+    CutOff = 4,
 }
 
 impl GapCause {

@@ -15,10 +15,10 @@ use crate::{Audit, Refusal};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Safeguard {
-    Backups,
-    FailoverDrill,
-    RestoreDrill,
-    Permissions,
+    Backups = 0,
+    FailoverDrill = 1,
+    RestoreDrill = 2,
+    Permissions = 3,
 }
 
 impl Safeguard {

@@ -10,9 +10,9 @@ use crate::{FeatureLevel, Refusal, level};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum JobKind {
-    Backup,
-    FailoverDrill,
-    RestoreDrill,
+    Backup = 0,
+    FailoverDrill = 1,
+    RestoreDrill = 2,
 }
 
 impl JobKind {

@@ -68,25 +68,25 @@ impl Outage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OutageCause {
     /// The connection to the leader broke.
-    Crash,
+    Crash = 0,
     /// The leader sent nothing until the election timeout.
-    Timeout,
+    Timeout = 1,
     /// An operator handed leadership over.
-    Transfer,
+    Transfer = 2,
     /// The leader was drained for a planned stop.
-    Drain,
+    Drain = 3,
     /// The leader could commit nothing: no majority answered or wrote in time.
-    Quorum,
+    Quorum = 4,
     /// The leader's process did not run, and no other node took over.
-    Stall,
+    Stall = 5,
     /// The new leader had seen no leader since its start: a majority was down or cut off.
-    Restart,
+    Restart = 6,
     /// A majority was lost for good, and `tenure recover` continued with one node.
-    Recovery,
+    Recovery = 7,
     /// Unknown time: the cluster was restored from a backup, which lacks the records after it.
-    Restore,
+    Restore = 8,
     /// Unknown time: the leader's wall clock skipped it.
-    Clock,
+    Clock = 9,
 }
 
 impl OutageCause {

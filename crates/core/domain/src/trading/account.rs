@@ -41,9 +41,9 @@ pub struct Account {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AccountMode {
     /// On a *gateway* account, bots submit their orders to the cluster, and the leader sends them.
-    Gateway,
+    Gateway = 0,
     /// On a *direct* account, bots send their orders themselves, after the cluster has authorised them.
-    Direct,
+    Direct = 1,
 }
 
 /// Effect on the account's trading of a finding: a lasting difference between a balance in the log and at the
@@ -51,9 +51,9 @@ pub enum AccountMode {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum OnDifference {
     #[default]
-    Warn,
-    ReduceOnly,
-    CancelOnly,
+    Warn = 0,
+    ReduceOnly = 1,
+    CancelOnly = 2,
 }
 
 words! {

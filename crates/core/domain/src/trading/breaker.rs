@@ -29,17 +29,17 @@ pub mod venue_failures;
 pub enum Phase {
     /// All requests.
     #[default]
-    Closed,
+    Closed = 0,
     /// No orders until the pause is over: the venue got too many requests.
-    Throttled,
+    Throttled = 1,
     /// No orders: requests fail.
-    Open,
+    Open = 2,
     /// A few trial orders, to see whether the venue has recovered.
-    HalfOpen,
+    HalfOpen = 3,
     /// No requests at all: each one would lengthen the ban.
-    Banned,
+    Banned = 4,
     /// No orders: the venue rejects the API key. A reset or a new key ends this phase.
-    Unauthorized,
+    Unauthorized = 5,
 }
 
 impl Phase {

@@ -41,15 +41,15 @@ pub struct Rest {
     pub kind: RestKind,
 }
 
-/// Further treatment of a rest. Digests contain its position: add new ones at the end.
+/// Further treatment of a rest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RestKind {
     /// It needs an operator. The only kind below feature level 7.
-    Final,
+    Final = 0,
     /// It is below the minimum order, and no problem.
-    Dust,
+    Dust = 1,
     /// The leader keeps trying to close it.
-    Retried,
+    Retried = 2,
 }
 
 /// Spot stop that the cluster has *lifted*: canceled to free its coins for a sale, because a stop locks them.

@@ -47,9 +47,9 @@ pub struct MassCancel {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
     #[default]
-    Engaged,
-    Drained,
-    Canceled,
+    Engaged = 0,
+    Drained = 1,
+    Canceled = 2,
 }
 
 words! {

@@ -40,14 +40,13 @@ pub struct Watch {
     pub reservations: BTreeMap<OrderId, Reservation>,
 }
 
-/// Orders that pass every message rate after the cancel of one stop. Digests contain its position: add new
-/// ones at the end.
+/// Orders that pass every message rate after the cancel of one stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reservation {
     /// The next stop, and one exit before it.
-    StopAndExit,
+    StopAndExit = 0,
     /// The next stop alone, because an exit has passed.
-    Stop,
+    Stop = 1,
 }
 
 /// Stop that has ended unfilled or is being canceled, and whose cover no stop of its holder has replaced yet.
@@ -61,22 +60,22 @@ pub struct EndedStop {
     pub uncovered: Total,
 }
 
-/// Cause for which a stop has ended. Digests contain its position: add new ones at the end.
+/// Cause for which a stop has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StopEnd {
     /// Its bot has canceled it, as bots do before the next stop or the sale. That is no problem yet.
-    ByBot,
+    ByBot = 0,
     /// Its bot has canceled it, and then the bot has ended, or its next stop or exit has failed.
-    NotReplaced,
-    ByOperator,
-    ByCluster,
+    NotReplaced = 1,
+    ByOperator = 2,
+    ByCluster = 3,
     /// It has expired, or was canceled at the exchange without the cluster.
-    AtExchange,
+    AtExchange = 4,
     /// The market had passed its limit when its bot canceled it, so it was lost already.
-    Passed,
+    Passed = 5,
     /// A restored stop has taken its place, so its bot has probably moved it. That is no problem. On Spot the
     /// record keeps the restored stop counting for this position.
-    Moved,
+    Moved = 6,
 }
 
 /// Exits of a position that have failed in a row.

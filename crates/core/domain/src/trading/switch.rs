@@ -30,12 +30,12 @@ pub struct SwitchNote {
 /// Result of a switch command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SwitchResult {
-    Changed,
+    Changed = 0,
     /// The switch was already in this position, and keeps the note of the person who set it.
-    Unchanged,
+    Unchanged = 1,
     /// No room: [`TRADER_SWITCHES_MAX`] others cover traders, or [`OTHER_SWITCHES_MAX`] others cover
     /// configured records.
-    Full,
+    Full = 2,
 }
 
 /// Switches that are not in their default position. A *switch* is a kill switch, a trading mode, or a circuit

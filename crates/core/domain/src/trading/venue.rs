@@ -22,16 +22,15 @@ pub struct Venue {
     pub symbols: BTreeMap<Symbol, Instrument>,
 }
 
-/// Kind of an instrument, and of the accounts that trade it. Digests contain its position: add new ones at
-/// the end.
+/// Kind of an instrument, and of the accounts that trade it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Market {
     /// A fill swaps the base and the quote asset.
     #[default]
-    Spot,
+    Spot = 0,
     /// Perpetual futures that settle in the quote asset. A fill changes a position, and the wallet only by
     /// its realised profit.
-    Linear,
+    Linear = 1,
 }
 
 words! {

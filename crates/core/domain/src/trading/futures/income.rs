@@ -33,13 +33,13 @@ pub struct Income {
     pub symbol: Option<Symbol>,
 }
 
-/// Kind of income. Digests contain its position: add new ones at the end.
+/// Kind of income.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IncomeKind {
-    Funding,
-    LiquidationFee,
+    Funding = 0,
+    LiquidationFee = 1,
     /// Income that is no result of a position, such as a transfer or a bonus.
-    Other,
+    Other = 2,
 }
 
 words! {

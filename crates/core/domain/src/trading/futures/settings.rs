@@ -30,9 +30,9 @@ pub struct FuturesSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PositionMode {
     /// One, which is long or short.
-    OneWay,
+    OneWay = 0,
     /// A long one and a short one, side by side.
-    Hedge,
+    Hedge = 1,
 }
 
 /// Leverage and margin type of a symbol.
@@ -46,9 +46,9 @@ pub struct MarginSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MarginType {
     /// The whole wallet.
-    Cross,
+    Cross = 0,
     /// Only the margin that was set aside for the position.
-    Isolated,
+    Isolated = 1,
 }
 
 words! {
