@@ -381,8 +381,10 @@ impl Script {
             self.twin.limit_tombstones_for_test(capacity);
         }
 
-        let outcome = self.state.apply(self.at, Command::harmless(action.clone()));
-        assert_eq!(self.twin.apply(self.at, Command::harmless(action)), outcome);
+        let command = Command::harmless(action);
+        pinned_logs::record(self.at, &command);
+        let outcome = self.state.apply(self.at, command.clone());
+        assert_eq!(self.twin.apply(self.at, command), outcome);
 
         // A restart must change nothing, so `state` goes through a snapshot after every entry.
         let image = self.state.image();

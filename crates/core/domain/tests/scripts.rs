@@ -236,6 +236,7 @@ impl Script {
             None => Vec::new(),
         };
 
+        pinned_logs::record(self.at, &command);
         let outcome = self.state.apply(self.at, command);
         self.at.offset += 1;
         expiries.retain(|(end, _)| *end <= self.state.now());

@@ -164,7 +164,10 @@ impl Cluster {
     pub(crate) fn apply(&mut self, now_ms: i64, action: Action) -> Answer {
         self.at.index += 1;
         self.at.stamp = Some(Stamp { term: TERM, time: LogTime::from_ms(now_ms.cast_unsigned()) });
-        self.state.apply(self.at, Command::harmless(action)).answer
+
+        let command = Command::harmless(action);
+        pinned_logs::record(self.at, &command);
+        self.state.apply(self.at, command).answer
     }
 
     /// Translates an event into the command that a node would propose for it.

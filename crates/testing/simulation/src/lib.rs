@@ -16,7 +16,7 @@
 //! `gateway` (sends orders from the elected node), `nemesis` (fault injection), `replacement` (replaces a
 //! lost member), `clients` (the load and its recorded answers) with their `pace`, `invariants` and `openings`
 //! (checked between steps), [`judge`] (checkers of the recorded history), `coverage` (commands and refusals
-//! that a run has reached).
+//! that a run has reached), `recording` (its log, to be pinned).
 
 mod clients;
 mod clock;
@@ -32,5 +32,6 @@ mod nodes;
 mod openings;
 mod pace;
 pub mod plan;
+mod recording;
 mod replacement;
 pub mod run;

@@ -24,11 +24,11 @@ use turmoil::Sim;
 use turmoil::net::{TcpListener, TcpStream};
 
 use crate::clock::NodeClock;
-use crate::coverage;
 use crate::disk::{Directory, SyncTime};
 use crate::firewall::Firewall;
 use crate::gateway::{self, Trap};
 use crate::plan::Plan;
+use crate::{coverage, recording};
 
 pub(crate) const API_PORT: u16 = 7101;
 const PEER_PORT: u16 = 7102;
@@ -192,6 +192,9 @@ impl Node {
         self.process.lock().replica = Some(replica.clone());
         if self.plan.protection.is_none() {
             tokio::spawn(coverage::count_commands(replica.clone()));
+        }
+        if pinned_logs::is_recording() {
+            tokio::spawn(recording::record_log(replica.clone()));
         }
         let spawn = Arc::new(Tasks(self.sync_time.clone()));
         let controller = self.plan.has_gateway().then(|| gateway::control(self, &replica, spawn));

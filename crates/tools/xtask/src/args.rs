@@ -226,6 +226,11 @@ pub(crate) enum Task {
         /// Program of the release, if it is not this build
         released: Option<PathBuf>,
     },
+    /// Record logs of commands with the results of this build, which later builds must give, too
+    Pin {
+        /// Version of the release
+        version: String,
+    },
     /// Record the HTTP and Redis replies of a release, which later builds must give, too
     Replies {
         /// Version of the release

@@ -19,6 +19,7 @@ mod libraries;
 mod linters;
 mod on_request;
 mod openapi;
+mod pin;
 mod planted;
 mod profile;
 mod reference;
@@ -125,6 +126,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Openapi { program } => openapi::check(&program.map_or_else(|| Profile::Ci.program(), Ok)?),
         Task::Installed => on_request::installed(),
         Task::Fixture { format, released } => on_request::fixture(format, released.as_deref()),
+        Task::Pin { version } => pin::pin(&version),
         Task::Replies { version, released } => on_request::replies(&version, released.as_deref()),
     }
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 40] = [
+const OURS: [(&str, &[&str]); 41] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -144,11 +144,13 @@ const OURS: [(&str, &[&str]); 40] = [
             "redis",
             "api",
             "venue-sim",
+            "pinned-logs",
             "planted",
             "setup",
         ],
     ),
-    ("risk-checker", &["domain", "planted"]),
+    ("pinned-logs", &["domain", "wire"]),
+    ("risk-checker", &["domain", "pinned-logs", "planted"]),
     ("xtask", &["planted"]),
     // The test harness is a client: it knows only what clients see.
     ("tests", &["tenure-client", "tls", "wire"]),
@@ -159,7 +161,7 @@ const OURS: [(&str, &[&str]); 40] = [
 const THEIRS: [(&str, &[&str]); 13] = [
     ("openraft", &["consensus"]),
     ("sled", &["store"]),
-    ("zstd", &["store"]),
+    ("zstd", &["store", "pinned-logs"]),
     // Used on disk, and on every stream between peers.
     ("crc32c", &["store", "consensus"]),
     // Runs code of strangers: it must not leave the crate that sandboxes it.
@@ -172,7 +174,7 @@ const THEIRS: [(&str, &[&str]); 13] = [
     ),
     ("opentelemetry", &["observe", "tenure-node"]),
     ("tracing-subscriber", &["tenure-node", "simulation"]),
-    ("prost", &["tenure-proto", "wire", "consensus", "tenure-node", "bench"]),
+    ("prost", &["tenure-proto", "wire", "consensus", "tenure-node", "bench", "pinned-logs"]),
     (
         "tonic",
         &[
@@ -206,6 +208,7 @@ const THEIRS: [(&str, &[&str]); 13] = [
             "tests",
             "bench",
             "xtask",
+            "pinned-logs",
             "simulation",
         ],
     ),
