@@ -42,6 +42,6 @@ pub use lease::{Acquisition, LeaseGuard, LeaseLost, LeaseOptions};
 pub use limits::{CALL_TIMEOUT, TTL_MIN, WATCHDOG_MIN};
 pub use requests::order_key;
 pub use tenure_proto::level::{FUTURES_ORDERS_LEVEL, ORDER_OPTIONS_LEVEL, PROTECTION_LEVEL, STATE_LEVEL};
-pub use tenure_proto::{Reason, v1};
+pub use tenure_proto::{Cause, Reason, v1};
 pub use tonic;
 pub use watch::{LeaseWatch, OrderWatch};

@@ -8,7 +8,7 @@
 
 use tonic::Status;
 
-use crate::{Reason, v1};
+use crate::{Cause, Reason, v1};
 
 /// Feature level from which a cluster takes OCO lists, and the fields that [`newer_fields`] returns.
 pub const ORDER_OPTIONS_LEVEL: u32 = 6;
@@ -40,7 +40,7 @@ pub fn has_state(order: &v1::NewOrder) -> bool {
 
 /// Returns the refusal of a request or of its part, by a cluster below [`STATE_LEVEL`].
 pub fn state_level_too_low(part: &str) -> Status {
-    Reason::Invalid.status(format!(
+    Cause::LevelTooLow.status(Reason::Invalid, format!(
         "{part}: needs feature level {STATE_LEVEL}, and nothing was done; upgrade every node to 0.5.0 or later, then run `tenure upgrade finish`"
     ))
 }
@@ -85,7 +85,7 @@ pub fn futures_orders_level_too_low(fields: &[&str]) -> Status {
 
 /// Returns the refusal of an order whose parts need a level, which `version` is the first to have.
 fn nothing_placed(parts: &[&str], level: u32, version: &str) -> Status {
-    Reason::InvalidOrder.status(format!(
+    Cause::LevelTooLow.status(Reason::InvalidOrder, format!(
         "{}: needs feature level {level}, and nothing was placed; upgrade every node to {version} or later, then run `tenure upgrade finish`",
         parts.join(", ")
     ))
@@ -100,7 +100,7 @@ pub fn futures_level_too_low(part: &str) -> String {
 
 /// Returns the refusal of a kill switch that closes positions, by a cluster below [`FUTURES_LEVEL`].
 pub fn flatten_level_too_low() -> Status {
-    Reason::Refused.status(format!(
+    Cause::LevelTooLow.status(Reason::Refused, format!(
         "flatten: needs feature level {FUTURES_LEVEL}, and the kill switch is NOT engaged; engage it without flatten, and close the positions at the exchange"
     ))
 }

@@ -1,5 +1,5 @@
 //! gRPC API of Tenure: the messages and stubs of the package `tenure.v1` ([`v1`]), and the reason codes of
-//! refusals ([`reason`]).
+//! refusals ([`reason`]) with their finer causes ([`cause`]).
 //!
 //! The server and its clients share this crate. It does no I/O, and builds without protoc. `tenure-client`
 //! adds failover, request ids, a lease guard and watches that resume.
@@ -7,10 +7,12 @@
 // A new public type must be able to grow without breaking a program: see "Public types" in CONTRIBUTING.md.
 #![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 
+pub mod cause;
 mod codec;
 pub mod level;
 pub mod reason;
 
+pub use cause::Cause;
 pub use reason::{Reason, reason_of};
 
 /// Messages, client stubs and service traits, generated from `proto/tenure/v1`.

@@ -205,6 +205,7 @@ pub fn denials(status: &Status) -> Vec<crate::v1::Denial> {
         message,
         limit: name_at(LIMITS, index).to_owned(),
         field: name_at(FIELDS, index).to_owned(),
+        cause_code: name_at(crate::cause::CAUSES, index).to_owned(),
     };
     all_reasons(status).into_iter().enumerate().map(denial).collect()
 }

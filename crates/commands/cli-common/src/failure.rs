@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tenure_client::Error;
 use tonic::{Code, Status};
-use wire::reason::{Reason, all_reasons, reason_of, retry_after};
+use wire::reason::{Cause, Reason, all_reasons, order_of, reason_of, retry_after};
 
 use crate::hint;
 
@@ -186,7 +186,7 @@ impl Failure {
             },
         };
 
-        let next = next_for(status.message(), next);
+        let next = next_for(&status, next);
 
         let reason: String = match reason {
             Some(reason) => reason.name().into(),
@@ -233,32 +233,23 @@ impl Failure {
     }
 }
 
-/// Returns the next step after a refusal: the `usual` one of its reason code, unless its message says more.
-fn next_for(message: &str, usual: &str) -> String {
-    // A feature level that is too low has no reason code of its own.
-    if message.contains("needs feature level") {
+/// Returns the next step after a refusal: the `usual` one of its reason code, unless its cause says more.
+fn next_for(status: &Status, usual: &str) -> String {
+    let cause = Cause::of_status(status);
+    if cause == Some(Cause::LevelTooLow) {
         return "tenure upgrade plan".into();
     }
     // More rights for the timers' user would defeat its role.
-    if message.contains("the user has backup") {
+    if cause == Some(Cause::BackupRole) {
         return "log in as another user: the role backup is only for backups and restore drills".into();
     }
     let Some(command) = usual.strip_suffix(" ID") else { return usual.into() };
 
     // Some states of an order pass by themselves.
-    if message.contains("; retry") {
+    if cause == Some(Cause::NotYet) || retry_after(status).is_some() {
         return "wait, and repeat the command".into();
     }
-
-    let words: Vec<&str> = message.split([' ', ',', ':', ';']).collect();
-    for pair in words.windows(2) {
-        if let ["order" | "stop", id] = pair
-            && id.parse::<u64>().is_ok()
-        {
-            return format!("{command} {id}");
-        }
-    }
-    usual.into()
+    order_of(status).map_or_else(|| usual.into(), |order| format!("{command} {order}"))
 }
 
 impl From<Error> for Failure {

@@ -65,10 +65,7 @@ impl From<store::Error> for Error {
             }
             store::Error::Foreign { file, why } => Self::Damaged { file, why },
             store::Error::NoSpace { what } => Self::NoSpace { what },
-            store::Error::Io { what, source } if source.kind() == std::io::ErrorKind::NotFound => {
-                let file = what.strip_prefix("opening ").unwrap_or(&what).to_owned();
-                Self::Missing { file }
-            }
+            store::Error::NoSuchFile { file } => Self::Missing { file },
             store::Error::Io { what, source } => Self::Io(format!("{what} failed: {source}")),
             error => Self::Io(error.to_string()),
         }

@@ -242,12 +242,7 @@ impl Repository {
 
     /// Opens a block file, and fails unless it has the checksum that the restore point records.
     fn blocks(&self, path: &str, id: LogId, checksum: u32) -> Result<BlockFile, Error> {
-        let file = match BlockFile::open(&*self.disk, path, id) {
-            Err(store::Error::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
-                return Err(Error::Missing { file: self.disk.locate(path) });
-            }
-            file => file?,
-        };
+        let file = BlockFile::open(&*self.disk, path, id)?;
 
         if file.checksum() != checksum {
             let why = "it is not the file that the restore point names".to_owned();

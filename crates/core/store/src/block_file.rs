@@ -124,7 +124,7 @@ impl BlockFile {
     /// Opens a file and verifies its head, trailer and metadata. Blocks are verified when they are read.
     pub fn open(disk: &dyn Disk, path: &str, id: LogId) -> Result<BlockFile, Error> {
         let located = disk.locate(path);
-        let file = disk.open(path, OpenMode::Existing).context(|| format!("opening {located}"))?;
+        let file = disk.open(path, OpenMode::Existing).opening(&located)?;
         BlockFile::read(located, file, id)
     }
 

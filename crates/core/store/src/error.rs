@@ -39,6 +39,9 @@ pub enum Error {
     /// The index over the history does not match the files, and the files are sound. Rebuild the index.
     #[error("the index over history does not fit the files: {why}")]
     Unfit { why: String },
+    /// A file that the caller has named does not exist.
+    #[error("{file} does not exist")]
+    NoSuchFile { file: String },
     /// The operating system reported an error. It is not known whether a write took effect.
     #[error("{what} failed")]
     Io { what: String, source: io::Error },
@@ -63,7 +66,7 @@ impl From<Error> for io::Error {
             Error::Locked { .. } => io::ErrorKind::WouldBlock,
             Error::TooLarge { .. } | Error::OutOfOrder { .. } => io::ErrorKind::InvalidInput,
             Error::NoSpace { .. } => io::ErrorKind::StorageFull,
-            Error::Missing { .. } => io::ErrorKind::NotFound,
+            Error::Missing { .. } | Error::NoSuchFile { .. } => io::ErrorKind::NotFound,
             Error::Stopped => io::ErrorKind::BrokenPipe,
             Error::Io { source, .. } => source.kind(),
             Error::Unfit { .. } | Error::Sled { .. } => io::ErrorKind::Other,
@@ -75,6 +78,9 @@ impl From<Error> for io::Error {
 /// Adds the operation that failed to an I/O error.
 pub(crate) trait IoErrorContext<T> {
     fn context(self, what: impl FnOnce() -> String) -> Result<T, Error>;
+
+    /// Does so for the opening of a file that must exist.
+    fn opening(self, file: &str) -> Result<T, Error>;
 }
 
 impl<T> IoErrorContext<T> for io::Result<T> {
@@ -83,6 +89,15 @@ impl<T> IoErrorContext<T> for io::Result<T> {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Error::NoSpace { what: what() },
             _ => Error::Io { what: what(), source },
         })
+    }
+
+    fn opening(self, file: &str) -> Result<T, Error> {
+        match self {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                Err(Error::NoSuchFile { file: file.into() })
+            }
+            opened => opened.context(|| format!("opening {file}")),
+        }
     }
 }
 

@@ -161,8 +161,7 @@ impl History {
     /// [`History::read`] verifies it.
     pub fn describe(&self, number: u64) -> Result<SealedFile, Error> {
         let located = self.disk.locate(&path(number));
-        let missing =
-            || Error::Io { what: format!("reading {located}"), source: io::ErrorKind::NotFound.into() };
+        let missing = || Error::NoSuchFile { file: located.clone() };
         let head = self.raw(number, 0, HEAD_BYTES)?.ok_or_else(missing)?;
 
         match SealedFile::of_head(&head) {
@@ -207,7 +206,7 @@ impl History {
         assert_eq!(place.file, sealed.number, "a place is looked up in its own file");
         let located = self.disk.locate(&path(place.file));
         let file = self.disk.open(&path(place.file), OpenMode::Existing);
-        let file = file.context(|| format!("opening {located}"))?;
+        let file = file.opening(&located)?;
         if let Some(record) = record_at(&*file, place).context(|| format!("reading {located}"))? {
             return Ok(record);
         }

@@ -4,6 +4,7 @@
 //! this module.
 
 use domain::orders::reason::{Field, Reason as OrderReason};
+pub use tenure_proto::cause::{CAUSES, Cause, ORDER, order_of};
 pub use tenure_proto::level::{
     AMENDMENT, FUTURES_LEVEL, OCO_LIST, fields_of_level_7, flatten_level_too_low, futures_level_too_low,
     futures_orders_level_too_low, has_state, level_too_low, newer_fields, state_level_too_low,
@@ -42,6 +43,11 @@ pub fn of_order(reason: &OrderReason) -> Reason {
         OrderReason::NotInState => Reason::OrderState,
         OrderReason::Full | OrderReason::StateFull => Reason::Full,
     }
+}
+
+/// Returns the cause of a reason to refuse an order, if its reason code has several that programs tell apart.
+pub fn cause_of_order(reason: &OrderReason) -> Option<Cause> {
+    matches!(reason, OrderReason::StateUnsaved).then_some(Cause::StateUnsaved)
 }
 
 #[cfg(test)]

@@ -14,8 +14,8 @@ use domain::orders::reason::{Field, Reason as OrderReason};
 use tonic::Status;
 use tonic_types::{ErrorDetails, StatusExt};
 
-pub use wire::reason::{DOMAIN, Reason, all_reasons, reason_of, retry_after};
-use wire::reason::{FIELDS, LIMITS, of_order};
+use wire::reason::{CAUSES, FIELDS, LIMITS, ORDER, cause_of_order, of_order};
+pub use wire::reason::{Cause, DOMAIN, Reason, all_reasons, reason_of, retry_after};
 
 use crate::call::reused_request_id;
 use crate::limits::REFUSAL_BYTES_MAX;
@@ -56,11 +56,16 @@ pub(crate) fn from_reasons(reasons: &[OrderReason], denied: Option<OrderId>, rep
     let mut metadata = HashMap::new();
     metadata.extend(denied.map(|order| (ORDER_ID.to_owned(), order.to_string())));
     metadata.extend(repeated.then(|| (REPEATED.to_owned(), "true".to_owned())));
+    if let Some(OrderReason::DuplicateKey(order)) = reasons.first() {
+        metadata.insert(ORDER.to_owned(), order.to_string());
+    }
 
     // Each list has one place for each reason, empty or not, so that clients can match them by position.
     let limits: Vec<_> = reasons.iter().map(|reason| reason.limit_name().unwrap_or_default()).collect();
     let fields: Vec<_> = reasons.iter().map(|reason| reason.field().map_or("", Field::as_str)).collect();
-    for (key, names) in [(LIMITS, limits), (FIELDS, fields)] {
+    let causes: Vec<_> =
+        reasons.iter().map(|reason| cause_of_order(reason).map_or("", Cause::name)).collect();
+    for (key, names) in [(LIMITS, limits), (FIELDS, fields), (CAUSES, causes)] {
         if names.iter().any(|name| !name.is_empty()) {
             metadata.insert(key.to_owned(), names.join(","));
         }
@@ -79,6 +84,11 @@ pub(crate) fn from_reasons(reasons: &[OrderReason], denied: Option<OrderId>, rep
         details.add_precondition_failure_violation(*code, "order", message);
     }
     Status::with_error_details(first.code(), joined(&listed, left), details)
+}
+
+/// Returns the refusal of a request that an order's state does not allow.
+pub(crate) fn from_order_state(order: OrderId, message: String) -> Status {
+    Reason::OrderState.status_with(message, HashMap::from([(ORDER.to_owned(), order.to_string())]))
 }
 
 /// Adds the time until a retry to a refusal: to the message, and as a `google.rpc.RetryInfo`.
@@ -140,7 +150,9 @@ pub(crate) fn from_propose(error: ProposeError) -> Status {
         ProposeError::DiskLow => Reason::DiskLow,
         ProposeError::OutOfService => Reason::OutOfService,
         ProposeError::TooLarge => Reason::Invalid,
-        ProposeError::LevelTooLow { .. } => Reason::Refused,
+        ProposeError::LevelTooLow { .. } => {
+            return Cause::LevelTooLow.status(Reason::Refused, error.to_string());
+        }
     };
     reason.status(error.to_string())
 }
@@ -230,6 +242,14 @@ mod tests {
         assert_eq!(retry_after(&later), Some(Duration::from_millis(1_001)));
         assert_eq!((all_reasons(&later), is_repeated(&later)), (all_reasons(&refused), true));
         assert!(later.message().ends_with("; retry in 2 s"), "{later}");
+    }
+
+    #[test]
+    fn each_denial_keeps_its_cause() {
+        let refused = from_reasons(&[OrderReason::BreakerOpen, OrderReason::StateUnsaved], None, false);
+        let causes =
+            Vec::from_iter(wire::reason::denials(&refused).into_iter().map(|denial| denial.cause_code));
+        assert_eq!(causes, ["", "state_unsaved"]);
     }
 
     #[test]

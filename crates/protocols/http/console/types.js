@@ -423,6 +423,7 @@
  * @typedef {{
  *   account: string,
  *   cause: string,
+ *   cause_code: string | null,
  *   position_side: PositionSide,
  *   quantity: string,
  *   symbol: string,
@@ -542,11 +543,13 @@
 
 /**
  * @typedef {{
+ *   cause_code: string | null,
  *   code: string,
  *   next: string,
  *   planned: boolean,
  *   stops: boolean,
  *   strategy: string | null,
+ *   subject: string | null,
  *   symbols: Array<string>,
  *   trader: string | null,
  *   what: string,

@@ -59,6 +59,9 @@ pub struct Problem {
     pub next: String,
     /// The code of the problem from which this one follows.
     pub caused_by: Option<String>,
+    /// The node, venue, account or scope that it concerns. Only commands use it.
+    #[serde(skip)]
+    pub subject: String,
 }
 
 /// A member, or a removed node that is still running. The facts that it reports itself are null if it does
@@ -220,6 +223,7 @@ impl From<v1::Problem> for Problem {
             since: problem.since_unix_ms.and_then(rfc3339),
             next: problem.next,
             caused_by: problem.caused_by,
+            subject: problem.subject,
         }
     }
 }

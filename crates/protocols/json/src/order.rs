@@ -219,6 +219,9 @@ record! {
         pub limit: Option<String> = non_empty(limit),
         /// The field that is invalid, unknown or not permitted.
         pub field: Option<String> = non_empty(field),
+        /// `state_unsaved` for a `MODE` that ends when the bot's state files are saved. Absent otherwise.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub cause_code: Option<String> = non_empty(cause_code),
     }
 }
 

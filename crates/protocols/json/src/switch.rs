@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::{RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
+use wire::reason::Cause;
 use wire::switch::{Mode, Scope, breaker_word, scope_of};
 use wire::v1;
 
-use crate::convert::{list, optional, rfc3339};
+use crate::convert::{list, non_empty, optional, rfc3339};
 use crate::record::record;
 use crate::words::{PositionSide, Side};
 
@@ -95,6 +96,15 @@ record! {
         /// Negative if it is short.
         pub quantity: String,
         pub cause: String,
+        /// The cause, for programs: `dust` or `no_strategy`. Absent for any other.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub cause_code: Option<String> = non_empty(cause_code),
+    }
+}
+
+impl LeftPosition {
+    pub fn typed_cause(&self) -> Option<Cause> {
+        Cause::of_left_position(self.cause_code.as_deref().unwrap_or_default(), &self.cause)
     }
 }
 

@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 use wire::switch::breaker_word;
 use wire::v1;
 
-use crate::convert::{list, lower_case};
+use crate::convert::{list, lower_case, non_empty};
 use crate::record::record;
 
 /// The answer to the question whether an account can trade. The limits of single orders are no part of it.
@@ -34,6 +34,12 @@ record! {
         planned: bool,
         pub what: String,
         next: String,
+        /// `no_strategy` if the account has none. Absent otherwise.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        cause_code: Option<String> = non_empty(cause_code),
+        /// The scope of a switch, the venue of a circuit breaker, empty for the order store, and otherwise the
+        /// account.
+        subject: Option<String>,
     }
 }
 

@@ -17,7 +17,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_util::either::Either;
 
 use crate::credentials::{Credentials, Error, Files, read_authorities};
-use crate::failures::{Failures, reason};
+use crate::failures::{Failures, explained};
 use crate::keyring::client_config;
 use crate::limits::{HANDSHAKE_TIMEOUT, LOOK_UP_WAIT};
 use crate::owner::node_name;
@@ -64,7 +64,7 @@ impl Dialer {
             // With TLS 1.3 the client's handshake ends before the server has verified its certificate.
             // A refusal can make the write fail; the read then returns its cause.
             let _ = stream.write_all(HTTP2_PREFACE).await;
-            stream.read_u8().await.map(drop).map_err(|error| io::Error::new(error.kind(), reason(&error)))
+            stream.read_u8().await.map(drop).map_err(|error| explained(&error))
         };
         timeout(HANDSHAKE_TIMEOUT, accepted).await.unwrap_or(Ok(()))
     }
@@ -144,6 +144,6 @@ async fn handshake(
 ) -> io::Result<Stream> {
     match TlsConnector::from(config).connect(name, socket).await {
         Ok(stream) => Ok(Either::Right(Box::new(stream.into()))),
-        Err(error) => Err(io::Error::new(error.kind(), reason(&error))),
+        Err(error) => Err(explained(&error)),
     }
 }

@@ -11,6 +11,34 @@ use tokio_rustls::rustls::{AlertDescription, CertificateError, Error, InvalidMes
 
 use crate::limits::{FAILURES_MAX, HANDSHAKE_TIMEOUT, REPEATED_AFTER};
 
+/// A failed handshake, as the inner error of an [`io::Error`].
+#[derive(Debug, thiserror::Error)]
+#[error("{reason}")]
+struct Failed {
+    reason: String,
+    has_expired: bool,
+}
+
+/// Returns the error of a failed handshake, with its [`reason`] as the message.
+pub(crate) fn explained(error: &io::Error) -> io::Error {
+    let has_expired = matches!(
+        error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()),
+        Some(
+            Error::InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. })
+                | Error::AlertReceived(AlertDescription::CertificateExpired)
+        )
+    );
+    io::Error::new(error.kind(), Failed { reason: reason(error), has_expired })
+}
+
+/// Returns whether an error goes back to a handshake that failed because a certificate has expired.
+pub fn is_due_to_expiry(error: &(dyn std::error::Error + 'static)) -> bool {
+    let causes = std::iter::successors(Some(error), |error| error.source());
+    let mut handshakes =
+        causes.filter_map(|cause| cause.downcast_ref::<io::Error>()?.get_ref()?.downcast_ref());
+    handshakes.any(|failed: &Failed| failed.has_expired)
+}
+
 /// The failures that were logged lately, each with the time of its log line.
 #[derive(Default)]
 pub(crate) struct Failures(Mutex<Vec<(String, Instant)>>);

@@ -18,7 +18,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 use crate::Protocol;
 use crate::credentials::{CertificateInfo, Credentials, Error, Files};
-use crate::purpose::{Purpose, is_of_dates};
+use crate::purpose::{Fault, Purpose};
 
 /// The credentials of one node, shared by its listeners and its connections to other nodes.
 pub struct Keyring {
@@ -47,11 +47,7 @@ impl Keyring {
     /// Fails if peers or clients refuse the certificate in use at this time.
     pub fn verify(&self, now: SystemTime) -> Result<(), Error> {
         let faults = self.purpose.faults(&self.current().credentials, now);
-        if faults.is_empty() {
-            Ok(())
-        } else {
-            Err(Error::Refused { file: self.files.certificate.clone(), faults })
-        }
+        if faults.is_empty() { Ok(()) } else { Err(self.refusal(faults)) }
     }
 
     /// Loads the files again, and returns whether they have changed. After an error the old credentials stay
@@ -76,8 +72,8 @@ impl Keyring {
         // dates never are.
         let faults = self.purpose.faults(&new, now);
         let old_faults = self.purpose.faults(&current.credentials, last_valid);
-        if faults.iter().any(|fault| is_of_dates(fault) || !old_faults.contains(fault)) {
-            return Err(Error::Refused { file: self.files.certificate.clone(), faults });
+        if faults.iter().any(|fault| fault.is_of_dates || !old_faults.contains(fault)) {
+            return Err(self.refusal(faults));
         }
 
         *self.current.write() = Arc::new(Current::new(new, &self.purpose));
@@ -87,6 +83,11 @@ impl Keyring {
     /// Returns the own certificate, the intermediate ones, then the CAs.
     pub fn certificates(&self) -> Vec<CertificateInfo> {
         self.current.read().credentials.certificates.clone()
+    }
+
+    fn refusal(&self, faults: Vec<Fault>) -> Error {
+        let faults = faults.into_iter().map(|fault| fault.message).collect();
+        Error::Refused { file: self.files.certificate.clone(), faults }
     }
 
     fn current(&self) -> Arc<Current> {

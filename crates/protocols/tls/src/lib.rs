@@ -28,6 +28,7 @@ mod tests;
 pub use acceptor::{Accepted, Acceptor, Mode, Protocol};
 pub use credentials::{CertificateInfo, Credentials, Error, Files};
 pub use dialer::{Client, Dialer};
+pub use failures::is_due_to_expiry;
 pub use keyring::Keyring;
 pub use names::resolve;
 pub use owner::{Owner, node_name};

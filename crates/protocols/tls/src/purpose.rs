@@ -27,13 +27,25 @@ pub struct Purpose {
     pub needs_client_certificates: bool,
 }
 
-const EXPIRED: &str = "the certificate or an intermediate one has expired; renew it";
-const NOT_YET_VALID: &str = "the certificate or an intermediate one is not valid yet; compare the clocks";
+/// A cause for which a certificate is refused.
+#[derive(PartialEq, Eq)]
+pub(crate) struct Fault {
+    /// The cause, for the operator.
+    pub(crate) message: String,
+    /// The certificate has expired or is not valid yet. Other faults can hide behind that.
+    pub(crate) is_of_dates: bool,
+}
+
+impl From<String> for Fault {
+    fn from(message: String) -> Self {
+        Self { message, is_of_dates: false }
+    }
+}
 
 impl Purpose {
-    /// Returns the causes for which a peer or a client refuses the certificate at this time, as messages for
-    /// the operator. Empty if all accept it.
-    pub(crate) fn faults(&self, credentials: &Credentials, now: SystemTime) -> Vec<String> {
+    /// Returns the causes for which a peer or a client refuses the certificate at this time. Empty if all
+    /// accept it.
+    pub(crate) fn faults(&self, credentials: &Credentials, now: SystemTime) -> Vec<Fault> {
         let (own, intermediates) =
             credentials.certified.cert.split_first().expect("a file without one is refused");
         let now = UnixTime::since_unix_epoch(now.duration_since(UNIX_EPOCH).unwrap_or_default());
@@ -74,13 +86,13 @@ impl Purpose {
                 let name = node_name(node);
                 faults.push(format!(
                     "it belongs to {owner}, not to node {node}; it needs {name} as its only name of a node"
-                ));
+                ).into());
             }
         }
 
         // Clients can use OpenSSL, which checks more than rustls does.
         if !self.hosts.is_empty() {
-            faults.extend(key_usage_fault(own, intermediates));
+            faults.extend(key_usage_fault(own, intermediates).map(Fault::from));
         }
 
         // A client checks the host at which it has connected.
@@ -89,17 +101,11 @@ impl Purpose {
         };
         for host in &self.hosts {
             if !covers(host) {
-                faults.push(format!("it lacks the name {host}, which the node advertises to clients"));
+                faults.push(format!("it lacks the name {host}, which the node advertises to clients").into());
             }
         }
         faults
     }
-}
-
-/// Returns whether the fault is that a certificate has expired or is not valid yet. Other faults can hide
-/// behind it.
-pub(crate) fn is_of_dates(fault: &str) -> bool {
-    [EXPIRED, NOT_YET_VALID].contains(&fault)
 }
 
 /// Checks the plain key usages, which OpenSSL reads and rustls does not.
@@ -134,13 +140,20 @@ fn roots_of_machine() -> RootCertStore {
     roots
 }
 
-/// Returns the message for a failed verification. `usage` is the role in which it was verified: `server` or
+/// Returns the fault of a failed verification. `usage` is the role in which it was verified: `server` or
 /// `client`.
-fn cause(error: &Error, usage: &str) -> String {
+fn cause(error: &Error, usage: &str) -> Fault {
     use CertificateError::*;
-    match error {
-        Error::InvalidCertificate(Expired | ExpiredContext { .. }) => EXPIRED.into(),
-        Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. }) => NOT_YET_VALID.into(),
+    let of_dates =
+        |what| Fault { message: format!("the certificate or an intermediate one {what}"), is_of_dates: true };
+
+    let message = match error {
+        Error::InvalidCertificate(Expired | ExpiredContext { .. }) => {
+            return of_dates("has expired; renew it");
+        }
+        Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. }) => {
+            return of_dates("is not valid yet; compare the clocks");
+        }
         Error::InvalidCertificate(UnknownIssuer | BadSignature) => {
             "it is not signed by a CA in tls.authority, or its file lacks an intermediate certificate".into()
         }
@@ -151,5 +164,6 @@ fn cause(error: &Error, usage: &str) -> String {
             format!("it cannot be used as the certificate of a node: {why}")
         }
         other => format!("it cannot be used as the certificate of a node: {other}"),
-    }
+    };
+    message.into()
 }

@@ -347,10 +347,8 @@ impl Code {
             code: self.as_str().into(),
             severity: severity.into(),
             what: what.into(),
-            since_unix_ms: None,
             next: next.into(),
-            caused_by: None,
-            subject: String::new(),
+            ..Problem::default()
         }
     }
 }

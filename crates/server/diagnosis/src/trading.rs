@@ -277,7 +277,7 @@ fn restricted_mode(switch: &v1::Switch) -> Problem {
         format!("the mode of {scope} is {}", Mode(switch.mode())),
         format!("tenure mode set normal --scope {scope} --reason WHY"),
     );
-    about(&scope, problem)
+    about(&scope, Problem { mode: switch.mode, ..problem })
 }
 
 /// Returns a problem for each exchange that a node cannot reach.

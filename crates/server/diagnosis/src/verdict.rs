@@ -16,15 +16,12 @@ use domain::desk::status;
 use domain::trading::account::Account;
 use domain::trading::strategy::Strategy;
 use domain::trading::{BlockCause, LimitKey, Obstacle, Owner, Phase, Subject, TradingBlock};
+use wire::reason::Cause;
 use wire::v1::{self, TradingState};
 
 use crate::limits::OBSTACLES_MAX;
 use crate::problem::Code;
 use crate::trading::{because, named_symbols};
-
-/// Text of the obstacle of an account without a strategy. Nodes of 0.4.0 send the same, and [`is_unused`]
-/// depends on it.
-pub const NO_STRATEGY: &str = "no strategy has this account";
 
 /// Returns the verdict of each account of the desk in a term.
 pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
@@ -42,6 +39,9 @@ pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
         obstacles.extend(desk.closed_symbols());
         obstacles.extend(desk.restricted_symbols());
         obstacles.extend(desk.switches_and_limits(&switched, &loss_limits));
+        for obstacle in &mut obstacles {
+            obstacle.subject.get_or_insert_with(|| account.id.to_string());
+        }
 
         let mut verdict = v1::Verdict {
             account: account.id.to_string(),
@@ -59,7 +59,8 @@ pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
 pub(crate) fn add_cluster_obstacle(diagnosis: &mut v1::Diagnosis) {
     let Some(obstacle) = cluster_obstacle(diagnosis) else { return };
     for verdict in &mut diagnosis.verdicts {
-        verdict.obstacles.insert(0, obstacle.clone());
+        let subject = Some(verdict.account.clone());
+        verdict.obstacles.insert(0, v1::Obstacle { subject, ..obstacle.clone() });
         decide(verdict);
     }
 }
@@ -96,7 +97,17 @@ pub fn stops_account(obstacle: &v1::Obstacle) -> bool {
 
 /// Whether an account has no strategy, as a spare or retired one. It is always stopped, and that is no fault.
 pub fn is_unused(verdict: &v1::Verdict) -> bool {
-    verdict.obstacles.iter().any(|obstacle| obstacle.what == NO_STRATEGY)
+    verdict.obstacles.iter().any(|obstacle| Cause::of_obstacle(obstacle) == Some(Cause::NoStrategy))
+}
+
+/// Whether a problem reports an obstacle.
+pub fn reports(problem: &v1::Problem, obstacle: &v1::Obstacle) -> bool {
+    let is_same_subject = match &obstacle.subject {
+        Some(subject) => *subject == problem.subject,
+        // A node up to 0.5.0 names none. Its obstacle begins with the problem's text, and can add a reason.
+        None => obstacle.what.starts_with(&problem.what),
+    };
+    obstacle.code == problem.code && is_same_subject
 }
 
 /// An account with the strategies that may trade on it.
@@ -130,7 +141,9 @@ impl<'a> AccountDesk<'a> {
     /// covers them all.
     fn all_strategies_stopped(&self) -> Option<v1::Obstacle> {
         if self.strategies.is_empty() {
-            return Some(stop(Code::AccountClosed, NO_STRATEGY, "add one to the desk file"));
+            let obstacle =
+                stop(Code::AccountClosed, "no strategy has this account", "add one to the desk file");
+            return Some(v1::Obstacle { cause_code: Cause::NoStrategy.name().into(), ..obstacle });
         }
 
         let venue = self.state.trading().configuration.venue(&self.account.venue)?;
@@ -258,6 +271,7 @@ impl<'a> AccountDesk<'a> {
         let mut described = v1::Obstacle {
             stops: obstacle.stop_cause().is_some(),
             planned: obstacle.is_planned(),
+            subject: subject_of(obstacle),
             ..stop(code, what, next)
         };
 
@@ -340,6 +354,17 @@ impl<'a> AccountDesk<'a> {
                 "wait for the next trading day, or raise the limit in the desk file",
             ),
         }
+    }
+}
+
+/// Returns the subject of the problem that reports an obstacle, or `None` if that is its account.
+fn subject_of(obstacle: &Obstacle<'_>) -> Option<String> {
+    match obstacle {
+        Obstacle::KillSwitch(subject, _) | Obstacle::Mode(subject, ..) => Some(scope(subject)),
+        Obstacle::TrippedBreaker(venue, _) | Obstacle::Breaker(venue, ..) => Some(venue.to_string()),
+        // All accounts share the store.
+        Obstacle::OrderStoreFull | Obstacle::KeyStoreFull => Some(String::new()),
+        _ => None,
     }
 }
 

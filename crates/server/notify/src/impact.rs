@@ -4,7 +4,7 @@
 //! every open warning.
 
 use diagnosis::Code;
-use diagnosis::verdict::{is_unused, stops_account};
+use diagnosis::verdict::{is_unused, reports, stops_account};
 use serde::{Deserialize, Serialize};
 use wire::switch::Mode;
 use wire::v1::{self, TradingState};
@@ -67,11 +67,10 @@ impl<'a> Stops<'a> {
     }
 
     pub(crate) fn impact_of(&self, problem: &v1::Problem) -> Impact {
-        let is_mode = problem.code == Code::ModeRestricted.as_str();
         Impact {
             is_severe: is_critical(problem),
             stops_trading: self.0.iter().any(|&(verdict, obstacle)| is_cause(problem, verdict, obstacle)),
-            mode: if is_mode { mode_number(&problem.what) } else { 0 },
+            mode: problem.mode,
         }
     }
 }
@@ -100,16 +99,15 @@ fn is_cause(problem: &v1::Problem, verdict: &v1::Verdict, obstacle: &v1::Obstacl
         return problem.subject == verdict.venue;
     }
 
-    // The subject of a finding is its account and its asset. That of a switch is its scope, but the obstacle
-    // then begins with the problem's text.
+    // The subject of a finding is its account and its asset.
     let owner = problem.subject.split(' ').next().unwrap_or_default();
     let is_of_account = owner == verdict.account || owner == verdict.venue;
-    obstacle.code == problem.code && (is_of_account || obstacle.what.starts_with(&problem.what))
+    (is_of_account && obstacle.code == problem.code) || reports(problem, obstacle)
 }
 
-/// Returns the number of the mode that ends a text such as `the mode of all is halted`, or 0.
-fn mode_number(text: &str) -> i32 {
-    let mode = text.rsplit_once(' ').and_then(|(_, name)| name.parse::<Mode>().ok());
+/// Returns the number of the mode that ends a subject of 0.4.0, such as `the mode of all is halted`, or 0.
+fn mode_number(subject: &str) -> i32 {
+    let mode = subject.rsplit_once(' ').and_then(|(_, name)| name.parse::<Mode>().ok());
     mode.map_or(0, |Mode(mode)| mode.into())
 }
 
@@ -123,7 +121,7 @@ mod tests {
         let what = format!("the kill switch of {scope} is engaged");
         let obstacle = v1::Obstacle {
             code: code.clone(),
-            what: format!("{what} (review)"),
+            subject: Some(scope.into()),
             stops: true,
             planned: true,
             ..Default::default()

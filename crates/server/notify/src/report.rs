@@ -4,6 +4,7 @@
 //! are single lines of limited length.
 
 use diagnosis::Code;
+use diagnosis::verdict::reports;
 use serde::{Deserialize, Serialize};
 use wire::v1::{self, TradingState};
 
@@ -67,9 +68,9 @@ impl Start {
 }
 
 impl Problems {
-    /// Puts critical problems first, and consequences last. Returns `None` for no problems.
+    /// Lists the problems by their [`rank`]. Returns `None` for no problems.
     pub(crate) fn of(mut problems: Vec<&v1::Problem>) -> Option<Self> {
-        problems.sort_by_key(|problem| (!is_critical(problem), problem.caused_by.is_some()));
+        problems.sort_by_key(|problem| rank(problem));
 
         let mut listed = problems.iter().take(PROBLEMS_LISTED_MAX).map(|problem| Problem {
             code: one_line(&problem.code),
@@ -80,6 +81,11 @@ impl Problems {
         let unlisted = problems.len().saturating_sub(PROBLEMS_LISTED_MAX);
         Some(Self { first: listed.next()?, others: listed.collect(), unlisted })
     }
+}
+
+/// Returns the place of a problem in a message: critical ones come first, and consequences last.
+pub(crate) fn rank(problem: &v1::Problem) -> impl Ord + use<> {
+    (!is_critical(problem), problem.caused_by.is_some())
 }
 
 /// Returns whether a problem must wake a person. Danger to a position does, although the cluster itself is
@@ -102,7 +108,7 @@ impl Trading {
 
     /// Returns the state of the account that is worst off. Among equals it names one that `problem` affects,
     /// because that account's obstacle has the operator's reason.
-    pub(crate) fn beside(view: &v1::Diagnosis, problem: Option<&Problem>) -> Self {
+    pub(crate) fn beside(view: &v1::Diagnosis, problem: Option<&v1::Problem>) -> Self {
         // This holds for a cluster without accounts, too: its bots lose their leases.
         if view.leader.is_none() {
             return Self::Stopped(
@@ -135,13 +141,16 @@ impl Trading {
 }
 
 /// Names one account that is in `state`, with the cause, and counts the others. `None` if there is none.
-fn describe_accounts(view: &v1::Diagnosis, state: TradingState, problem: Option<&Problem>) -> Option<String> {
+fn describe_accounts(
+    view: &v1::Diagnosis,
+    state: TradingState,
+    problem: Option<&v1::Problem>,
+) -> Option<String> {
     let verdicts = Vec::from_iter(used_accounts(view).filter(|verdict| verdict.state() == state));
 
-    // The obstacle that belongs to a problem begins with the problem's text, and can add a reason.
     let of_problem = verdicts.iter().find_map(|&verdict| {
-        let what = &problem?.what;
-        let obstacle = verdict.obstacles.iter().find(|obstacle| obstacle.what.starts_with(what.as_str()))?;
+        let problem = problem?;
+        let obstacle = verdict.obstacles.iter().find(|obstacle| reports(problem, obstacle))?;
         let is_cause = state != TradingState::Stopped || explains_stop(verdict, obstacle);
         is_cause.then_some((verdict, obstacle))
     });
@@ -183,11 +192,13 @@ pub(crate) fn cut(text: &str, limit: usize, size: fn(char) -> usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use diagnosis::verdict::{NO_STRATEGY, decide};
+    use diagnosis::verdict::decide;
 
     use super::*;
     use crate::impact::Stops;
 
+    /// These obstacles are those of a node of 0.5.0, which has only texts.
+    const NO_STRATEGY: &str = "no strategy has this account";
     const ANN: &str = "the kill switch of trader:ann is engaged";
 
     /// Returns a diagnosis in which the trader `ann` is stopped on each account. The texts are those of the
@@ -207,8 +218,7 @@ mod tests {
     }
 
     fn beside_ann(view: &v1::Diagnosis) -> Trading {
-        let problem =
-            Problem { code: String::new(), is_critical: false, what: ANN.into(), next: String::new() };
+        let problem = v1::Problem { what: ANN.into(), ..Default::default() };
         Trading::beside(view, Some(&problem))
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use wire::v1;
 
-use crate::report::{Problems, Start, Trading};
+use crate::report::{Problems, Start, Trading, rank};
 use crate::topic::{self, NODE, QUORUM, Symptom, Symptoms};
 
 pub(crate) struct Round<'a> {
@@ -78,13 +78,14 @@ impl<'a> Round<'a> {
         }
         problems.extend(topic::context(self.view, topic));
 
+        let first = problems.iter().copied().min_by_key(|problem| rank(problem));
         let problems = Problems::of(problems)?;
         Some(Start {
             order,
             node: self.node_name.clone(),
             cluster_id: self.view.cluster_id.clone(),
             since_ms: self.view.at_unix_ms,
-            trading: Trading::beside(self.view, Some(&problems.first)),
+            trading: Trading::beside(self.view, first),
             problems,
             is_flapping: false,
         })

@@ -212,9 +212,11 @@ async fn silent_nodes(client: &Client, cluster: &Diagnosis) -> Vec<(Level, Strin
         Err(error) => return vec![(Level::Warning, error.to_string())],
     };
     let result = |(node, (_, answer)): (&Node, (String, Result<_, Status>))| {
-        let why =
-            answer.err().map_or_else(|| "it answered too late".into(), |status| status.message().to_owned());
-        let level = if why.contains("has expired") { Level::Critical } else { Level::Warning };
+        let (level, why) = match &answer {
+            Ok(_) => (Level::Warning, "it answered too late"),
+            Err(status) if tls::is_due_to_expiry(status) => (Level::Critical, status.message()),
+            Err(status) => (Level::Warning, status.message()),
+        };
         (level, format!("the certificate of {} cannot be checked: {why}", node.name))
     };
     silent().zip(asked).map(result).collect()

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table, or_dash};
-use tenure_client::{Client, Error};
+use tenure_client::{Cause, Client, Error};
 use tenure_json::account::position_name;
 use tenure_json::switch::{Flatten, FlattenPlan, LeftPosition, PlannedClose};
 use tokio::time::timeout;
@@ -55,7 +55,7 @@ pub(super) fn left_lines(flatten: &Flatten) -> impl Iterator<Item = String> {
     flatten.rests.iter().chain(&flatten.direct).map(left_line)
 }
 
-fn left_line(LeftPosition { account, symbol, position_side, quantity, cause }: &LeftPosition) -> String {
+fn left_line(LeftPosition { account, symbol, position_side, quantity, cause, .. }: &LeftPosition) -> String {
     format!("left: {quantity} {} on account {account}: {cause}", position_name(symbol, position_side))
 }
 
@@ -65,10 +65,10 @@ pub(super) fn all_closed(flatten: &Flatten) -> Result<(), Failure> {
     let (reason, next) = match (&flatten.rests[..], &flatten.direct[..]) {
         ([], []) => return Ok(()),
         ([], _) => ("ACCOUNT_MODE", "close them at the exchange"),
-        (rests, []) if rests.iter().all(|rest| rest.cause.starts_with("dust")) => {
+        (rests, []) if rests.iter().all(|rest| rest.typed_cause() == Some(Cause::Dust)) => {
             ("REFUSED", "nothing: no order can close dust")
         }
-        (rests, _) if rests.iter().any(|rest| rest.cause.starts_with("no strategy")) => (
+        (rests, _) if rests.iter().any(|rest| rest.typed_cause() == Some(Cause::NoStrategy)) => (
             "REFUSED",
             "assign the positions without a strategy (see `tenure reconcile report`), remove the cause in each other `left:` line and repeat the command, or close them at the exchange",
         ),
@@ -93,7 +93,7 @@ mod tests {
     fn dust() -> v1::LeftPosition {
         let [account, symbol, quantity, cause] =
             ["main", "BTCUSDT", "0.00001", "it is below the minimum"].map(String::from);
-        v1::LeftPosition { account, symbol, quantity, cause, position_side: 0 }
+        v1::LeftPosition { account, symbol, quantity, cause, ..Default::default() }
     }
 
     #[test]

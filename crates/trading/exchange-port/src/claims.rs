@@ -42,7 +42,7 @@ impl Port {
         // as unsaved: an exit then passes, and an entry is refused.
         if self.save_files(Instant::now() + EXIT_SAVE_WAIT).await.is_err() {
             let as_exit = self.run_placement(placement, StateFiles::Unsaved, answer).await;
-            if !matches!(&as_exit, Outcome::Refused(refusal) if refusal.is_for_unsaved_state()) {
+            if !matches!(&as_exit, Outcome::Refused(refusal) if refusal.is_for_unsaved_state) {
                 return as_exit;
             }
 

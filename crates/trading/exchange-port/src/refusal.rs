@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tenure_client::v1::Denial;
-use tenure_client::{Error, Reason};
+use tenure_client::{Cause, Error, Reason};
 
 use crate::dialect::Dialect;
 use crate::limits::{KEY_CHARS, QUOTED_CHARS_MAX, REQUEST_BYTES_MAX};
@@ -56,11 +56,21 @@ pub(crate) struct Refusal {
     pub(crate) retry_after: Option<Duration>,
     /// The cluster's explanation, for the log, if `msg` is Binance's text.
     pub(crate) cause: Option<String>,
+    /// The cluster has refused an entry for now, and one reason is that the bot's state files are not saved.
+    pub(crate) is_for_unsaved_state: bool,
 }
 
 impl Refusal {
     pub(crate) fn new(code: i64, msg: impl Into<String>) -> Self {
-        Self { status: 400, code, msg: msg.into(), data: None, retry_after: None, cause: None }
+        Self {
+            status: 400,
+            code,
+            msg: msg.into(),
+            data: None,
+            retry_after: None,
+            cause: None,
+            is_for_unsaved_state: false,
+        }
     }
 
     pub(crate) fn with_status(self, status: u16) -> Self {
@@ -87,12 +97,6 @@ impl Refusal {
     /// Returns whether the code makes a bot try the same request again.
     pub(crate) fn is_temporary(&self) -> bool {
         self.code == TEMPORARY
-    }
-
-    /// Whether the cluster has refused an entry because the bot's state files are not saved. Only the message
-    /// differs from that of a mode.
-    pub(crate) fn is_for_unsaved_state(&self) -> bool {
-        self.is_temporary() && self.msg.contains("state files are not saved")
     }
 
     /// Returns an error after which the same request can succeed later.
@@ -196,8 +200,13 @@ impl Refusal {
             return Self { cause: Some(text), ..invalid };
         }
 
-        let code = if denials.iter().all(is_temporary) { TEMPORARY } else { PERMANENT };
-        Self::new(code, format!("tenure: {text}"))
+        let msg = format!("tenure: {text}");
+        if !denials.iter().all(is_temporary) {
+            return Self::new(PERMANENT, msg);
+        }
+
+        let is_unsaved = |denial| Cause::of_denial(denial) == Some(Cause::StateUnsaved);
+        Self { is_for_unsaved_state: denials.iter().any(is_unsaved), ..Self::new(TEMPORARY, msg) }
     }
 
     /// Translates the `reason` of an order that the exchange has refused. If it has the form `code: message`,
@@ -302,6 +311,15 @@ mod tests {
 
     fn denial(reason: &str, message: &str) -> Denial {
         Denial { reason: reason.into(), message: message.into(), ..Denial::default() }
+    }
+
+    #[test]
+    fn unsaved_state_is_told_by_its_cause() {
+        let reworded = Denial { cause_code: "state_unsaved".into(), ..denial("MODE", "reworded") };
+        assert!(of_spot(&[reworded]).is_for_unsaved_state);
+
+        let quoting = denial("KILLED", "engaged by ann: the bot's state files are not saved");
+        assert!(!of_spot(&[quoting]).is_for_unsaved_state);
     }
 
     /// The legs of an OCO list have their prices the wrong way round. Libraries know this error by Binance's

@@ -9,18 +9,24 @@ use std::convert::Infallible;
 use std::task::{Context, Poll};
 
 use access::{Caller, Endpoint, Gate, Refused};
+use domain::{Denial, Role};
 use futures_util::future::BoxFuture;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Service;
 use tonic::codegen::http::{Request, Response};
+use wire::reason::Cause;
 use wire::{Method, Reason};
 
 use crate::connection::StreamingRoom;
 
 /// Returns the refusal of a request without the necessary rights.
 pub(super) fn status_of(refused: &Refused) -> Status {
-    refused.reason().status(refused.to_string())
+    let (reason, message) = (refused.reason(), refused.to_string());
+    match refused {
+        Refused::Denied(Denial::Role { has: Role::Backup, .. }) => Cause::BackupRole.status(reason, message),
+        _ => reason.status(message),
+    }
 }
 
 /// Beginning of the paths of the standard health service.

@@ -18,7 +18,7 @@ use domain::trading::venue::Market;
 use domain::trading::{PositionKey, Subject, Total};
 use domain::{AccountId, State, level};
 use tonic::Status;
-use wire::reason::flatten_level_too_low;
+use wire::reason::{Cause, flatten_level_too_low};
 use wire::v1;
 
 use crate::limits::NOT_CANCELED_LISTED_MAX;
@@ -232,6 +232,7 @@ fn left(key: &PositionKey, quantity: Total, cause: &str) -> v1::LeftPosition {
         position_side: position_side_to_wire(key.position_side).into(),
         quantity: quantity.to_string(),
         cause: cause.into(),
+        cause_code: cause_code(cause),
     }
 }
 
@@ -245,5 +246,11 @@ fn rest_to_wire(
         position_side: position_side_to_wire(*position_side).into(),
         quantity: quantity.to_string(),
         cause: cause.as_str().into(),
+        cause_code: cause_code(cause.as_str()),
     }
+}
+
+/// Returns the code for the cause of a residual position. A forecast uses the words of the log.
+fn cause_code(cause: &str) -> String {
+    Cause::of_left_position("", cause).map_or("", Cause::name).into()
 }

@@ -12,7 +12,7 @@ use domain::trading::futures::settings::{FuturesSettings, MarginSettings, Margin
 use domain::trading::venue::Market;
 use domain::{FeatureLevel, level};
 use tonic::Status;
-use wire::reason::futures_level_too_low;
+use wire::reason::{Cause, futures_level_too_low};
 use wire::v1;
 
 use crate::faults::RequestErrors;
@@ -121,8 +121,8 @@ pub(crate) fn margin_type_to_wire(margin_type: MarginType) -> v1::MarginType {
 pub(super) fn require_level(configuration: &Configuration, level: FeatureLevel) -> Result<(), Status> {
     match configuration.accounts().find(|account| account.futures.is_some()) {
         Some(account) if level < level::FUTURES => {
-            Err(Reason::Refused
-                .status(futures_level_too_low(&format!("accounts.{}.position_mode", account.id))))
+            let message = futures_level_too_low(&format!("accounts.{}.position_mode", account.id));
+            Err(Cause::LevelTooLow.status(Reason::Refused, message))
         }
         _ => Ok(()),
     }

@@ -9,7 +9,7 @@ use wire::v1;
 
 use crate::call::{header, propose, require_state_level, reused_request_id};
 use crate::order::Orders;
-use crate::refusal::Reason;
+use crate::refusal::{Reason, from_order_state};
 use crate::write_id::WriteId;
 
 impl Orders {
@@ -40,7 +40,7 @@ impl Orders {
                 Ok(v1::AcknowledgeOrderResponse { header: Some(header(&self.replica, &outcome)) })
             }
             Answer::Changed(false) => {
-                Err(Reason::OrderState.status(format!("order {order_id} is not unclaimed")))
+                Err(from_order_state(OrderId(Serial(order_id)), format!("order {order_id} is not unclaimed")))
             }
             _ => Err(reused_request_id()),
         }

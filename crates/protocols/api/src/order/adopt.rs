@@ -17,7 +17,7 @@ use crate::call::{header, propose, require_state_level, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::order::view::View;
 use crate::order::{Orders, action, order};
-use crate::refusal::{Reason, with_hints};
+use crate::refusal::{Cause, Reason, from_order_state, with_hints};
 use crate::write_id::WriteId;
 
 /// The consequences of an adoption at one moment.
@@ -167,11 +167,13 @@ impl Forecast {
             AdoptionObstacle::UnknownOrder(_) => Reason::UnknownOrder,
             AdoptionObstacle::ForeignAccount | AdoptionObstacle::ForeignSymbol(_) => Reason::NotPermitted,
             AdoptionObstacle::DirectAccount => Reason::AccountMode,
-            AdoptionObstacle::Taken(..)
-            | AdoptionObstacle::Forced(_)
-            | AdoptionObstacle::Undescribed(_)
-            | AdoptionObstacle::Triggered(_)
-            | AdoptionObstacle::OtherLeg(_) => Reason::OrderState,
+            AdoptionObstacle::Undescribed(_) => {
+                return Cause::NotYet.status(Reason::OrderState, obstacle.to_string());
+            }
+            AdoptionObstacle::Taken(order, _)
+            | AdoptionObstacle::Forced(order)
+            | AdoptionObstacle::Triggered(order)
+            | AdoptionObstacle::OtherLeg(order) => return from_order_state(*order, obstacle.to_string()),
             // The warnings have the command that makes the stop fit.
             AdoptionObstacle::StopCanceled(..) => {
                 return with_hints(&Reason::Killed.status(obstacle.to_string()), &self.warnings);

@@ -19,7 +19,7 @@ use crate::call::{header, propose, reused_request_id};
 use crate::order::request::OrderRef;
 use crate::order::view::View;
 use crate::order::{Found, Orders, action, order};
-use crate::refusal::{Reason, with_retry_time};
+use crate::refusal::{Cause, Reason, from_order_state, with_retry_time};
 use crate::write_id::WriteId;
 
 impl Orders {
@@ -85,7 +85,7 @@ impl Orders {
             (OrderAnswer::Refused { .. }, Ok(_)) => {
                 let message =
                     format!("order {} has just changed; check it, and send a new request", order.id);
-                Err(Reason::OrderState.status(message))
+                Err(from_order_state(order.id, message))
             }
             _ => Err(reused_request_id()),
         }
@@ -103,29 +103,31 @@ fn closing_report(order: &Order, present: TermAndTime) -> Result<Report, Status>
     let verdict = order.verdict(present).map_err(|obstacle| refusal(*id, obstacle))?;
     // `Absent`: the exchange never had the order. `Gone`: it no longer has it. `KeepsStatus`: the status is
     // certain, and a report can supply only the missing final quantity of a canceled order.
-    let fact = match verdict {
-        Verdict::Absent => Fact::Absent,
-        Verdict::Gone => canceled,
-        Verdict::KeepsStatus if lacks_only_final_quantity => canceled,
-        Verdict::KeepsStatus => {
-            return Err(Reason::Refused.status(format!(
+    let fact =
+        match verdict {
+            Verdict::Absent => Fact::Absent,
+            Verdict::Gone => canceled,
+            Verdict::KeepsStatus if lacks_only_final_quantity => canceled,
+            Verdict::KeepsStatus => {
+                return Err(Cause::LevelTooLow.status(Reason::Refused, format!(
                 "order {id} lacks fills or is quarantined, and resolving that needs feature level {}; \
                  upgrade all nodes, then run `tenure upgrade finish`",
                 level::RESOLUTIONS
             )));
-        }
-    };
+            }
+        };
     Ok(Report::of(order, ReportSource::Venue, fact))
 }
 
 fn refusal(id: OrderId, obstacle: Obstacle) -> Status {
     match obstacle {
-        Obstacle::NotUnresolved => Reason::OrderState
-            .status(format!("order {id} is not unresolved: its state at the exchange is known")),
+        Obstacle::NotUnresolved => {
+            from_order_state(id, format!("order {id} is not unresolved: its state at the exchange is known"))
+        }
         Obstacle::TooEarly { wait_ms } => {
             let message =
                 format!("order {id} can still appear at the exchange, and cannot be declared absent yet");
-            with_retry_time(&Reason::OrderState.status(message), Duration::from_millis(wait_ms))
+            with_retry_time(&from_order_state(id, message), Duration::from_millis(wait_ms))
         }
     }
 }

@@ -19,6 +19,7 @@ use domain::orders::status::{self, Flags};
 use domain::orders::tombstone::{StrategyKey, Tombstone};
 use domain::trading::{Configuration, Market, Total};
 use domain::{AccountId, Asset, LogTime, Made, State, WallClockOffset, level};
+use wire::reason::{Cause, cause_of_order};
 use wire::v1;
 
 use crate::limits::REPLY_FILLS_MAX;
@@ -408,6 +409,7 @@ pub(super) fn denials(reasons: &[Reason]) -> Vec<v1::Denial> {
         message: reason.to_string(),
         limit: reason.limit_name().unwrap_or_default().into(),
         field: reason.field().map(|field| field.to_string()).unwrap_or_default(),
+        cause_code: cause_of_order(reason).map_or("", Cause::name).into(),
     };
     reasons.iter().map(denial).collect()
 }

@@ -32,8 +32,11 @@ pub enum Effect {
 /// Returns what a problem means for a drill. An unknown problem refuses every drill, and so do most critical
 /// ones.
 pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
-    // A problem names its node only in its text.
-    let is_about = |node: &Node| problem.what.starts_with(&format!("{} ", node.name));
+    let is_about = |node: &Node| match problem.subject.as_str() {
+        // A node before 0.4.0 names the subject only in its text.
+        "" => problem.what.starts_with(&format!("{} ", node.name)),
+        subject => subject == node.name,
+    };
     let is_of_voter = || cluster.nodes.iter().any(|node| node.voter && is_about(node));
     let is_of_learner = || cluster.nodes.iter().any(is_about) && !is_of_voter();
 
@@ -200,8 +203,8 @@ mod tests {
         let nodes = vec![node("node1", true), node("node12", false)];
         let cluster = v1::Diagnosis { nodes, ..Default::default() }.into();
         let of = |name| {
-            let (code, what) = ("api_key_unusable".into(), format!("{name} could not trade"));
-            effect(&cluster, &v1::Problem { code, what, ..Default::default() }.into())
+            let (code, subject) = ("api_key_unusable".into(), String::from(name));
+            effect(&cluster, &v1::Problem { code, subject, ..Default::default() }.into())
         };
         assert_eq!(["node1", "node12"].map(of), [Effect::UnfitNode, Effect::Harmless]);
     }

@@ -28,6 +28,7 @@ use super::inquiry::needs_operator;
 use crate::limits::{CLOSING_ORDERS_PER_PASS, CLOSING_PARTS_MAX};
 use crate::rules::Rules;
 
+/// The log keeps only this text, and that of [`dust`]. Readers tell the two causes by their first words.
 pub(super) const UNOWNED: &str = "no strategy has the position";
 
 /// The log and the exchange, as one pass sees them.
