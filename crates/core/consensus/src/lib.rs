@@ -130,5 +130,5 @@ pub use storage::backup_point::BackupPoint;
 pub use types::{Contact, Member};
 pub use watch::{RoleWatch, Watch};
 pub use write::authorized::{Authorized, ExchangeTime, Unanswered};
+pub use write::local_halt::LocalHalt;
 pub use write::request_id::ClientRequest;
-pub use write::trading_stop::TradingStop;

@@ -384,7 +384,7 @@ pub const IN_FLIGHT_PARTS: usize = 8;
 pub const EXIT_PARTS: usize = 4;
 pub const OUTCOME_PARTS: usize = 4;
 
-/// While the memory is full, a bot's exits can take as much of their reserve as is left free, and its state
+/// While the memory is full, a bot's exits can take as much of their headroom as is left free, and its state
 /// so many times as much.
 pub const STATE_ROOM_FACTOR: usize = 2;
 

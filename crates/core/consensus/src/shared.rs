@@ -32,7 +32,7 @@ use crate::peer::{Channels, Refusals};
 use crate::samples::Samples;
 use crate::standbys::Standbys;
 use crate::types::{Contact, StoredMembership, is_majority};
-use crate::write::trading_stop::TradingStops;
+use crate::write::local_halt::LocalHalts;
 
 /// Position of the last applied entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -164,7 +164,7 @@ pub(crate) struct Shared {
     /// The last time that a cluster sent this node a request as its member, while this node belonged to none.
     pub(crate) claimed_at: Mutex<Option<Instant>>,
     pub(crate) refusals: Refusals,
-    pub(crate) trading_stops: TradingStops,
+    pub(crate) local_halts: LocalHalts,
     pub(crate) traces: Traces,
 }
 
@@ -230,7 +230,7 @@ impl Shared {
             incident_source: OnceLock::new(),
             claimed_at: Mutex::default(),
             refusals: Refusals::default(),
-            trading_stops: TradingStops::default(),
+            local_halts: LocalHalts::default(),
             traces: Traces::default(),
             options,
             environment,

@@ -106,7 +106,7 @@ impl DeduplicationTable {
 
     /// Whether the table has room for `more` commands that stop trading. They can use the reserved rows, and
     /// answer without a value.
-    pub fn has_room_for_stops(&self, more: usize) -> bool {
+    pub fn has_room_for_halts(&self, more: usize) -> bool {
         self.len() + more <= OUTCOMES_MAX + OUTCOMES_RESERVED
     }
 

@@ -148,8 +148,8 @@ pub const RISK_RULES: FeatureLevel = FeatureLevel(6);
 /// was asked once.
 pub const UNKNOWN_ORDERS_CLOSE_NOTHING: FeatureLevel = FeatureLevel(6);
 
-/// From this level on, stops of trading and the loss of the third voter are recorded.
-pub const TRADING_STOPS: FeatureLevel = FeatureLevel(6);
+/// From this level on, halts of trading and the loss of the third voter are recorded.
+pub const TRADING_HALTS: FeatureLevel = FeatureLevel(6);
 
 /// From this level on, a fill can carry the amount that the venue has booked in the quote asset, and balances
 /// count that amount.
@@ -215,7 +215,7 @@ pub const ARCHIVED_IDS: FeatureLevel = FeatureLevel(7);
 /// recovery has blocked, and only a recovery blocks a key.
 pub const BLOCKED_KEYS_STAY: FeatureLevel = FeatureLevel(7);
 
-/// From this level on, dropped records of outages, stops and gaps leave totals, and the state has a copy of
+/// From this level on, dropped records of outages, halts and gaps leave totals, and the state has a copy of
 /// the audit records that a report needs.
 pub const DAY_TOTALS: FeatureLevel = FeatureLevel(7);
 

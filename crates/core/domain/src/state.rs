@@ -24,7 +24,7 @@ use crate::desk::{self, Desk};
 use crate::history::History;
 use crate::keyspace::Keyspace;
 use crate::lease_state::LeaseStates;
-use crate::limits::STOP_PRECISION_MS;
+use crate::limits::HALT_PRECISION_MS;
 use crate::tenures::Tenures;
 use crate::trading::lease_loss::GrantEnd;
 use crate::{
@@ -110,7 +110,7 @@ impl State {
         // A command whose outcome cannot be stored must not run. A kill switch must work under any load, so
         // it has reserved room.
         let has_room = if action.stops_trading() {
-            self.outcomes.has_room_for_stops(1)
+            self.outcomes.has_room_for_halts(1)
         } else {
             self.outcomes.has_room(1)
         };
@@ -156,7 +156,7 @@ impl State {
     fn advance(&mut self, at: Position, time: LogTime) {
         // Halts and outages are recorded as of the last entry, so they come before the clock moves. Only the
         // first entry of an interval examines the accounts.
-        let interval = |time: LogTime| time.as_ns() / (STOP_PRECISION_MS * 1_000_000);
+        let interval = |time: LogTime| time.as_ns() / (HALT_PRECISION_MS * 1_000_000);
         if interval(time) > interval(self.clock.now) {
             self.follow_halts(at);
         }

@@ -153,7 +153,7 @@ fn repeated_cancels_do_not_pile_up_reservations() {
         desk.wait(1_000);
         assert!(desk.cancel(newest));
         assert!(desk.cancel_order(pending));
-        assert_eq!(desk.reservations(), 1);
+        assert_eq!(desk.passes(), 1);
     }
 }
 
@@ -165,10 +165,10 @@ fn failed_sale_leaves_no_reservation_behind() {
         panic!("the replacement was not authorised");
     };
     desk.report(order, VenueStatus::Rejected(Rejection::default()));
-    assert_eq!(desk.reservations(), 1);
+    assert_eq!(desk.passes(), 1);
 
     assert!(desk.replace(0, stop_loss(0)));
-    assert_eq!(desk.reservations(), 0);
+    assert_eq!(desk.passes(), 0);
 }
 
 #[derive(Clone, Debug)]
@@ -459,8 +459,8 @@ impl Desk {
         self.state.apply(Position { index: 1, offset: 0, term: 1, stamp }, Command::harmless(action)).answer
     }
 
-    fn reservations(&self) -> usize {
-        self.state.trading().protection.watches.values().map(|watch| watch.reservations.len()).sum()
+    fn passes(&self) -> usize {
+        self.state.trading().protection.watches.values().map(|watch| watch.passes.len()).sum()
     }
 
     fn token(&self) -> Token {

@@ -31,7 +31,7 @@ use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, Ledgers};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
-use domain::trading::protection::{EndedStop, FailedExits, Protection, Reservation, StopEnd, Watch};
+use domain::trading::protection::{EndedStop, FailedExits, Protection, StopEnd, SuccessorPass, Watch};
 use domain::trading::reconciled::Reconciled;
 use domain::trading::reserve::Reserves;
 use domain::trading::{
@@ -463,12 +463,12 @@ pub(crate) const CHANGES: &[Change] = &[
     ("watch, side", |image| watch(image).side = Side::Buy),
     ("watch, uncovered", |image| watch(image).uncovered_since = Some(LogTime::ZERO)),
     ("watch, acknowledged", |image| watch(image).acknowledged = Some(Serial(0))),
-    ("reservation", |image| watch(image).reservations = [(OrderId(Serial(1)), Reservation::Stop)].into()),
+    ("reservation", |image| watch(image).passes = [(OrderId(Serial(1)), SuccessorPass::Stop)].into()),
     ("reservation, stop", |image| {
-        watch(image).reservations = [(OrderId(Serial(2)), Reservation::Stop)].into();
+        watch(image).passes = [(OrderId(Serial(2)), SuccessorPass::Stop)].into();
     }),
     ("reservation, exit", |image| {
-        watch(image).reservations = [(OrderId(Serial(1)), Reservation::StopAndExit)].into();
+        watch(image).passes = [(OrderId(Serial(1)), SuccessorPass::StopAndExit)].into();
     }),
     ("ended stop", |image| _ = ended_stop(image)),
     ("ended stop, end", |image| ended_stop(image).end = StopEnd::AtExchange),

@@ -11,7 +11,7 @@
 //! | `futures income ID KIND AMOUNT MS`, `futures read MS`, `futures lost` | records income, its end, and lost trades |
 //! | `futures settings [TEXT]`, `futures margin SIDE MARK LIQUIDATION` | records a differing setting (`symbol=none`: of the account), and margin figures |
 //! | `close buy\|sell QUANTITY [side=SIDE] [round=N] [strategy=S] [scope=NAME]` | requests a closing order, by default for `mm` |
-//! | `flattened [SIDE QUANTITY] [scope=NAME]` | ends the flatten of `main`, with a rest |
+//! | `flattened [SIDE QUANTITY] [scope=NAME]` | ends the flatten of `main`, with a residual |
 //! | `show findings` | prints the findings of symbols |
 
 use domain::limits::LIQUIDATION_DISTANCE_BPS_DEFAULT;
@@ -23,7 +23,7 @@ use domain::orders::{Fact, PositionSide, Side};
 use domain::trading::account::Account;
 use domain::trading::balance::Difference;
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::{Rest, RestKind};
+use domain::trading::flatten::{Residual, ResidualKind};
 use domain::trading::futures::PositionName;
 use domain::trading::futures::books::{FuturesEntry, PositionDifference, ShownPosition};
 use domain::trading::futures::income::{Income, IncomeKind};
@@ -64,11 +64,14 @@ pub(crate) fn action(
         "futures" => TradingAction::RecordFutures { account, entry: entry(args)? },
         "flattened" => {
             let symbol = symbol(args);
-            let kind =
-                if args.take_key("kind") == Some("retried") { RestKind::Retried } else { RestKind::Final };
-            let mut rests = Vec::new();
+            let kind = if args.take_key("kind") == Some("retried") {
+                ResidualKind::Retried
+            } else {
+                ResidualKind::Final
+            };
+            let mut residuals = Vec::new();
             while let Some(side) = args.next_pos() {
-                rests.push(Rest {
+                residuals.push(Residual {
                     symbol: symbol.clone(),
                     position_side: position_side(side)?,
                     quantity: next(args)?.parse()?,
@@ -76,7 +79,7 @@ pub(crate) fn action(
                     kind,
                 });
             }
-            TradingAction::EndFlatten { subject: scope(args), account, rests, audit }
+            TradingAction::EndFlatten { subject: scope(args), account, residuals, audit }
         }
         other => return Err(format!("there is no command {other}").into()),
     })
@@ -193,8 +196,8 @@ pub(crate) fn flatten_lines(mass_cancel: &MassCancel) -> Vec<String> {
 
     let mut lines =
         vec![format!("flatten: {} orders, pending {:?}{finished}", flatten.orders, flatten.pending)];
-    for rest in flatten.rests.values().flatten() {
-        lines.push(format!("rest: {} {} {}", rest.quantity, rest.symbol, rest.position_side));
+    for residual in flatten.residuals.values().flatten() {
+        lines.push(format!("rest: {} {} {}", residual.quantity, residual.symbol, residual.position_side));
     }
     lines
 }

@@ -15,7 +15,7 @@ use domain::orders::resolution::Presence;
 use domain::orders::{Authorization, Fill, FillKey, Intent, Order, OrderId, PositionSide, Side, Tag};
 use domain::trading::balance::{BalanceEntry, Difference};
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::{Flatten, LiftedStop, Rest, RestKind};
+use domain::trading::flatten::{Flatten, LiftedStop, Residual, ResidualKind};
 use domain::trading::futures::books::{
     FindingKind, FuturesBooks, FuturesEntry, PositionDifference, SymbolFinding,
 };
@@ -207,13 +207,13 @@ fn each_record_field_counts() {
         let failed_stop = Some(FailedStop { order: OrderId(Serial(1)), at: LogTime::ZERO, is_protective });
         trading.incidents.insert(key(), Incidents { failed_stop, ..Incidents::default() });
     }
-    fn rest(cause: &str) -> Vec<Rest> {
-        vec![Rest {
+    fn residual(cause: &str) -> Vec<Residual> {
+        vec![Residual {
             symbol: name("BTCUSDT"),
             position_side: PositionSide::Both,
             quantity: Total::ZERO,
             cause: Text::new(cause),
-            kind: RestKind::Final,
+            kind: ResidualKind::Final,
         }]
     }
     fn lifted(trading: &mut Trading) -> &mut LiftedStop {
@@ -278,9 +278,14 @@ fn each_record_field_counts() {
             |trading| _ = flatten(trading).pending.insert(name("main")),
             |trading| _ = flatten(trading).rounds.insert(key(), 1),
             |trading| _ = flatten(trading).rounds.insert(key(), 2),
-            |trading| _ = flatten(trading).rests.insert(name("main"), rest("a")),
-            |trading| _ = flatten(trading).rests.insert(name("main"), rest("b")),
-            |trading| flatten(trading).rests.values_mut().for_each(|rests| rests[0].kind = RestKind::Dust),
+            |trading| _ = flatten(trading).residuals.insert(name("main"), residual("a")),
+            |trading| _ = flatten(trading).residuals.insert(name("main"), residual("b")),
+            |trading| {
+                flatten(trading)
+                    .residuals
+                    .values_mut()
+                    .for_each(|residuals| residuals[0].kind = ResidualKind::Dust)
+            },
             |trading| trading.switches.mass_cancels.entry(Subject::All).or_default().keeps_stops = true,
             |trading| trading.switches.is_recovering = true,
             |trading| _ = lifted(trading),

@@ -253,7 +253,7 @@ fn dropped_outage_leaves_a_total() {
 #[test]
 fn upgrade_remembers_lost_records() {
     let mut log = Log::idle();
-    log.raise(level::TRADING_STOPS);
+    log.raise(level::TRADING_HALTS);
     log.hand_over_often(OUTAGES_MAX + 1);
     assert_eq!(log.state.monitor().lost_records().outages_until_ms, Some(100));
 
@@ -280,7 +280,7 @@ fn late_first_reading_means_lost_records() {
 #[test]
 fn audits_are_copied_from_level_7() {
     let mut log = Log::idle();
-    log.raise(level::TRADING_STOPS);
+    log.raise(level::TRADING_HALTS);
     log.raise(level::DAY_TOTALS);
     assert!(log.state.monitor().reported_audits().is_empty());
 

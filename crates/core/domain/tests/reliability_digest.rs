@@ -8,11 +8,11 @@ use std::sync::Arc;
 use domain::reliability::audits::ReportedAudit;
 use domain::reliability::bot_gaps::{Gap, GapCause, Phase, PresentBot, StrategyGaps};
 use domain::reliability::decisions::{Decisions, Silence};
+use domain::reliability::halts::{AccountHalts, Halt, HaltKey};
 use domain::reliability::jobs::LastJob;
-use domain::reliability::stops::{AccountStops, Stop, StopKey};
 use domain::reliability::totals::{DayTotal, Series, Totals};
 use domain::reliability::uptime::Interruption;
-use domain::trading::StopCause;
+use domain::trading::HaltCause;
 use domain::{
     Audit, Image, Job, JobKind, NodeId, Outage, OutageCause, Reliability, Safeguard, Serial, SilenceScope,
     TermClock, Token, Uptime, WallClockOffset,
@@ -63,17 +63,17 @@ pub(crate) const CHANGES: &[Change] = &[
     ("outage.closed_ms", |image| uptime(image).outages[0].closed_ms += 1),
     ("lacks_voters", |image| Arc::make_mut(&mut image.reliability).lacks_voters = true),
     ("is_disk_low", |image| Arc::make_mut(&mut image.reliability).is_disk_low = true),
-    ("stops.account", |image| _ = stops(image)),
-    ("stops.since_ms", |image| stops(image).since_ms = 1),
-    ("stops.ongoing", |image| stops(image).ongoing = [(stop_key(None, StopCause::Key), 0)].into()),
-    ("stops.ongoing, start", |image| stops(image).ongoing = [(stop_key(None, StopCause::Key), 1)].into()),
-    ("stops.ongoing, cause", |image| stops(image).ongoing = [(stop_key(None, StopCause::Mode), 0)].into()),
+    ("stops.account", |image| _ = halts(image)),
+    ("stops.since_ms", |image| halts(image).since_ms = 1),
+    ("stops.ongoing", |image| halts(image).ongoing = [(halt_key(None, HaltCause::Key), 0)].into()),
+    ("stops.ongoing, start", |image| halts(image).ongoing = [(halt_key(None, HaltCause::Key), 1)].into()),
+    ("stops.ongoing, cause", |image| halts(image).ongoing = [(halt_key(None, HaltCause::Mode), 0)].into()),
     ("stops.ongoing, symbol", |image| {
-        stops(image).ongoing = [(stop_key(Some("X"), StopCause::Key), 0)].into()
+        halts(image).ongoing = [(halt_key(Some("X"), HaltCause::Key), 0)].into()
     }),
-    ("stops.ended", |image| end_stop(image, 0, 0)),
-    ("stops.ended, start", |image| end_stop(image, 1, 0)),
-    ("stops.ended, end", |image| end_stop(image, 0, 1)),
+    ("stops.ended", |image| end_halt(image, 0, 0)),
+    ("stops.ended, start", |image| end_halt(image, 1, 0)),
+    ("stops.ended, end", |image| end_halt(image, 0, 1)),
     ("bot_gaps.strategy", |image| _ = gaps(image)),
     ("bot_gaps.since_ms", |image| gaps(image).since_ms = 1),
     ("bot_gaps.bot", |image| set_bot(image, 1, 0, Phase::Granted)),
@@ -93,7 +93,7 @@ pub(crate) const CHANGES: &[Change] = &[
         _ = totals(image).strategies.entry("main".parse().expect("a name")).or_default()
     }),
     ("totals.lost, outages", |image| totals(image).lost.outages_until_ms = Some(0)),
-    ("totals.lost, stops", |image| totals(image).lost.stops_until_ms = Some(0)),
+    ("totals.lost, stops", |image| totals(image).lost.halts_until_ms = Some(0)),
     ("totals.lost, gaps", |image| totals(image).lost.gaps_until_ms = Some(0)),
     ("series, start", |image| series(image).time.start = 1),
     ("series, end", |image| series(image).time.end = 1),
@@ -149,18 +149,18 @@ fn set_bot(image: &mut Image, token: u64, ttl_ms: u64, phase: Phase) {
     gaps(image).bot = Some(PresentBot { token: Token::from_u64(token).expect("a token"), ttl_ms, phase });
 }
 
-/// Returns the stops of trading of the account `main`, and creates the record if there is none.
-fn stops(image: &mut Image) -> &mut AccountStops {
-    Arc::make_mut(&mut image.reliability).stops.0.entry("main".parse().expect("a name")).or_default()
+/// Returns the halts of trading of the account `main`, and creates the record if there is none.
+fn halts(image: &mut Image) -> &mut AccountHalts {
+    Arc::make_mut(&mut image.reliability).halts.0.entry("main".parse().expect("a name")).or_default()
 }
 
-fn stop_key(symbol: Option<&str>, cause: StopCause) -> StopKey {
-    StopKey { symbol: symbol.map(|symbol| symbol.parse().expect("a name")), cause }
+fn halt_key(symbol: Option<&str>, cause: HaltCause) -> HaltKey {
+    HaltKey { symbol: symbol.map(|symbol| symbol.parse().expect("a name")), cause }
 }
 
-/// Adds a past stop of the whole account.
-fn end_stop(image: &mut Image, start_ms: i64, end_ms: i64) {
-    stops(image).ended.push_back(Stop { key: stop_key(None, StopCause::Key), start_ms, end_ms });
+/// Adds a past halt of the whole account.
+fn end_halt(image: &mut Image, start_ms: i64, end_ms: i64) {
+    halts(image).ended.push_back(Halt { key: halt_key(None, HaltCause::Key), start_ms, end_ms });
 }
 
 fn totals(image: &mut Image) -> &mut Totals {

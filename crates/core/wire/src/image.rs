@@ -31,7 +31,7 @@ use crate::key::{bytes_of, key_of, token_of, value_of};
 use crate::level::recorded;
 use crate::log::row::Row;
 use crate::long_rows::{
-    CompleteRow, LongDecoder, access_parts, configuration_parts, order_parts, stops_parts, trading_parts,
+    CompleteRow, LongDecoder, access_parts, configuration_parts, order_parts, halts_parts, trading_parts,
 };
 use crate::order::row::{tombstone_of, tombstone_row, watermark_of, watermark_row};
 use crate::outcome::outcome_parts;
@@ -67,7 +67,7 @@ pub fn encode_state(image: &Image, digest: Digest) -> impl Iterator<Item = Bytes
     let orders = image.orders.iter().flat_map(|order| order_parts(order));
     let access = Some(&*image.access).filter(|access| **access != Access::default());
     let access = access.into_iter().flat_map(access_parts);
-    let stops = stops_parts(&image.reliability);
+    let stops = halts_parts(&image.reliability);
     let long = configured.chain(trading).chain(orders).chain(access).chain(stops).map(Row::Long);
 
     let tombstones = image.tombstones.iter().map(|(key, row)| Row::Tombstone(tombstone_row(key, row)));

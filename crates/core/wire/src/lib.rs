@@ -35,7 +35,7 @@ mod reliability;
 pub mod request_id;
 pub mod rows;
 mod sorted_rows;
-mod stops;
+mod halts;
 mod streaming;
 pub mod switch;
 mod totals;

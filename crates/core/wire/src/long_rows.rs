@@ -48,7 +48,7 @@ pub(crate) fn access_parts(access: &Access) -> impl Iterator<Item = LongRow> + u
 
 /// Returns the parts of the row with the periods in which accounts could not trade, or strategies had no bot.
 /// There is no row if there are no such periods.
-pub(crate) fn stops_parts(records: &Reliability) -> impl Iterator<Item = LongRow> + use<> {
+pub(crate) fn halts_parts(records: &Reliability) -> impl Iterator<Item = LongRow> + use<> {
     let row = records.has_periods().then(|| log::StopsRow::from(records).encode_to_vec());
     row.into_iter().flat_map(|row| split_into_parts(LongRowKind::Stops, 0, row))
 }

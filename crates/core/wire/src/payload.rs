@@ -13,7 +13,7 @@ use domain::orders::command::{Authority, BotState, Cancel, OrderAction};
 use domain::orders::{Fact, PositionSide, Report};
 use domain::trading::account::OnDifference;
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::RestKind;
+use domain::trading::flatten::ResidualKind;
 use domain::trading::limits::Limits;
 use domain::trading::{BlockCause, Draft, LedgerEntry};
 use domain::{AccessAction, Action, Command, Credential, FeatureLevel, IdempotencyKey, LogTime, Role, Stamp};
@@ -202,7 +202,7 @@ fn is_trading_of_level_6(action: &TradingAction) -> bool {
 /// Returns whether a trading command is of a kind that format 7 has added, or sets one of its fields.
 fn is_trading_of_level_7(action: &TradingAction) -> bool {
     match action {
-        TradingAction::EndFlatten { rests, .. } => rests.iter().any(|rest| rest.kind != RestKind::Final),
+        TradingAction::EndFlatten { residuals, .. } => residuals.iter().any(|residual| residual.kind != ResidualKind::Final),
         TradingAction::Configure { draft, .. } => {
             draft.strategies.iter().any(|strategy| strategy.protect_positions || strategy.stop_required)
         }

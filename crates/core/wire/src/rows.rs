@@ -13,7 +13,7 @@ use crate::image::{head, key_row, outcome_row, script_row};
 use crate::log;
 use crate::log::row::Row;
 use crate::long_rows::{
-    PARTS_MAX, access_parts, configuration_parts, order_parts, order_parts_max, stops_parts, trading_parts,
+    PARTS_MAX, access_parts, configuration_parts, order_parts, order_parts_max, halts_parts, trading_parts,
 };
 use crate::order::row::{tombstone_row, watermark_row};
 
@@ -120,7 +120,7 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
     let stops = changes
         .reliability
         .iter()
-        .flat_map(move |records| long_row_writes(STOPS, 0, stops_parts(records), old_parts));
+        .flat_map(move |records| long_row_writes(STOPS, 0, halts_parts(records), old_parts));
 
     let tombstones = changes.tombstones.iter().map(|(key, row)| {
         let row = row.as_ref().map(|row| Row::Tombstone(tombstone_row(key, row)));

@@ -1,4 +1,4 @@
-//! Conversions of the totals of dropped outages, stops and gaps, and of the audit records that the state
+//! Conversions of the totals of dropped outages, halts and gaps, and of the audit records that the state
 //! keeps for reports.
 
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ impl From<&Totals> for log::Totals {
             accounts: named_rows(accounts),
             strategies: named_rows(strategies),
             outages_lost_until_ms: lost.outages_until_ms,
-            stops_lost_until_ms: lost.stops_until_ms,
+            stops_lost_until_ms: lost.halts_until_ms,
             gaps_lost_until_ms: lost.gaps_until_ms,
         }
     }
@@ -38,7 +38,7 @@ impl TryFrom<log::Totals> for Totals {
             strategies: named_of("Totals.strategies", row.strategies)?,
             lost: LostRecords {
                 outages_until_ms: row.outages_lost_until_ms,
-                stops_until_ms: row.stops_lost_until_ms,
+                halts_until_ms: row.stops_lost_until_ms,
                 gaps_until_ms: row.gaps_lost_until_ms,
             },
         })
@@ -124,12 +124,12 @@ fn total_of(total: &log::DayTotal) -> DayTotal {
 mod tests {
     use domain::Reliability;
     use domain::limits::{
-        ACCOUNT_SERIES_MAX, ACCOUNTS_MAX, BOT_GAPS_MAX, DAY_TOTALS_MAX, REPORTED_AUDITS_BYTES_MAX, STOPS_MAX,
+        ACCOUNT_SERIES_MAX, ACCOUNTS_MAX, BOT_GAPS_MAX, DAY_TOTALS_MAX, REPORTED_AUDITS_BYTES_MAX, HALTS_MAX,
         STRATEGIES_MAX, STRATEGY_SERIES_MAX,
     };
     use domain::reliability::bot_gaps::{Gap, GapCause, StrategyGaps};
-    use domain::reliability::stops::{AccountStops, Stop, StopKey};
-    use domain::trading::StopCause;
+    use domain::reliability::halts::{AccountHalts, Halt, HaltKey};
+    use domain::trading::HaltCause;
     use prost::Message;
 
     use super::*;
@@ -146,9 +146,9 @@ mod tests {
     /// Every list is at its limit, and each total has hours of each kind of downtime.
     #[test]
     fn full_records_fit_their_parts() {
-        let key = StopKey { symbol: "X".repeat(64).parse().ok(), cause: StopCause::UnresolvedOrder };
-        let ended = vec![Stop { key, start_ms: NOW_MS, end_ms: NOW_MS }; STOPS_MAX / ACCOUNTS_MAX].into();
-        let stops = AccountStops { since_ms: NOW_MS, ended, ..AccountStops::default() };
+        let key = HaltKey { symbol: "X".repeat(64).parse().ok(), cause: HaltCause::UnresolvedOrder };
+        let ended = vec![Halt { key, start_ms: NOW_MS, end_ms: NOW_MS }; HALTS_MAX / ACCOUNTS_MAX].into();
+        let halts = AccountHalts { since_ms: NOW_MS, ended, ..AccountHalts::default() };
         let gap =
             Gap { cause: GapCause::Released, start_ms: NOW_MS, watchdog_ms: 60_000, end_ms: Some(NOW_MS) };
         let gaps = StrategyGaps {
@@ -173,7 +173,7 @@ mod tests {
         let series = |count: usize| Series { time: 1..NOW_MS, totals: vec![total; DAY_TOTALS_MAX / count] };
 
         let mut records = Reliability::default();
-        records.stops.0 = named(ACCOUNTS_MAX, &stops);
+        records.halts.0 = named(ACCOUNTS_MAX, &halts);
         records.bot_gaps.0 = named(STRATEGIES_MAX, &gaps);
         records.totals.accounts = named(ACCOUNT_SERIES_MAX, &series(ACCOUNT_SERIES_MAX));
         records.totals.strategies = named(STRATEGY_SERIES_MAX, &series(STRATEGY_SERIES_MAX));

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use domain::State;
-use domain::reliability::stops::Stop;
-use domain::trading::StopCause;
+use domain::reliability::halts::Halt;
+use domain::trading::HaltCause;
 use wire::v1::{self, Problem};
 
 use crate::limits::{
@@ -42,26 +42,26 @@ pub fn recent_failures(
     by_venue.into_iter().map(|(venue, at_unix_ms)| v1::ExchangeFailures { venue, at_unix_ms }).collect()
 }
 
-/// Returns the recent short outages of each exchange. The log records them as stops of its accounts, so they
+/// Returns the recent short outages of each exchange. The log records them as halts of its accounts, so they
 /// outlast a change of leader.
 pub fn short_outages(state: &State, now_ms: i64) -> Vec<v1::ExchangeFailures> {
-    let stops = state.monitor().recorded_stops();
+    let halts = state.monitor().recorded_halts();
 
     let mut accounts = Vec::new();
     for account in state.trading().configuration.accounts() {
-        let Some(records) = stops.0.get(&account.id) else { continue };
-        let outages = records.ended.iter().filter(|stop| is_short_outage(stop));
-        accounts.push((account.venue.to_string(), Vec::from_iter(outages.map(|stop| stop.start_ms))));
+        let Some(records) = halts.0.get(&account.id) else { continue };
+        let outages = records.ended.iter().filter(|halt| is_short_outage(halt));
+        accounts.push((account.venue.to_string(), Vec::from_iter(outages.map(|halt| halt.start_ms))));
     }
     recent_failures(accounts, now_ms)
 }
 
 /// Whether the exchange has opened its circuit breaker for a short time. An operator's trip has another
 /// cause.
-fn is_short_outage(stop: &Stop) -> bool {
+fn is_short_outage(halt: &Halt) -> bool {
     let is_of_breaker =
-        matches!(stop.key.cause, StopCause::ExchangeFailing | StopCause::Throttled | StopCause::Banned);
-    is_of_breaker && stop.end_ms.abs_diff(stop.start_ms) <= SHORT_OUTAGE_MS_MAX
+        matches!(halt.key.cause, HaltCause::ExchangeFailing | HaltCause::Throttled | HaltCause::Banned);
+    is_of_breaker && halt.end_ms.abs_diff(halt.start_ms) <= SHORT_OUTAGE_MS_MAX
 }
 
 /// Returns the last times that follow each other, up to now, within the quiet time.
@@ -173,7 +173,7 @@ fn describe(count: usize, first_ms: i64, last_ms: i64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use domain::reliability::stops::StopKey;
+    use domain::reliability::halts::HaltKey;
 
     use super::*;
 
@@ -209,14 +209,14 @@ mod tests {
     }
 
     #[test]
-    fn only_short_stops_by_exchange_count() {
+    fn only_short_halts_by_exchange_count() {
         let counts = |cause, length_ms: u64| {
-            let key = StopKey { symbol: None, cause };
-            is_short_outage(&Stop { key, start_ms: 0, end_ms: length_ms.cast_signed() })
+            let key = HaltKey { symbol: None, cause };
+            is_short_outage(&Halt { key, start_ms: 0, end_ms: length_ms.cast_signed() })
         };
-        assert!(counts(StopCause::ExchangeFailing, SHORT_OUTAGE_MS_MAX) && counts(StopCause::Throttled, 1));
-        assert!(!counts(StopCause::ExchangeFailing, SHORT_OUTAGE_MS_MAX + 1));
-        for cause in StopCause::ALL.into_iter().filter(|cause| cause.is_planned() || cause.is_of_failover()) {
+        assert!(counts(HaltCause::ExchangeFailing, SHORT_OUTAGE_MS_MAX) && counts(HaltCause::Throttled, 1));
+        assert!(!counts(HaltCause::ExchangeFailing, SHORT_OUTAGE_MS_MAX + 1));
+        for cause in HaltCause::ALL.into_iter().filter(|cause| cause.is_planned() || cause.is_of_failover()) {
             assert!(!counts(cause, 1), "{cause:?}");
         }
     }

@@ -147,7 +147,7 @@ impl<'a> AccountDesk<'a> {
         }
 
         let venue = self.state.trading().configuration.venue(&self.account.venue)?;
-        let stops = |obstacle: &Obstacle<'_>| obstacle.stop_cause().is_some();
+        let stops = |obstacle: &Obstacle<'_>| obstacle.halt_cause().is_some();
 
         // The whole stop is planned only if an operator has ordered each part of it.
         let mut is_planned = true;
@@ -176,7 +176,7 @@ impl<'a> AccountDesk<'a> {
     /// Returns an obstacle for each streak of valid orders that keep failing.
     fn failing_orders(&self) -> Vec<v1::Obstacle> {
         let mut obstacles = Vec::new();
-        for (kind, streak) in self.state.trading().failures.stops(&self.account.id) {
+        for (kind, streak) in self.state.trading().failures.halts(&self.account.id) {
             // `kind` is a symbol with an order type, or `None` if all orders of the account fail.
             let orders = kind.map_or("orders".into(), |(symbol, order_type)| {
                 format!("{} orders in {symbol}", order_type.as_str())
@@ -269,7 +269,7 @@ impl<'a> AccountDesk<'a> {
     fn describe(&self, obstacle: &Obstacle<'_>) -> v1::Obstacle {
         let (code, what, next) = self.explain(obstacle);
         let mut described = v1::Obstacle {
-            stops: obstacle.stop_cause().is_some(),
+            stops: obstacle.halt_cause().is_some(),
             planned: obstacle.is_planned(),
             subject: subject_of(obstacle),
             ..stop(code, what, next)

@@ -51,14 +51,14 @@ impl Impact {
 }
 
 /// The obstacles of a diagnosis that stop whole accounts, each with the verdict of its account.
-pub(crate) struct Stops<'a>(Vec<(&'a v1::Verdict, &'a v1::Obstacle)>);
+pub(crate) struct Halts<'a>(Vec<(&'a v1::Verdict, &'a v1::Obstacle)>);
 
-impl<'a> Stops<'a> {
+impl<'a> Halts<'a> {
     pub(crate) fn of(view: &'a v1::Diagnosis) -> Self {
         let mut stops = Vec::new();
         for verdict in used_accounts(view).filter(|verdict| verdict.state() == TradingState::Stopped) {
             for obstacle in &verdict.obstacles {
-                if explains_stop(verdict, obstacle) {
+                if explains_halt(verdict, obstacle) {
                     stops.push((verdict, obstacle));
                 }
             }
@@ -81,7 +81,7 @@ pub(crate) fn used_accounts(view: &v1::Diagnosis) -> impl Iterator<Item = &v1::V
 }
 
 /// Whether an obstacle is a reason why its whole account is stopped.
-pub(crate) fn explains_stop(verdict: &v1::Verdict, obstacle: &v1::Obstacle) -> bool {
+pub(crate) fn explains_halt(verdict: &v1::Verdict, obstacle: &v1::Obstacle) -> bool {
     // Switches of single strategies or symbols can stop an account together. The verdict then has one more
     // obstacle, which no problem of its own reports.
     let is_stopped_in_parts = verdict
@@ -139,7 +139,7 @@ mod tests {
         diagnosis::verdict::decide(&mut verdict);
 
         let view = v1::Diagnosis { verdicts: vec![verdict], ..Default::default() };
-        Stops::of(&view).impact_of(problem).stops_trading
+        Halts::of(&view).impact_of(problem).stops_trading
     }
 
     #[test]

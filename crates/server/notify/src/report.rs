@@ -8,7 +8,7 @@ use diagnosis::verdict::reports;
 use serde::{Deserialize, Serialize};
 use wire::v1::{self, TradingState};
 
-use crate::impact::{explains_stop, used_accounts};
+use crate::impact::{explains_halt, used_accounts};
 use crate::limits::{PROBLEMS_LISTED_MAX, TEXT_BYTES_MAX};
 
 /// If two nodes report the same incident, the lesser report wins.
@@ -151,7 +151,7 @@ fn describe_accounts(
     let of_problem = verdicts.iter().find_map(|&verdict| {
         let problem = problem?;
         let obstacle = verdict.obstacles.iter().find(|obstacle| reports(problem, obstacle))?;
-        let is_cause = state != TradingState::Stopped || explains_stop(verdict, obstacle);
+        let is_cause = state != TradingState::Stopped || explains_halt(verdict, obstacle);
         is_cause.then_some((verdict, obstacle))
     });
     let (named, obstacle) = match of_problem {
@@ -195,7 +195,7 @@ mod tests {
     use diagnosis::verdict::decide;
 
     use super::*;
-    use crate::impact::Stops;
+    use crate::impact::Halts;
 
     /// These obstacles are those of a node of 0.5.0, which has only texts.
     const NO_STRATEGY: &str = "no strategy has this account";
@@ -230,7 +230,7 @@ mod tests {
         let only_spare = with_accounts(&[("spare", &["halted", NO_STRATEGY])]);
         assert_eq!(beside_ann(&only_spare), Trading::NoAccount);
         let halted = v1::Problem { what: "halted".into(), ..Default::default() };
-        assert!(!Stops::of(&only_spare).impact_of(&halted).is_critical());
+        assert!(!Halts::of(&only_spare).impact_of(&halted).is_critical());
     }
 
     #[test]

@@ -12,7 +12,7 @@ use domain::trading::BlockCause;
 use wire::switch::Mode;
 use wire::v1::{self, TradingMode};
 
-use crate::impact::{Impact, Stops};
+use crate::impact::{Halts, Impact};
 use crate::limits::{
     CRITICAL_SUBJECTS_RESERVED, FAULT_DELAY, LOST_STOP_DELAY, MINOR_DELAY, OUTAGE_DELAY, SUBJECTS_MAX,
     UNFINISHED_DELAY,
@@ -65,7 +65,7 @@ pub(crate) fn symptoms<'a>(
     silences: &Silences,
     is_reported: impl Fn(&str, &str) -> bool,
 ) -> Symptoms<'a> {
-    let stops = Stops::of(view);
+    let stops = Halts::of(view);
     let mut sightings = Vec::new();
     for problem in &view.problems {
         let Some((topic, delay)) = rule(&problem.code) else { continue };

@@ -151,7 +151,13 @@ impl Cluster {
 
     /// Returns the reasons of the gate against sending an order.
     pub(crate) fn gate(&self, label: Label) -> Vec<Reason> {
-        let reasons = |order: &Row| requests::reasons_against_sending(self.state.desk(), order, TermAndTime { term: TERM, now: self.state.now() });
+        let reasons = |order: &Row| {
+            requests::reasons_against_sending(
+                self.state.desk(),
+                order,
+                TermAndTime { term: TERM, now: self.state.now() },
+            )
+        };
         self.order(label).map(reasons).unwrap_or_default()
     }
 

@@ -75,7 +75,7 @@ impl Controller {
         if call == Call::Order {
             handle.end_order_probe(signal);
         }
-        if call == Call::Order && feature_level >= level::TRADING_STOPS {
+        if call == Call::Order && feature_level >= level::TRADING_HALTS {
             handle.count_late_order(signal);
         }
 

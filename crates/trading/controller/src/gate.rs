@@ -70,7 +70,7 @@ impl Controller {
         let Some(timestamp) = self.0.replica.stamp().filter(|timestamp| timestamp.term == term) else {
             return refuse("this node no longer leads");
         };
-        if self.0.replica.is_trading_stopped() {
+        if self.0.replica.is_trading_halted() {
             return refuse("an operator has stopped trading at this node");
         }
 

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use domain::desk::kill_switch;
 use domain::trading::account::AccountMode;
-use domain::trading::flatten::{Rest, RestKind};
+use domain::trading::flatten::{Residual, ResidualKind};
 use domain::trading::venue::Venue;
 use domain::trading::{BlockCause, Holder};
 use domain::{AccountId, VenueKind, level};
@@ -315,17 +315,17 @@ impl Controller {
         let state = self.0.replica.local();
         let mut notes: Vec<Note> = Vec::new();
         for subject in state.trading().switches.mass_cancels.keys() {
-            for (account, Rest { symbol, position_side, quantity, cause, kind }) in
-                kill_switch::open_rests(state.desk(), subject)
+            for (account, Residual { symbol, position_side, quantity, cause, kind }) in
+                kill_switch::open_residuals(state.desk(), subject)
             {
                 let what = format!(
                     "the flatten of {subject} has left {quantity} {symbol} on account {account}: {cause}"
                 );
                 let next = match kind {
-                    RestKind::Retried => {
+                    ResidualKind::Retried => {
                         "the leader keeps trying; if it lasts, close the position at the exchange"
                     }
-                    RestKind::Final | RestKind::Dust => {
+                    ResidualKind::Final | ResidualKind::Dust => {
                         "remove the cause and repeat the flatten, or close the position at the exchange"
                     }
                 };

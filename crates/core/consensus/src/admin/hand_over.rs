@@ -18,7 +18,7 @@ use super::{Admin, PROMOTE_LAG_MAX};
 use crate::AdminError;
 use crate::limits::{HAND_OVER_ANSWER_WAIT, HAND_OVER_COOLDOWN, LEADER_WAIT, RETRY_PAUSE, TRANSFER_TIMEOUT};
 use crate::types::Member;
-use crate::write::trading_stop::TradingStop;
+use crate::write::local_halt::LocalHalt;
 use crate::write::until_logged::propose_until_logged;
 
 /// A hand-over in which no node took over.
@@ -65,7 +65,7 @@ impl Admin {
 
     /// Drains this node without a quorum: it stands for no election and trades no more. The audit record
     /// follows later.
-    pub(super) fn drain_alone(&self, audit: &Audit, stop: TradingStop) {
+    pub(super) fn drain_alone(&self, audit: &Audit, stop: LocalHalt) {
         self.shared.set_draining(true);
 
         let record = Action::Audit(Box::new(audit.clone()));

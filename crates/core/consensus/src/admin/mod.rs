@@ -37,9 +37,9 @@ use crate::peer::ConnectionPurpose;
 use crate::shared::Shared;
 use crate::storage::raft::Raft;
 use crate::types::{Contact, LogId, Member, decode_contact, encode_contact};
+use crate::write::local_halt::LocalHalt;
 use crate::write::request_id::RequestIds;
 use crate::write::router::Router;
-use crate::write::trading_stop::TradingStop;
 
 /// A learner may be promoted when it lacks at most this many entries.
 const PROMOTE_LAG_MAX: u64 = 1000;
@@ -169,9 +169,9 @@ impl Admin {
 
             // `stop` is set if the attempt was slow, so that trading at this node has stopped already. If the
             // log may lack the drain, this node obeys it alone, and the operator still gets the error.
-            let (result, stop) = TradingStop::unless_done(&self.shared, attempt).await;
+            let (result, stop) = LocalHalt::unless_done(&self.shared, attempt).await;
             if let Err(AdminError::NoQuorum | AdminError::Unknown) = result {
-                self.drain_alone(&audit, stop.unwrap_or_else(|| TradingStop::new(self.shared.clone())));
+                self.drain_alone(&audit, stop.unwrap_or_else(|| LocalHalt::new(self.shared.clone())));
             }
             result
         })

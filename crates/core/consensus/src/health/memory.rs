@@ -19,7 +19,7 @@ use domain::desk::status;
 use domain::{Action, NodeId, State};
 use parking_lot::Mutex;
 
-use super::exit_reserve::{ExitReserve, Room};
+use super::headroom::{Headroom, Room};
 use crate::ProposeError;
 use crate::limits::{
     CAPACITY_PARTS_MAX, EXIT_PARTS, IN_FLIGHT_PARTS, MEMORY_BASE_BYTES, MEMORY_PER_STATE_BYTE, OUTCOME_PARTS,
@@ -48,7 +48,7 @@ struct Limits {
     smallest: NodeId,
     voter_count: usize,
     /// Exists while the state is at or beyond its capacity.
-    exit_reserve: Option<ExitReserve>,
+    headroom: Option<Headroom>,
 }
 
 /// Room for a command, until its outcome is known.
@@ -65,12 +65,8 @@ impl Drop for InFlight<'_> {
 
 impl MemoryGuard {
     pub(crate) fn new(node: NodeId, limit_bytes: usize) -> Self {
-        let limits = Limits {
-            of_nodes: [(node, limit_bytes)].into(),
-            smallest: node,
-            voter_count: 1,
-            exit_reserve: None,
-        };
+        let limits =
+            Limits { of_nodes: [(node, limit_bytes)].into(), smallest: node, voter_count: 1, headroom: None };
         Self { limits: Mutex::new(limits), in_flight_bytes: AtomicUsize::new(0) }
     }
 
@@ -131,24 +127,24 @@ impl MemoryGuard {
 }
 
 impl Limits {
-    /// Opens the reserve for exits when the state reaches its capacity, and drops it when there is room
+    /// Opens the headroom for exits when the state reaches its capacity, and drops it when there is room
     /// again.
     fn note_size(&mut self, state: &State) {
         if state.size() < self.capacity() {
-            self.exit_reserve = None;
+            self.headroom = None;
         } else {
-            self.exit_reserve.get_or_insert_with(|| ExitReserve::open(state)).count_orders(state);
+            self.headroom.get_or_insert_with(|| Headroom::open(state)).count_orders(state);
         }
     }
 
     /// Returns whether a command is accepted although the memory is full: it adds no data, or it protects a
-    /// position and its bot has not used up its part of the reserve. A bot without room for an exit cannot
+    /// position and its bot has not used up its part of the headroom. A bot without room for an exit cannot
     /// cancel a stop that its position needs.
     fn passes_while_full(&self, state: &State, action: &Action) -> bool {
         // `ForExits` is the most room. A command gets it if no bot of the desk has sent it, or if there is no
-        // reserve yet because only commands in flight fill the memory.
-        let room = match self.exit_reserve.as_ref().zip(status::desk_lease_behind(state.desk(), action)) {
-            Some((reserve, lease)) => reserve.room_of(state, lease, self.capacity() / EXIT_PARTS),
+        // headroom yet because only commands in flight fill the memory.
+        let room = match self.headroom.as_ref().zip(status::desk_lease_behind(state.desk(), action)) {
+            Some((headroom, lease)) => headroom.room_of(state, lease, self.capacity() / EXIT_PARTS),
             None => Room::ForExits,
         };
 

@@ -2,8 +2,8 @@
 //! service.
 
 pub(crate) mod commit_time;
-mod exit_reserve;
 pub(crate) mod fault_check;
+mod headroom;
 pub(crate) mod memory;
 pub(crate) mod outcomes;
 pub(crate) mod progress;

@@ -11,13 +11,13 @@
 pub(crate) mod backup;
 mod changes;
 mod controller_api;
+mod local_halt;
 pub(crate) mod peer_status;
 mod restoring;
 mod serve;
 pub(crate) mod start;
 mod status;
 mod subscribers;
-mod trading_stop;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -212,7 +212,7 @@ impl Replica {
         }
 
         // A kill switch that has found no quorum forbids new orders at this node until the log has it.
-        if self.shared.trading_stops.forbid(actions) {
+        if self.shared.local_halts.forbid(actions) {
             return Err(ProposeError::NoQuorum);
         }
         self.check_level(actions)?;

@@ -212,7 +212,7 @@ fn room(state: &State, commands: &[Command], reserved: usize, bytes_max: usize) 
     // A kill switch must work when the table is full, so such commands have a reserve beyond the limits.
     let has_room = |needed| {
         if all_stop_trading(commands) {
-            state.outcomes().has_room_for_stops(reserved + needed)
+            state.outcomes().has_room_for_halts(reserved + needed)
         } else {
             let bytes = state.outcomes().bytes() + (reserved + needed) * OUTCOME_BYTES;
             state.outcomes().has_room(reserved + needed) && bytes <= bytes_max

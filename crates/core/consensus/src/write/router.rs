@@ -298,7 +298,7 @@ impl RouterTask {
     /// the id of the rest of the batch; `None` if nothing is left to send.
     fn refuse_forbidden_orders(&mut self, id: BatchId) -> Option<BatchId> {
         let shared = self.shared.clone();
-        let stops = &shared.trading_stops;
+        let stops = &shared.local_halts;
         let is_forbidden =
             |commands: &[Command]| stops.forbid(commands.iter().map(|command| &command.action));
         if !is_forbidden(&self.pending.get(&id)?.commands) {

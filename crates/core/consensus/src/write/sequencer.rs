@@ -271,10 +271,10 @@ impl SequencerTask {
     /// Takes out the submissions with orders that must not be proposed now: trading was stopped at this node,
     /// also after they were queued, or leadership is being handed over.
     fn take_held(&self, submissions: &mut Vec<Submission>, term: u64) -> Vec<Submission> {
-        let Shared { trading_stops, as_leader, state, .. } = &*self.shared;
+        let Shared { local_halts, as_leader, state, .. } = &*self.shared;
         let state = state.read();
         let is_held = |submission: &mut Submission| {
-            trading_stops.forbid(submission.commands.iter().map(|command| &command.action))
+            local_halts.forbid(submission.commands.iter().map(|command| &command.action))
                 || as_leader.order_hold.holds(&submission.commands, &state, term)
         };
         submissions.extract_if(.., is_held).collect()

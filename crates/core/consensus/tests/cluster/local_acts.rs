@@ -41,7 +41,7 @@ async fn stopped_node_refuses_orders_and_batches() {
     let (cluster, leader, token) = trading().await;
     let follower = follower_of(leader);
     for node in [leader, follower] {
-        let stop = cluster.replica(node).stop_trading();
+        let stop = cluster.replica(node).halt_trading();
         for action in [order(1, token), batch(2, token)] {
             let refused = cluster.replica(node).propose(vec![action]).await;
             assert_eq!(refused, [Err(ProposeError::NoQuorum)]);
@@ -67,7 +67,7 @@ async fn pending_order_is_refused_after_stop() {
     sleep(Duration::from_millis(10)).await;
 
     // The stop comes before the election, after which the follower would send both again.
-    let _stop = cluster.replica(follower).stop_trading();
+    let _stop = cluster.replica(follower).halt_trading();
     let (order, other) = timeout(ELECTED_WITHIN, pending).await.expect("a new leader").expect("it ends");
     assert_eq!(order, [Err(ProposeError::Unknown)], "the first leader may have executed it");
     assert!(other[0].is_ok(), "{other:?}");
@@ -77,7 +77,7 @@ async fn pending_order_is_refused_after_stop() {
 #[tokio::test(start_paused = true)]
 async fn stopped_leader_takes_no_forwarded_order() {
     let (cluster, leader, token) = trading().await;
-    let _stop = cluster.replica(leader).stop_trading();
+    let _stop = cluster.replica(leader).halt_trading();
     let refused = cluster.replica(follower_of(leader)).propose(vec![batch(1, token)]).await;
     assert_eq!(refused, [Err(ProposeError::NoQuorum)]);
     assert_eq!(orders_at(&cluster, leader), 0);
@@ -96,14 +96,14 @@ async fn drain_stops_trading_without_its_client() {
         // (`LEADER_WAIT`).
         let left = timeout(Duration::from_millis(1500), replica.change(drain, audit())).await;
         assert!(left.is_err(), "the client gives up first: {left:?}");
-        assert!(replica.is_trading_stopped());
+        assert!(replica.is_trading_halted());
 
         sleep(Duration::from_secs(15)).await;
-        assert!(replica.is_draining() && replica.is_trading_stopped());
+        assert!(replica.is_draining() && replica.is_trading_halted());
 
         cluster.heal();
         let traded = async {
-            while replica.is_trading_stopped() {
+            while replica.is_trading_halted() {
                 sleep(Duration::from_millis(50)).await;
             }
         };
@@ -123,5 +123,5 @@ async fn drain_with_quorum_does_not_stop_trading() {
         assert!(answers[0].is_ok(), "{answers:?}");
     }
     drained.await.expect("it ends").expect("another node leads");
-    assert!(!cluster.replica(leader).is_trading_stopped());
+    assert!(!cluster.replica(leader).is_trading_halted());
 }

@@ -89,8 +89,8 @@ async fn late_stop_is_logged_despite_used_id() {
     // The id is bound to the lease request now. An increment stands for the stop, because it can be counted.
     let replica = cluster.replica(leader);
     let act = Action::Increment { key: key("n"), by: 1 };
-    replica.log_later(Some(client_request(ID, "stop")), act, replica.stop_trading());
-    while replica.is_trading_stopped() {
+    replica.log_later(Some(client_request(ID, "stop")), act, replica.halt_trading());
+    while replica.is_trading_halted() {
         sleep(Duration::from_millis(10)).await;
     }
     assert_eq!(cluster.increment(leader, "n").await, 2, "the act has run once");

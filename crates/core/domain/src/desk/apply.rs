@@ -78,8 +78,8 @@ pub(crate) fn apply_trading(desk: &mut DeskMut<'_>, action: TradingAction) -> Re
         TradingAction::AdvanceMassCancel { subject, stage, audit } => {
             kill_switch::advance_mass_cancel(desk, &subject, stage, *audit)?
         }
-        TradingAction::EndFlatten { subject, account, rests, audit } => {
-            kill_switch::end_flatten(desk, (&subject, account), rests, *audit)?
+        TradingAction::EndFlatten { subject, account, residuals, audit } => {
+            kill_switch::end_flatten(desk, (&subject, account), residuals, *audit)?
         }
         TradingAction::AdjustPosition { adjustment, audit } => {
             books::adjust_position(desk, &adjustment, *audit)?

@@ -1,4 +1,4 @@
-//! Limits of the records of failovers, outages, stops of trading and jobs, of their totals, and of silences.
+//! Limits of the records of failovers, outages, halts of trading and jobs, of their totals, and of silences.
 
 /// Number of leader changes that are kept for `tenure history`.
 pub const TENURES_MAX: usize = 1000;
@@ -6,10 +6,10 @@ pub const TENURES_MAX: usize = 1000;
 /// Number of outages that are kept as single records. They fit into one row of the state store.
 pub const OUTAGES_MAX: usize = 1000;
 
-/// Number of past stops of trading that are kept for one account, and for all accounts together. The single
-/// records of an account begin after its last dropped stop.
-pub const STOPS_PER_ACCOUNT_MAX: usize = 1000;
-pub const STOPS_MAX: usize = 16_384;
+/// Number of past halts of trading that are kept for one account, and for all accounts together. The single
+/// records of an account begin after its last dropped halt.
+pub const HALTS_PER_ACCOUNT_MAX: usize = 1000;
+pub const HALTS_MAX: usize = 16_384;
 
 /// Times without a working bot that the cluster keeps for each strategy, and for all. A strategy's single
 /// records then begin after its last dropped one.
@@ -47,24 +47,24 @@ pub const FIRST_READING_MS_MAX: u64 = 60_000;
 /// Time for which a successor must work before it fails. Otherwise it has not taken over.
 pub const BOT_WORK_MS_MIN: u64 = 1000;
 
-/// Number of symbols of an account whose stops are recorded at the same time. Others are recorded when these
+/// Number of symbols of an account whose halts are recorded at the same time. Others are recorded when these
 /// have opened.
-pub const STOPPED_SYMBOLS_MAX: usize = 16;
+pub const HALTED_SYMBOLS_MAX: usize = 16;
 
-/// Precision of the start and the end of a stop: the accounts are examined at most once in this time.
-pub const STOP_PRECISION_MS: u64 = 100;
+/// Precision of the start and the end of a halt: the accounts are examined at most once in this time.
+pub const HALT_PRECISION_MS: u64 = 100;
 
-/// Time after a hand-over for which a closed account counts as a planned stop. Orders wait for about that
+/// Time after a hand-over for which a closed account counts as a planned halt. Orders wait for about that
 /// long; later ones are refused.
 pub const PLANNED_HAND_OVER_MS_MAX: u64 = 2000;
 
 /// Time for which the single records of a removed account are kept, while there is room.
-pub const REMOVED_ACCOUNT_STOPS_MS: u64 = 90 * 86_400_000;
+pub const REMOVED_ACCOUNT_HALTS_MS: u64 = 90 * 86_400_000;
 
-/// Longest time by which a stop begins before the leader has noticed it. An order waits 11 s for its answer.
-pub const STOP_BACKDATED_MS_MAX: u64 = 15_000;
+/// Longest time by which a halt begins before the leader has noticed it. An order waits 11 s for its answer.
+pub const HALT_BACKDATED_MS_MAX: u64 = 15_000;
 
-/// Time for which valid orders must fail in a row, and their least number, until that is a stop. Fewer can be
+/// Time for which valid orders must fail in a row, and their least number, until that is a halt. Fewer can be
 /// bad luck.
 pub const ORDERS_FAILING_MS: u64 = 10_000;
 pub const ORDERS_FAILING_MIN: u64 = 3;

@@ -1,4 +1,4 @@
-//! Finds the time for which records of outages or stops are missing, so that a report does not take it for a
+//! Finds the time for which records of outages or halts are missing, so that a report does not take it for a
 //! time without any.
 //!
 //! Below feature level 7 a dropped record leaves no total, and the state does not note that it was dropped.
@@ -28,9 +28,9 @@ impl Monitor<'_> {
         let began_late = founded_ms.saturating_add_unsigned(FIRST_READING_MS_MAX) < uptime.since_ms;
         let is_full = uptime.outages.len() >= OUTAGES_MAX || self.tenures.len() >= TENURES_MAX;
 
-        let stops_until_ms = if self.clock.level >= level::TRADING_STOPS {
-            let stops = &self.reliability.stops;
-            let full = stops.0.values().filter(|records| records.ended.len() >= stops.share());
+        let halts_until_ms = if self.clock.level >= level::TRADING_HALTS {
+            let halts = &self.reliability.halts;
+            let full = halts.0.values().filter(|records| records.ended.len() >= halts.share());
             full.map(|records| records.since_ms).max()
         } else {
             let has_accounts = self.desk.trading.configuration.accounts().next().is_some();
@@ -39,7 +39,7 @@ impl Monitor<'_> {
 
         LostRecords {
             outages_until_ms: (began_late || is_full).then_some(uptime.since_ms),
-            stops_until_ms,
+            halts_until_ms,
             gaps_until_ms: None,
         }
     }

@@ -8,7 +8,7 @@ use crate::desk::DeskView;
 use crate::reliability::audits::ReportedAudits;
 use crate::reliability::bot_gaps::BotGaps;
 use crate::reliability::decisions::Decisions;
-use crate::reliability::stops::Stops;
+use crate::reliability::halts::Halts;
 use crate::reliability::totals::Totals;
 use crate::tenures::Tenures;
 use crate::{Jobs, Reliability, Uptime};
@@ -41,16 +41,16 @@ impl<'a> Monitor<'a> {
         self.reliability.uptime.as_ref()
     }
 
-    /// Returns the records of stops without a copy. They can lag by one tick of the leader.
-    pub fn recorded_stops(self) -> &'a Stops {
-        &self.reliability.stops
+    /// Returns the records of halts without a copy. They can lag by one tick of the leader.
+    pub fn recorded_halts(self) -> &'a Halts {
+        &self.reliability.halts
     }
 
     pub fn bot_gaps(self) -> &'a BotGaps {
         &self.reliability.bot_gaps
     }
 
-    /// Returns the totals of the outages, stops and gaps that have been dropped.
+    /// Returns the totals of the outages, halts and gaps that have been dropped.
     pub fn totals(self) -> &'a Totals {
         &self.reliability.totals
     }

@@ -80,7 +80,7 @@ impl Recorder<'_> {
         let now = self.clock.now;
         let level = self.clock.level;
         let Some(before_ms) = self.monitor().uptime().map(|uptime| uptime.last_entry_ms(now)) else { return };
-        let Reliability { uptime: Some(uptime), stops, bot_gaps, totals, .. } = self.reliability_mut() else {
+        let Reliability { uptime: Some(uptime), halts, bot_gaps, totals, .. } = self.reliability_mut() else {
             return;
         };
         let earlier_count = uptime.unknown().count();
@@ -89,7 +89,7 @@ impl Recorder<'_> {
         let after_ms = uptime.last_entry_ms(now);
         if after_ms.saturating_add_unsigned(CLOCK_STEP_MS) < before_ms {
             let by_ms = before_ms.abs_diff(after_ms);
-            stops.step_back(after_ms, by_ms);
+            halts.step_back(after_ms, by_ms);
             bot_gaps.step_back(after_ms, by_ms);
             totals.step_back(after_ms, by_ms);
         }

@@ -15,7 +15,7 @@ impl Recorder<'_> {
         let is_tolerant = voters >= TOLERANT_VOTERS_MIN;
 
         // Only a change counts, so that a cluster which never had three voters lacks none.
-        if self.clock.level >= level::TRADING_STOPS && is_tolerant != was_tolerant {
+        if self.clock.level >= level::TRADING_HALTS && is_tolerant != was_tolerant {
             self.reliability_mut().lacks_voters = !is_tolerant;
         }
     }

@@ -1,4 +1,4 @@
-//! Records for reports and alerts: outages of leases ([`uptime`]), [`stops`] of trading, times without a bot
+//! Records for reports and alerts: outages of leases ([`uptime`]), [`halts`] of trading, times without a bot
 //! ([`bot_gaps`]), the [`totals`] that outlive those three, the last backup and drills ([`jobs`]), some
 //! [`audits`], and the operators' [`decisions`] about what is reported.
 //!
@@ -10,9 +10,9 @@ pub mod bot_gaps;
 pub mod decisions;
 mod eviction;
 pub mod failover;
+pub mod halts;
 pub mod jobs;
 pub mod spans;
-pub mod stops;
 pub mod totals;
 pub mod uptime;
 
@@ -24,7 +24,7 @@ pub struct Reliability {
     /// `None` until a leader has recorded its wall clock.
     pub uptime: Option<uptime::Uptime>,
     pub jobs: jobs::Jobs,
-    pub stops: stops::Stops,
+    pub halts: halts::Halts,
     pub bot_gaps: bot_gaps::BotGaps,
     pub totals: totals::Totals,
     pub audits: audits::ReportedAudits,
@@ -41,9 +41,9 @@ impl Reliability {
         *self == Self::default()
     }
 
-    /// Returns whether there are stops, gaps, totals or audit records, which have a stored row of their own.
+    /// Returns whether there are halts, gaps, totals or audit records, which have a stored row of their own.
     pub fn has_periods(&self) -> bool {
-        !self.stops.is_empty()
+        !self.halts.is_empty()
             || !self.bot_gaps.is_empty()
             || !self.totals.is_empty()
             || !self.audits.is_empty()
@@ -54,7 +54,7 @@ impl Reliability {
             uptime.feed(hasher.bytes(b"uptime"));
         }
         self.jobs.feed(hasher);
-        self.stops.feed(hasher);
+        self.halts.feed(hasher);
         self.bot_gaps.feed(hasher);
         self.totals.feed(hasher);
         self.audits.feed(hasher);

@@ -1,4 +1,4 @@
-//! Totals for each day in UTC, which outlive the single records of outages, stops and gaps.
+//! Totals for each day in UTC, which outlive the single records of outages, halts and gaps.
 //!
 //! A [`Series`] ends where the single records of its leases, account or strategy begin, so no millisecond
 //! counts twice. A full series merges two neighbours: it loses precision, and never a sum. All times are wall
@@ -25,7 +25,7 @@ pub struct Totals {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LostRecords {
     pub outages_until_ms: Option<i64>,
-    pub stops_until_ms: Option<i64>,
+    pub halts_until_ms: Option<i64>,
     pub gaps_until_ms: Option<i64>,
 }
 
@@ -73,8 +73,8 @@ impl Totals {
     /// future.
     pub(crate) fn step_back(&mut self, to_ms: i64, by_ms: u64) {
         let shift = |time_ms: &mut i64| *time_ms = time_ms.saturating_sub_unsigned(by_ms);
-        let LostRecords { outages_until_ms, stops_until_ms, gaps_until_ms } = &mut self.lost;
-        let losses = [outages_until_ms, stops_until_ms, gaps_until_ms].into_iter().flatten();
+        let LostRecords { outages_until_ms, halts_until_ms, gaps_until_ms } = &mut self.lost;
+        let losses = [outages_until_ms, halts_until_ms, gaps_until_ms].into_iter().flatten();
         losses.filter(|until_ms| **until_ms > to_ms).for_each(shift);
 
         let all = self.leases.iter_mut().chain(self.accounts.values_mut());
@@ -109,7 +109,7 @@ impl Totals {
 
         if *lost != LostRecords::default() {
             hasher.bytes(b"lost records");
-            for until_ms in [lost.outages_until_ms, lost.stops_until_ms, lost.gaps_until_ms] {
+            for until_ms in [lost.outages_until_ms, lost.halts_until_ms, lost.gaps_until_ms] {
                 hasher.option(until_ms.map(i64::cast_unsigned));
             }
         }

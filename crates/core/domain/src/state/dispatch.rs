@@ -217,7 +217,7 @@ impl State {
         }
 
         let is_new = self.tenures.record(tenure);
-        self.recorder().record_stops();
+        self.recorder().record_halts();
         if is_new && term == at.term {
             self.clock.learn_wall_time(term, wall_ms);
         }

@@ -59,11 +59,11 @@ impl State {
     /// Brings the records of halts and the desk's streaks of failed orders in step.
     pub(super) fn follow_halts(&mut self, at: Position) {
         for account in Vec::from_iter(self.trading().failures.0.keys().cloned()) {
-            self.recorder().end_outdated_stops(&account);
-            let halted = self.monitor().explained_stops(&account);
+            self.recorder().end_outdated_halts(&account);
+            let halted = self.monitor().explained_halts(&account);
             desk::requests::end_past_streaks(&mut self.desk_mut(at), &account, &halted);
         }
-        self.recorder().record_stops();
+        self.recorder().record_halts();
     }
 
     /// Raises the feature level, and brings the parts up to its rules. Returns whether the level was lower.

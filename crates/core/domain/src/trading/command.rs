@@ -15,7 +15,7 @@ use crate::trading::block::TradingBlock;
 use crate::trading::breaker::{BreakerTransition, Phase};
 use crate::trading::configuration::{Day, Draft, Revision};
 use crate::trading::delayed_switch::DelayedSwitch;
-use crate::trading::flatten::Rest;
+use crate::trading::flatten::Residual;
 use crate::trading::futures::books::FuturesEntry;
 use crate::trading::ledger::LedgerEntry;
 use crate::trading::market::MarketPrice;
@@ -46,9 +46,9 @@ pub enum TradingAction {
     },
     /// Records that the mass cancel of a kill switch has reached a stage. Sent by the leader.
     AdvanceMassCancel { subject: Subject, stage: Stage, audit: Box<Audit> },
-    /// Records that a kill switch has closed the positions of an account, but for `rests`. Sent by the
+    /// Records that a kill switch has closed the positions of an account, but for `residuals`. Sent by the
     /// leader.
-    EndFlatten { subject: Subject, account: AccountId, rests: Vec<Rest>, audit: Box<Audit> },
+    EndFlatten { subject: Subject, account: AccountId, residuals: Vec<Residual>, audit: Box<Audit> },
     /// Sets how much trading is allowed. A mode that allows more than the current one needs a reason.
     SetMode { subject: Subject, mode: Mode, audit: Box<Audit> },
     /// Forces the circuit breaker of a venue open, or resets it.
@@ -169,8 +169,8 @@ impl TradingAction {
             }
             Self::RecordBalance { .. } => 3 * NAME_BYTES_MAX + 2 * TOTAL_BYTES,
             Self::RecordFutures { entry, .. } => entry.bytes(),
-            Self::EndFlatten { rests, audit, .. } => {
-                3 * NAME_BYTES_MAX + rests.iter().map(Rest::bytes).sum::<usize>() + audit.bytes()
+            Self::EndFlatten { residuals, audit, .. } => {
+                3 * NAME_BYTES_MAX + residuals.iter().map(Residual::bytes).sum::<usize>() + audit.bytes()
             }
             Self::SetBlock { .. } => 3 * NAME_BYTES_MAX + BLOCK_DETAIL_BYTES_MAX,
             Self::RecordLedger { .. } | Self::RecordPrice { .. } => 3 * NAME_BYTES_MAX,

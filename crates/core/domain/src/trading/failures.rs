@@ -36,22 +36,22 @@ impl Failures {
         self.0.is_empty()
     }
 
-    /// Returns the streaks of an account that are stops, each with its kind; `None` is the whole account.
-    pub fn stops(&self, account: &AccountId) -> Vec<(Option<&OrderKind>, &Streak)> {
+    /// Returns the streaks of an account that are halts, each with its kind; `None` is the whole account.
+    pub fn halts(&self, account: &AccountId) -> Vec<(Option<&OrderKind>, &Streak)> {
         let Some(streaks) = self.0.get(account) else { return Vec::new() };
-        let account_stop = streaks.get(&None).filter(|streak| streak.is_stop());
+        let account_halt = streaks.get(&None).filter(|streak| streak.is_halt());
 
-        let mut stops = Vec::new();
+        let mut halts = Vec::new();
         for (kind, streak) in streaks {
-            // A streak that began within the stop of the whole account is a part of it, and is not listed
+            // A streak that began within the halt of the whole account is a part of it, and is not listed
             // again.
-            let is_in_account_stop =
-                kind.is_some() && account_stop.is_some_and(|stop| stop.first <= streak.first);
-            if streak.is_stop() && !is_in_account_stop {
-                stops.push((kind.as_ref(), streak));
+            let is_in_account_halt =
+                kind.is_some() && account_halt.is_some_and(|halt| halt.first <= streak.first);
+            if streak.is_halt() && !is_in_account_halt {
+                halts.push((kind.as_ref(), streak));
             }
         }
-        stops
+        halts
     }
 
     /// Counts a failed order in the streak of its account, and in that of its kind.
@@ -113,7 +113,7 @@ impl Streak {
     }
 
     /// Returns whether so many orders have failed for so long that it is no bad luck.
-    fn is_stop(&self) -> bool {
+    fn is_halt(&self) -> bool {
         self.count >= ORDERS_FAILING_MIN && self.first.plus_ms(ORDERS_FAILING_MS) <= self.last
     }
 }
@@ -129,10 +129,10 @@ mod tests {
     }
 
     #[test]
-    fn stop_needs_time_and_count() {
+    fn halt_needs_time_and_count() {
         // All orders fail at time zero, but for the last. Columns: their number, the time of the last, and
-        // the expected stops.
-        for (count, last_ms, stops) in [
+        // the expected halts.
+        for (count, last_ms, halts) in [
             (ORDERS_FAILING_MIN, ORDERS_FAILING_MS, 1),
             (ORDERS_FAILING_MIN - 1, ORDERS_FAILING_MS, 0),
             (ORDERS_FAILING_MIN, ORDERS_FAILING_MS - 1, 0),
@@ -140,7 +140,7 @@ mod tests {
             let mut failures = Failures::default();
             (1..count).for_each(|_| fail_order(&mut failures, 0, 0));
             fail_order(&mut failures, 0, last_ms);
-            assert_eq!(failures.stops(&"main".parse().unwrap()).len(), stops, "{count} in {last_ms} ms");
+            assert_eq!(failures.halts(&"main".parse().unwrap()).len(), halts, "{count} in {last_ms} ms");
         }
     }
 

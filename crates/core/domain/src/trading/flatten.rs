@@ -26,24 +26,25 @@ pub struct Flatten {
     pub rounds: BTreeMap<PositionKey, u32>,
     /// Number of closing orders.
     pub orders: u64,
-    /// Rests of the accounts that have ended. No list is empty.
-    pub rests: BTreeMap<AccountId, Vec<Rest>>,
+    /// Residuals of the accounts that have ended. No list is empty.
+    pub residuals: BTreeMap<AccountId, Vec<Residual>>,
 }
 
-/// Part of a position that a flatten could not close, for example because it is below the minimum order.
+/// A *residual* is the part of a position that a flatten could not close, for example because it is below the
+/// minimum order.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rest {
+pub struct Residual {
     pub symbol: Symbol,
     pub position_side: PositionSide,
     /// Below zero it is short.
     pub quantity: Total,
     pub cause: Text,
-    pub kind: RestKind,
+    pub kind: ResidualKind,
 }
 
-/// Further treatment of a rest.
+/// Further treatment of a residual.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RestKind {
+pub enum ResidualKind {
     /// It needs an operator. The only kind below feature level 7.
     Final = 0,
     /// It is below the minimum order, and no problem.
@@ -65,26 +66,30 @@ pub struct LiftedStop {
 }
 
 impl Flatten {
-    /// Returns whether the leader keeps trying to close a rest of an account.
+    /// Returns whether the leader keeps trying to close a residual of an account.
     pub fn retries(&self, account: &AccountId) -> bool {
-        self.rests.get(account).into_iter().flatten().any(|rest| rest.kind == RestKind::Retried)
+        self.residuals
+            .get(account)
+            .into_iter()
+            .flatten()
+            .any(|residual| residual.kind == ResidualKind::Retried)
     }
 
-    /// Returns the rest of a position; `None` if it has none, or its account has not ended yet.
-    pub(crate) fn rest_of(&self, key: &PositionKey) -> Option<&Rest> {
-        self.rests.get(&key.account)?.iter().find(|rest| rest.is_of(key))
+    /// Returns the residual of a position; `None` if it has none, or its account has not ended yet.
+    pub(crate) fn residual_of(&self, key: &PositionKey) -> Option<&Residual> {
+        self.residuals.get(&key.account)?.iter().find(|residual| residual.is_of(key))
     }
 
-    /// Returns the rest of a position if the leader keeps trying to close it.
-    pub(crate) fn retried_rest_of(&self, key: &PositionKey) -> Option<&Rest> {
-        self.rest_of(key).filter(|rest| rest.kind == RestKind::Retried)
+    /// Returns the residual of a position if the leader keeps trying to close it.
+    pub(crate) fn retried_residual_of(&self, key: &PositionKey) -> Option<&Residual> {
+        self.residual_of(key).filter(|residual| residual.kind == ResidualKind::Retried)
     }
 
     /// Adds every field to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
-        let Self { pending, rounds, orders, rests } = self;
+        let Self { pending, rounds, orders, residuals } = self;
         hasher.bytes(b"flatten").u64(*orders);
-        hasher.u64(pending.len() as u64).u64(rounds.len() as u64).u64(rests.len() as u64);
+        hasher.u64(pending.len() as u64).u64(rounds.len() as u64).u64(residuals.len() as u64);
 
         for account in pending {
             hasher.bytes(account.as_str().as_bytes());
@@ -93,9 +98,9 @@ impl Flatten {
             position.feed(hasher.u64((*round).into()));
         }
 
-        for (account, rests) in rests {
-            hasher.bytes(account.as_str().as_bytes()).u64(rests.len() as u64);
-            for Rest { symbol, position_side, quantity, cause, kind } in rests {
+        for (account, residuals) in residuals {
+            hasher.bytes(account.as_str().as_bytes()).u64(residuals.len() as u64);
+            for Residual { symbol, position_side, quantity, cause, kind } in residuals {
                 hasher
                     .bytes(symbol.as_str().as_bytes())
                     .u64(*position_side as u64)
@@ -103,7 +108,7 @@ impl Flatten {
                 quantity.feed(hasher);
 
                 // Earlier feature levels have only `Final`, and their digests must stay the same.
-                if *kind != RestKind::Final {
+                if *kind != ResidualKind::Final {
                     hasher.bytes(b"kind").u64(*kind as u64);
                 }
             }
@@ -111,7 +116,7 @@ impl Flatten {
     }
 }
 
-impl Rest {
+impl Residual {
     /// Returns whether it has the symbol and the side of a position.
     pub(crate) fn is_of(&self, key: &PositionKey) -> bool {
         self.symbol == key.symbol && self.position_side == key.position_side

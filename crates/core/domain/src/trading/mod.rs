@@ -83,7 +83,7 @@ pub use execution::Execution;
 pub use exposure::{Exposures, OrderExposure};
 pub use ledger::{Ledger, LedgerEntry, Ledgers};
 pub use market::{MarketPrice, MarketPrices};
-pub use obstacle::{Obstacle, StopCause};
+pub use obstacle::{HaltCause, Obstacle};
 pub use records::Trading;
 pub use risk_view::RiskView;
 pub use scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};

@@ -1,15 +1,15 @@
 //! Obstacles: everything in the state that keeps valid orders within their limits from being authorised.
 //!
 //! The pre-trade check judges one order. These types answer the wider question whether an account, a symbol
-//! or a strategy can trade. An obstacle that does more than limit trading is a *stop*, and is recorded with
-//! its [`StopCause`].
+//! or a strategy can trade. An obstacle that does more than limit trading is a halt, and is recorded with
+//! its [`HaltCause`].
 
 use crate::VenueId;
 use crate::orders::reason::Mode;
 use crate::trading::{BlockCause, LimitKey, Phase, Subject, SwitchNote, TradingBlock};
 use crate::words::words;
 
-/// Condition that stops or limits trading, with the record that causes it.
+/// Condition that halts or limits trading, with the record that causes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Obstacle<'a> {
     KillSwitch(&'a Subject, &'a SwitchNote),
@@ -30,9 +30,9 @@ pub enum Obstacle<'a> {
     LossLimit(&'a LimitKey),
 }
 
-/// Cause of a stop of trading. The names are stored, and programs match on them.
+/// Cause of a halt of trading. The names are stored, and programs match on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum StopCause {
+pub enum HaltCause {
     KillSwitch,
     Mode,
     BreakerTripped,
@@ -59,7 +59,7 @@ pub enum StopCause {
 }
 
 words! {
-    StopCause {
+    HaltCause {
         KillSwitch => "kill_switch",
         Mode => "mode",
         BreakerTripped => "breaker_tripped",
@@ -84,18 +84,18 @@ words! {
 }
 
 impl Obstacle<'_> {
-    /// Returns the cause of the stop; `None` if the obstacle only limits trading, as the mode `reduce-only`
+    /// Returns the cause of the halt; `None` if the obstacle only limits trading, as the mode `reduce-only`
     /// does.
-    pub fn stop_cause(&self) -> Option<StopCause> {
+    pub fn halt_cause(&self) -> Option<HaltCause> {
         match self {
-            Self::KillSwitch(..) => Some(StopCause::KillSwitch),
-            Self::Mode(_, mode, _) => (*mode > Mode::ReduceOnly).then_some(StopCause::Mode),
-            Self::TrippedBreaker(..) => Some(StopCause::BreakerTripped),
-            Self::Breaker(_, phase, _) => StopCause::of_phase(*phase),
+            Self::KillSwitch(..) => Some(HaltCause::KillSwitch),
+            Self::Mode(_, mode, _) => (*mode > Mode::ReduceOnly).then_some(HaltCause::Mode),
+            Self::TrippedBreaker(..) => Some(HaltCause::BreakerTripped),
+            Self::Breaker(_, phase, _) => HaltCause::of_phase(*phase),
             Self::TradingBlock(block) => Some(block.cause.into()),
-            Self::Difference(mode, _) => (*mode > Mode::ReduceOnly).then_some(StopCause::Difference),
-            Self::OrderStoreFull => Some(StopCause::OrderStoreFull),
-            Self::DiskLow => Some(StopCause::DiskLow),
+            Self::Difference(mode, _) => (*mode > Mode::ReduceOnly).then_some(HaltCause::Difference),
+            Self::OrderStoreFull => Some(HaltCause::OrderStoreFull),
+            Self::DiskLow => Some(HaltCause::DiskLow),
             Self::Restriction(_) | Self::KeyStoreFull | Self::LossLimit(_) => None,
         }
     }
@@ -106,24 +106,24 @@ impl Obstacle<'_> {
     }
 }
 
-impl StopCause {
+impl HaltCause {
     /// Parses the name that [`Self::as_str`] returns.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|cause| cause.as_str() == name)
     }
 
-    /// Returns whether an operator has ordered the stop. Every other stop counts against the service level
+    /// Returns whether an operator has ordered the halt. Every other halt counts against the service level
     /// objective.
     pub fn is_planned(self) -> bool {
         matches!(self, Self::KillSwitch | Self::Mode | Self::BreakerTripped | Self::HandOver | Self::Removed)
     }
 
-    /// Returns whether the exchange has caused the stop, or the route to it.
+    /// Returns whether the exchange has caused the halt, or the route to it.
     pub fn is_of_exchange(self) -> bool {
         matches!(self, Self::ExchangeFailing | Self::Throttled | Self::Banned | Self::Halted)
     }
 
-    /// Returns whether the stop is a part of a change of leader.
+    /// Returns whether the halt is a part of a change of leader.
     pub fn is_of_failover(self) -> bool {
         matches!(self, Self::HandOver | Self::TakeOver | Self::UnresolvedOrder)
     }
@@ -166,7 +166,7 @@ impl StopCause {
     }
 }
 
-impl From<BlockCause> for StopCause {
+impl From<BlockCause> for HaltCause {
     fn from(cause: BlockCause) -> Self {
         match cause {
             BlockCause::Unread | BlockCause::TakeOver => Self::TakeOver,

@@ -37,12 +37,12 @@ pub struct Watch {
     pub acknowledged: Option<Serial>,
     pub failed_exits: Option<FailedExits>,
     /// Stops that the bot has canceled, and for which it has not placed another stop yet.
-    pub reservations: BTreeMap<OrderId, Reservation>,
+    pub passes: BTreeMap<OrderId, SuccessorPass>,
 }
 
-/// Orders that pass every message rate after the cancel of one stop.
+/// A *pass* admits the successor of one canceled stop, beyond every message rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reservation {
+pub enum SuccessorPass {
     /// The next stop, and one exit before it.
     StopAndExit = 0,
     /// The next stop alone, because an exit has passed.
@@ -120,17 +120,17 @@ impl Watch {
             uncovered_since: None,
             acknowledged: None,
             failed_exits: None,
-            reservations: BTreeMap::new(),
+            passes: BTreeMap::new(),
         }
     }
 
     fn feed(&self, hasher: &mut Hasher) {
-        let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits, reservations } = self;
+        let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits, passes } = self;
         hasher.u64(*side as u64).option(uncovered_since.map(LogTime::as_ns));
-        hasher.option(acknowledged.map(|serial| serial.0)).u64(reservations.len() as u64);
+        hasher.option(acknowledged.map(|serial| serial.0)).u64(passes.len() as u64);
 
-        for (stop, reservation) in reservations {
-            hasher.u64(stop.0.0).u64(*reservation as u64);
+        for (stop, pass) in passes {
+            hasher.u64(stop.0.0).u64(*pass as u64);
         }
         if let Some(EndedStop { order, end, covered, uncovered }) = ended_stop {
             covered.feed(hasher.bytes(b"ended stop").u64(order.0.0).u64(*end as u64));

@@ -192,7 +192,7 @@ impl Trading {
 
     /// Returns the mode to which a finding restricts an account by its `on_difference`, with the block that
     /// names the finding.
-    pub fn difference_stop(&self, account: &AccountId, level: FeatureLevel) -> Option<(Mode, TradingBlock)> {
+    pub fn difference_halt(&self, account: &AccountId, level: FeatureLevel) -> Option<(Mode, TradingBlock)> {
         let mode = match self.configuration.account(account)?.on_difference {
             OnDifference::Warn => return None,
             OnDifference::ReduceOnly => Mode::ReduceOnly,
@@ -238,7 +238,7 @@ impl Trading {
         let covering = [Subject::All, Subject::Venue(venue.clone()), Subject::Account(account.clone())];
 
         // A greater mode is a stricter one.
-        let mut strictest = self.difference_stop(account, level).map_or(Mode::Normal, |(mode, _)| mode);
+        let mut strictest = self.difference_halt(account, level).map_or(Mode::Normal, |(mode, _)| mode);
         for subject in &covering {
             strictest = strictest.max(self.switches.mode(subject));
             if self.switches.kills.contains_key(subject) {

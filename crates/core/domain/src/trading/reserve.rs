@@ -16,7 +16,7 @@ use crate::orders::id::OrderId;
 use crate::trading::controls::Class;
 use crate::trading::scope::Owner;
 
-/// Use of the reserves. Empty until a store is full.
+/// Use of the *reserves*: room for orders and keys beyond a full store. Empty until a store is full.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reserves {
     /// Orders that came into a full store and are not settled yet: by strategy, and external ones by account.

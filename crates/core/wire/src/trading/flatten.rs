@@ -1,18 +1,13 @@
-//! Conversions for a kill switch that closes positions: its closing orders, its rests, and its progress.
+//! Conversions for a kill switch that closes positions: its closing orders, its residuals, and its progress.
 //!
 //! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
-//!
-//! Such a kill switch is a *flatten*. A *rest* is the part of a position that it could not close. On Spot it
-//! *lifts* a stop order: it cancels it to free the coins for the sale, and places it again if the position
-//! remains. A `StopStep` is the command for either: with `lift_for` it lifts the stop. A *round* is one
-//! attempt to close a position.
 
 use domain::Serial;
 use domain::orders::command::{Close, StopStep};
 use domain::orders::id::OrderId;
 use domain::orders::report::Text;
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::{Flatten, LiftedStop, Rest, RestKind};
+use domain::trading::flatten::{Flatten, LiftedStop, Residual, ResidualKind};
 use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
@@ -88,16 +83,16 @@ pub(crate) fn end_of(message: log::EndFlatten) -> Result<TradingAction, DecodeEr
     Ok(TradingAction::EndFlatten {
         subject: subject_of("EndFlatten.subject", subject)?,
         account: parse_stored("EndFlatten.account", &account)?,
-        rests: rests_of(rests)?,
+        residuals: rests_of(rests)?,
         audit: audit_of("EndFlatten.audit", audit)?,
     })
 }
 
 impl From<&Flatten> for log::FlattenRow {
     fn from(flatten: &Flatten) -> Self {
-        let Flatten { pending, rounds, orders, rests } = flatten;
+        let Flatten { pending, rounds, orders, residuals } = flatten;
         let rounds = rounds.iter().map(|(key, round)| Round { key: Some(key_row(key)), round: *round });
-        let rests = rests.iter().map(|(account, rests)| Rests {
+        let rests = residuals.iter().map(|(account, rests)| Rests {
             account: account.to_lean_string(),
             rests: rests.iter().map(rest_row).collect(),
         });
@@ -128,17 +123,17 @@ impl TryFrom<log::FlattenRow> for Flatten {
             pending: ascending_set("FlattenRow.pending", pending)?,
             rounds: ascending_map("FlattenRow.rounds", rounds)?,
             orders,
-            rests: ascending_map("FlattenRow.rests", rests)?,
+            residuals: ascending_map("FlattenRow.rests", rests)?,
         })
     }
 }
 
-pub(super) fn rest_row(rest: &Rest) -> log::Rest {
-    let Rest { symbol, position_side, quantity, cause, kind } = rest;
+pub(super) fn rest_row(rest: &Residual) -> log::Rest {
+    let Residual { symbol, position_side, quantity, cause, kind } = rest;
     let kind = match kind {
-        RestKind::Final => log::RestKind::Final,
-        RestKind::Dust => log::RestKind::Dust,
-        RestKind::Retried => log::RestKind::Retried,
+        ResidualKind::Final => log::RestKind::Final,
+        ResidualKind::Dust => log::RestKind::Dust,
+        ResidualKind::Retried => log::RestKind::Retried,
     };
     log::Rest {
         name: name_row(symbol, *position_side),
@@ -148,18 +143,18 @@ pub(super) fn rest_row(rest: &Rest) -> log::Rest {
     }
 }
 
-fn rests_of(rows: Vec<log::Rest>) -> Result<Vec<Rest>, DecodeError> {
+fn rests_of(rows: Vec<log::Rest>) -> Result<Vec<Residual>, DecodeError> {
     let rest_of = |log::Rest { name, quantity, cause, kind }| {
         let (symbol, position_side) = name_of(name)?;
-        Ok(Rest {
+        Ok(Residual {
             symbol,
             position_side,
             quantity: parse_stored("Rest.quantity", &quantity)?,
             cause: Text::new(&cause),
             kind: match enum_of::<log::RestKind>("Rest.kind", kind)? {
-                log::RestKind::Final => RestKind::Final,
-                log::RestKind::Dust => RestKind::Dust,
-                log::RestKind::Retried => RestKind::Retried,
+                log::RestKind::Final => ResidualKind::Final,
+                log::RestKind::Dust => ResidualKind::Dust,
+                log::RestKind::Retried => ResidualKind::Retried,
             },
         })
     };

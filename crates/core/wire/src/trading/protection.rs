@@ -10,7 +10,7 @@
 use domain::orders::OrderId;
 use domain::orders::report::Text;
 use domain::trading::command::TradingAction;
-use domain::trading::protection::{EndedStop, FailedExits, Protection, Reservation, StopEnd, Watch};
+use domain::trading::protection::{EndedStop, FailedExits, Protection, SuccessorPass, StopEnd, Watch};
 use domain::trading::scope::SymbolSide;
 use domain::trading::{PositionKey, Total};
 use domain::{Audit, LogTime, Serial};
@@ -100,7 +100,7 @@ fn entered_of(row: row::Entered) -> Result<(SymbolSide, Total), DecodeError> {
 }
 
 fn watch_row((key, watch): (&PositionKey, &Watch)) -> row::Watch {
-    let Watch { side, ended_stop, uncovered_since, acknowledged, failed_exits, reservations } = watch.clone();
+    let Watch { side, ended_stop, uncovered_since, acknowledged, failed_exits, passes } = watch.clone();
     row::Watch {
         key: Some(key_row(key)),
         side: log::OrderSide::from(side).into(),
@@ -120,19 +120,19 @@ fn watch_row((key, watch): (&PositionKey, &Watch)) -> row::Watch {
                 cause: cause.to_lean_string(),
             }
         }),
-        reservations: reservations.into_iter().map(reservation_row).collect(),
+        reservations: passes.into_iter().map(pass_row).collect(),
     }
 }
 
-fn reservation_row((stop, reservation): (OrderId, Reservation)) -> row::Reservation {
-    row::Reservation { stop: stop.0.0, has_exit: reservation == Reservation::StopAndExit }
+fn pass_row((stop, pass): (OrderId, SuccessorPass)) -> row::Reservation {
+    row::Reservation { stop: stop.0.0, has_exit: pass == SuccessorPass::StopAndExit }
 }
 
 fn watch_of(row: row::Watch) -> Result<(PositionKey, Watch), DecodeError> {
     let row::Watch { key, side, ended_stop, uncovered_since_ns, acknowledged, failed_exits, reservations } =
         row;
     let reservations = reservations.into_iter().map(|row::Reservation { stop, has_exit }| {
-        Ok((order_of(stop), if has_exit { Reservation::StopAndExit } else { Reservation::Stop }))
+        Ok((order_of(stop), if has_exit { SuccessorPass::StopAndExit } else { SuccessorPass::Stop }))
     });
 
     let watch = Watch {
@@ -148,7 +148,7 @@ fn watch_of(row: row::Watch) -> Result<(PositionKey, Watch), DecodeError> {
                 cause: Text::new(&cause),
             }
         }),
-        reservations: ascending_map("Watch.reservations", reservations)?,
+        passes: ascending_map("Watch.reservations", reservations)?,
     };
     Ok((key_of(&required_field("Watch.key", key)?)?, watch))
 }

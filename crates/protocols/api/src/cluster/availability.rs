@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use domain::limits::IDLE_PAUSE_MS_MAX;
 use domain::reliability::failover::failover_ms;
-use domain::reliability::stops::Stops;
+use domain::reliability::halts::Halts;
 use domain::reliability::totals::{Series, Totals};
 use domain::{OutageCause, Uptime};
 use tokio::time::timeout;
@@ -62,7 +62,7 @@ impl Cluster {
 
         let jobs = state.monitor().jobs().iter().map(job::last_to_wire).collect();
         let lost = Some(lost_to_wire(state.monitor().lost_records(), from_ms));
-        let stops = state.monitor().stops();
+        let halts = state.monitor().halts();
         let gaps = state.monitor().bot_gaps().clone();
         let totals = state.monitor().totals().clone();
         drop(state);
@@ -72,14 +72,14 @@ impl Cluster {
         let records = records.as_ref().map(|(uptime, until_ms)| (uptime, *until_ms));
         let mut leases = of_period(records, totals.leases.as_ref(), from_ms, to_ms);
         if let Some((uptime, until_ms)) = records {
-            add_failovers(&mut leases.outages, uptime, &stops, &totals, until_ms);
+            add_failovers(&mut leases.outages, uptime, &halts, &totals, until_ms);
         }
 
         // A removed account or strategy can have totals, and no single records.
-        let accounts = BTreeSet::from_iter(stops.0.keys().chain(totals.accounts.keys()));
+        let accounts = BTreeSet::from_iter(halts.0.keys().chain(totals.accounts.keys()));
         let trading = accounts
             .into_iter()
-            .filter_map(|id| trading_availability::of(id, stops.0.get(id), totals.accounts.get(id), &leases))
+            .filter_map(|id| trading_availability::of(id, halts.0.get(id), totals.accounts.get(id), &leases))
             .collect();
         let strategies = BTreeSet::from_iter(gaps.0.keys().chain(totals.strategies.keys()))
             .into_iter()
@@ -89,9 +89,9 @@ impl Cluster {
     }
 }
 
-/// Adds the length of its failover to each failure whose stops can have been dropped. The client cannot
+/// Adds the length of its failover to each failure whose halts can have been dropped. The client cannot
 /// compute it from the lists then.
-fn add_failovers(listed: &mut [v1::Outage], uptime: &Uptime, stops: &Stops, totals: &Totals, now_ms: i64) {
+fn add_failovers(listed: &mut [v1::Outage], uptime: &Uptime, halts: &Halts, totals: &Totals, now_ms: i64) {
     let Some(dropped_until_ms) = totals.accounts.values().map(|series| series.time.end).max() else { return };
     let failures = uptime.outages.iter().filter(|outage| outage.cause.is_failure());
 
@@ -102,7 +102,7 @@ fn add_failovers(listed: &mut [v1::Outage], uptime: &Uptime, stops: &Stops, tota
         };
         if let Some(outage) = listed.iter_mut().find(is_same) {
             let cut_ms = outage.at_unix_ms.abs_diff(failure.start_ms);
-            outage.failover_ms = failover_ms(failure, uptime, stops, now_ms).saturating_sub(cut_ms);
+            outage.failover_ms = failover_ms(failure, uptime, halts, now_ms).saturating_sub(cut_ms);
         }
     }
 }
@@ -283,16 +283,16 @@ mod tests {
         assert_eq!((leases.up_ms, leases.downtime_ms, leases.unknown_ms), (715, 85, 200));
     }
 
-    /// Dropped stops kept an account closed for 400 ms after the crash.
+    /// Dropped halts kept an account closed for 400 ms after the crash.
     #[test]
-    fn failover_outlives_its_stops() {
+    fn failover_outlives_its_halts() {
         let mut uptime = uptime(0, &[(100, 130, OutageCause::Crash)]);
         uptime.outages[0].closed_ms = 400;
         let series = Series { time: 0..600, totals: Vec::new() };
         let totals = Totals { accounts: [("main".parse().unwrap(), series)].into(), ..Totals::default() };
 
         let mut leases = of_period(Some((&uptime, 1_000)), None, 0, 1_000);
-        add_failovers(&mut leases.outages, &uptime, &Stops::default(), &totals, 1_000);
+        add_failovers(&mut leases.outages, &uptime, &Halts::default(), &totals, 1_000);
         assert_eq!(leases.outages[0].failover_ms, 430);
     }
 }

@@ -64,7 +64,7 @@ pub(super) fn lost_to_wire(lost: LostRecords, from_ms: i64) -> v1::LostRecords {
     let in_period = |until_ms: Option<i64>| until_ms.filter(|until_ms| *until_ms > from_ms);
     v1::LostRecords {
         outages_until_unix_ms: in_period(lost.outages_until_ms),
-        stops_until_unix_ms: in_period(lost.stops_until_ms),
+        stops_until_unix_ms: in_period(lost.halts_until_ms),
         take_overs_until_unix_ms: in_period(lost.gaps_until_ms),
     }
 }

@@ -1,16 +1,16 @@
-//! The availability of trading on one account in a period: its recorded stops, joined with the outages of the
+//! The availability of trading on one account in a period: its recorded halts, joined with the outages of the
 //! whole cluster, and the totals of those that have been dropped.
 //!
 //! Time without records is left out, whether the cluster or only the account has none.
 //!
-//! A stop here is a halt of trading, and no order. Those that an operator has ordered count as planned.
+//! A halt here is a halt of trading, and no order. Those that an operator has ordered count as planned.
 
 use domain::AccountId;
-use domain::limits::STOP_PRECISION_MS;
+use domain::limits::HALT_PRECISION_MS;
+use domain::reliability::halts::{AccountHalts, HaltKey};
 use domain::reliability::spans::{Span, covered_ms, length_ms, overlap, real_ms, span};
-use domain::reliability::stops::{AccountStops, StopKey};
 use domain::reliability::totals::Series;
-use domain::trading::StopCause;
+use domain::trading::HaltCause;
 use wire::v1;
 
 use super::totals::{Planned, Sums};
@@ -19,7 +19,7 @@ use super::totals::{Planned, Sums};
 /// `leases` is that of leases, and gives the period and the cluster's outages.
 pub(super) fn of(
     account: &AccountId,
-    records: Option<&AccountStops>,
+    records: Option<&AccountHalts>,
     series: Option<&Series>,
     leases: &v1::AvailabilityResponse,
 ) -> Option<v1::AccountAvailability> {
@@ -44,46 +44,46 @@ pub(super) fn of(
     })
 }
 
-/// Returns the stops and the sums for the time with single records.
-fn of_single_records(records: &AccountStops, leases: &v1::AvailabilityResponse) -> v1::AccountAvailability {
+/// Returns the halts and the sums for the time with single records.
+fn of_single_records(records: &AccountHalts, leases: &v1::AvailabilityResponse) -> v1::AccountAvailability {
     let period = leases.from_unix_ms.max(records.since_ms)..leases.to_unix_ms;
-    let mut stops: Vec<_> =
-        all_stops(records, leases).into_iter().filter_map(|stop| cut(stop, &period)).collect();
+    let mut halts: Vec<_> =
+        all_halts(records, leases).into_iter().filter_map(|halt| cut(halt, &period)).collect();
 
     let unknown = Vec::from_iter(leases.unknown.iter().map(|gap| span(gap.at_unix_ms, gap.duration_ms)));
     let down_ms = |counts: fn(&v1::TradingStop) -> bool| {
-        let counted = stops.iter().filter(|stop| counts(stop));
-        covered_ms(&Vec::from_iter(counted.map(|stop| span(stop.at_unix_ms, stop.duration_ms))), &unknown)
+        let counted = halts.iter().filter(|halt| counts(halt));
+        covered_ms(&Vec::from_iter(counted.map(|halt| span(halt.at_unix_ms, halt.duration_ms))), &unknown)
     };
-    let downtime_ms = down_ms(|stop| !stop.planned);
+    let downtime_ms = down_ms(|halt| !halt.planned);
     let exchange_downtime_ms =
-        down_ms(|stop| StopCause::from_name(&stop.cause).is_some_and(StopCause::is_of_exchange));
+        down_ms(|halt| HaltCause::from_name(&halt.cause).is_some_and(HaltCause::is_of_exchange));
 
-    // A step of the wall clock must not lengthen a stop.
+    // A step of the wall clock must not lengthen a halt.
     let steps = leases.unknown.iter().filter(|gap| gap.cause == "clock");
     let skipped = Vec::from_iter(steps.map(|gap| span(gap.at_unix_ms, gap.duration_ms)));
-    for stop in &mut stops {
-        stop.duration_ms = real_ms(&span(stop.at_unix_ms, stop.duration_ms), skipped.iter().cloned());
+    for halt in &mut halts {
+        halt.duration_ms = real_ms(&span(halt.at_unix_ms, halt.duration_ms), skipped.iter().cloned());
     }
 
     v1::AccountAvailability {
         recorded_ms: covered_ms(&[period], &unknown),
         downtime_ms,
         exchange_downtime_ms,
-        stops,
+        stops: halts,
         ..Default::default()
     }
 }
 
-/// Returns the stops in the order of their starts. An outage and the reconciliation after it are one stop.
-fn all_stops(records: &AccountStops, leases: &v1::AvailabilityResponse) -> Vec<v1::TradingStop> {
+/// Returns the halts in the order of their starts. An outage and the reconciliation after it are one halt.
+fn all_halts(records: &AccountHalts, leases: &v1::AvailabilityResponse) -> Vec<v1::TradingStop> {
     let mut outages: Vec<_> = leases.outages.iter().map(of_outage).collect();
-    let ended = records.ended.iter().map(|stop| (&stop.key, stop.start_ms..stop.end_ms, false));
+    let ended = records.ended.iter().map(|halt| (&halt.key, halt.start_ms..halt.end_ms, false));
     let ongoing = records.ongoing.iter().map(|(key, start_ms)| (key, *start_ms..leases.to_unix_ms, true));
 
-    let mut stops = Vec::new();
-    for (StopKey { symbol, cause }, time, ongoing) in ended.chain(ongoing) {
-        let stop = v1::TradingStop {
+    let mut halts = Vec::new();
+    for (HaltKey { symbol, cause }, time, ongoing) in ended.chain(ongoing) {
+        let halt = v1::TradingStop {
             at_unix_ms: time.start,
             duration_ms: length_ms(&time),
             cause: cause.to_string(),
@@ -94,18 +94,18 @@ fn all_stops(records: &AccountStops, leases: &v1::AvailabilityResponse) -> Vec<v
 
         // The reconciliation after a change of leader extends the outage that caused it.
         let is_reconciliation = symbol.is_none() && cause.is_of_failover();
-        match outages.iter_mut().find(|outage| is_reconciliation && is_followed_by(outage, &stop)) {
+        match outages.iter_mut().find(|outage| is_reconciliation && is_followed_by(outage, &halt)) {
             Some(outage) => {
                 outage.duration_ms = outage.duration_ms.max(length_ms(&(outage.at_unix_ms..time.end)));
                 outage.ongoing = ongoing;
             }
-            None => stops.push(stop),
+            None => halts.push(halt),
         }
     }
 
-    stops.extend(outages);
-    stops.sort_by_key(|stop| stop.at_unix_ms);
-    stops
+    halts.extend(outages);
+    halts.sort_by_key(|halt| halt.at_unix_ms);
+    halts
 }
 
 fn of_outage(outage: &v1::Outage) -> v1::TradingStop {
@@ -118,33 +118,33 @@ fn of_outage(outage: &v1::Outage) -> v1::TradingStop {
     }
 }
 
-/// Whether a stop begins during an outage or right after it, and both are planned or both unplanned. The
-/// start of a stop is recorded up to `STOP_PRECISION_MS` late.
-fn is_followed_by(outage: &v1::TradingStop, stop: &v1::TradingStop) -> bool {
-    outage.planned == stop.planned
-        && span(outage.at_unix_ms, outage.duration_ms + STOP_PRECISION_MS).contains(&stop.at_unix_ms)
+/// Whether a halt begins during an outage or right after it, and both are planned or both unplanned. The
+/// start of a halt is recorded up to `HALT_PRECISION_MS` late.
+fn is_followed_by(outage: &v1::TradingStop, halt: &v1::TradingStop) -> bool {
+    outage.planned == halt.planned
+        && span(outage.at_unix_ms, outage.duration_ms + HALT_PRECISION_MS).contains(&halt.at_unix_ms)
 }
 
-/// Returns the part of a stop that lies in the period, if there is any.
-fn cut(stop: v1::TradingStop, period: &Span) -> Option<v1::TradingStop> {
-    let time = overlap(&span(stop.at_unix_ms, stop.duration_ms), period);
+/// Returns the part of a halt that lies in the period, if there is any.
+fn cut(halt: v1::TradingStop, period: &Span) -> Option<v1::TradingStop> {
+    let time = overlap(&span(halt.at_unix_ms, halt.duration_ms), period);
     (!time.is_empty()).then(|| v1::TradingStop {
         at_unix_ms: time.start,
         duration_ms: length_ms(&time),
-        ..stop
+        ..halt
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use domain::reliability::stops::Stop;
+    use domain::reliability::halts::Halt;
     use domain::reliability::totals::DayTotal;
 
     use super::*;
 
-    fn stop(cause: StopCause, symbol: Option<&str>, time: Span) -> Stop {
-        let key = StopKey { symbol: symbol.map(|symbol| symbol.parse().unwrap()), cause };
-        Stop { key, start_ms: time.start, end_ms: time.end }
+    fn halt(cause: HaltCause, symbol: Option<&str>, time: Span) -> Halt {
+        let key = HaltKey { symbol: symbol.map(|symbol| symbol.parse().unwrap()), cause };
+        Halt { key, start_ms: time.start, end_ms: time.end }
     }
 
     fn outage(cause: &str, time: Span) -> v1::Outage {
@@ -157,26 +157,26 @@ mod tests {
     }
 
     /// Returns the availability from 0 to 10 s of an account whose records begin at 1 s.
-    fn availability(ended: &[Stop], leases: v1::AvailabilityResponse) -> v1::AccountAvailability {
+    fn availability(ended: &[Halt], leases: v1::AvailabilityResponse) -> v1::AccountAvailability {
         let records =
-            AccountStops { since_ms: 1000, ended: ended.to_vec().into(), ..AccountStops::default() };
+            AccountHalts { since_ms: 1000, ended: ended.to_vec().into(), ..AccountHalts::default() };
         let leases = v1::AvailabilityResponse { to_unix_ms: 10_000, ..leases };
         of(&"main".parse().unwrap(), Some(&records), None, &leases).unwrap()
     }
 
     #[test]
-    fn failover_is_one_stop() {
+    fn failover_is_one_halt() {
         let leases =
             v1::AvailabilityResponse { outages: vec![outage("crash", 2000..2030)], ..Default::default() };
-        let stops = [
-            stop(StopCause::TakeOver, None, 2030..2400),
-            stop(StopCause::UnresolvedOrder, Some("X"), 2300..2900),
+        let halts = [
+            halt(HaltCause::TakeOver, None, 2030..2400),
+            halt(HaltCause::UnresolvedOrder, Some("X"), 2300..2900),
         ];
 
-        let account = availability(&stops, leases);
-        let listed = Vec::from_iter(account.stops.iter().map(|stop| (stop.cause.as_str(), stop.duration_ms)));
+        let account = availability(&halts, leases);
+        let listed = Vec::from_iter(account.stops.iter().map(|halt| (halt.cause.as_str(), halt.duration_ms)));
         assert_eq!(listed, [("crash", 400), ("unresolved_order", 600)]);
-        // The stops overlap, and together last from 2000 to 2900 ms.
+        // The halts overlap, and together last from 2000 to 2900 ms.
         assert_eq!((account.downtime_ms, account.recorded_ms, account.availability), (900, 9000, Some(0.9)));
     }
 
@@ -187,16 +187,16 @@ mod tests {
             unknown: vec![outage("clock", 6000..7000)],
             ..Default::default()
         };
-        let stops = [
-            stop(StopCause::KillSwitch, None, 3000..4000),
-            stop(StopCause::Banned, None, 5000..8000),
-            stop(StopCause::Key, None, 7500..8500),
+        let halts = [
+            halt(HaltCause::KillSwitch, None, 3000..4000),
+            halt(HaltCause::Banned, None, 5000..8000),
+            halt(HaltCause::Key, None, 7500..8500),
         ];
 
-        let account = availability(&stops, leases);
+        let account = availability(&halts, leases);
         // The crash precedes the records, and the drain and the kill switch are planned. The ban and the key
         // cover 3500 ms, of which the ban has 3000. The unknown second is subtracted from both.
-        assert_eq!(Vec::from_iter(account.stops.iter().map(|stop| stop.planned)), [true, true, false, false]);
+        assert_eq!(Vec::from_iter(account.stops.iter().map(|halt| halt.planned)), [true, true, false, false]);
         assert_eq!(
             (account.downtime_ms, account.exchange_downtime_ms, account.recorded_ms),
             (2500, 2000, 8000)

@@ -1,4 +1,4 @@
-//! Engages a kill switch, also without a quorum: this node then stops trading, and keeps the switch until the
+//! Engages a kill switch, also without a quorum: this node then halts trading, and keeps the switch until the
 //! log takes it.
 //!
 //! A flatten must never be kept: hours later it would close positions that were opened after the incident.
@@ -29,17 +29,17 @@ impl Config {
         let id = id.or(self.replica.own_request());
         let seen = self.replica.local().serial();
 
-        // Without the log this node can only stop all its trading. For scope all it does so at once. For a
-        // narrower scope it does so only if the log is slow to take the switch. Trading resumes when the stop
+        // Without the log this node can only halt all its trading. For scope all it does so at once. For a
+        // narrower scope it does so only if the log is slow to take the switch. Trading resumes when the halt
         // is dropped.
         let is_all = matches!(
             &set,
             TradingAction::SetKillSwitch { subject: Subject::All, .. }
                 | TradingAction::KillAndCancel { subject: Subject::All, .. }
         );
-        let immediate_stop = is_all.then(|| self.replica.stop_trading());
-        let (switched, late_stop) =
-            self.replica.stop_trading_unless_done(self.switch(&id, set.clone())).await;
+        let immediate_halt = is_all.then(|| self.replica.halt_trading());
+        let (switched, late_halt) =
+            self.replica.halt_trading_unless_done(self.switch(&id, set.clone())).await;
 
         // A node without a cluster trades nothing, and must not keep a switch for whichever cluster it joins
         // later.
@@ -63,9 +63,9 @@ impl Config {
         let can_delay = self.replica.local().level() >= level::PROTECTION;
         let kept = if can_delay { delayed(kept, seen, request) } else { kept };
 
-        // Trading stays stopped at this node until the log has the switch.
-        let stop = immediate_stop.or(late_stop).unwrap_or_else(|| self.replica.stop_trading());
-        self.replica.log_later(logged_as, Action::Trading(Box::new(kept)), stop);
+        // Trading stays halted at this node until the log has the switch.
+        let halt = immediate_halt.or(late_halt).unwrap_or_else(|| self.replica.halt_trading());
+        self.replica.log_later(logged_as, Action::Trading(Box::new(kept)), halt);
         Err(Reason::OutcomeUnknown.status(format!(
             "no quorum: node {} alone sends and authorises no more orders; the log gets the kill switch when a majority answers, \
              unless another node has run this request or this one restarts before{left_out}",

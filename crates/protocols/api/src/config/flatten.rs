@@ -13,7 +13,7 @@ use domain::orders::id::OrderId;
 use domain::orders::order::TermAndTime;
 use domain::orders::{OrderType, Side, Status as OrderStatus};
 use domain::trading::account::AccountMode;
-use domain::trading::flatten::{Flatten, Rest};
+use domain::trading::flatten::{Flatten, Residual};
 use domain::trading::venue::Market;
 use domain::trading::{PositionKey, Subject, Total};
 use domain::{AccountId, State, level};
@@ -197,7 +197,7 @@ fn closing_order(key: &PositionKey, position: Total) -> v1::PlannedClose {
 /// Converts the progress of a flatten, with the residual positions and those that only a bot can close.
 pub(super) fn progress(state: &State, subject: &Subject, flatten: &Flatten) -> v1::Flatten {
     let rests = flatten
-        .rests
+        .residuals
         .iter()
         .flat_map(|(account, rests)| rests.iter().map(move |rest| rest_to_wire(account, rest)));
 
@@ -208,7 +208,7 @@ pub(super) fn progress(state: &State, subject: &Subject, flatten: &Flatten) -> v
     // No leader reports the residual positions of an account that has left the desk.
     let removed = positions.iter().filter(|key| {
         state.trading().configuration.account(&key.account).is_none()
-            && !flatten.rests.contains_key(&key.account)
+            && !flatten.residuals.contains_key(&key.account)
     });
     let rests = rests.chain(removed.map(|key| left(key, state.trading().held(key), REMOVED)));
 
@@ -238,7 +238,7 @@ fn left(key: &PositionKey, quantity: Total, cause: &str) -> v1::LeftPosition {
 
 fn rest_to_wire(
     account: &AccountId,
-    Rest { symbol, position_side, quantity, cause, kind: _ }: &Rest,
+    Residual { symbol, position_side, quantity, cause, kind: _ }: &Residual,
 ) -> v1::LeftPosition {
     v1::LeftPosition {
         account: account.to_string(),

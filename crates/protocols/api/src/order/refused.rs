@@ -101,7 +101,7 @@ fn passing_quantity(view: View<'_>, intent: &Intent, reasons: &[Reason]) -> Opti
     let trading = view.state.trading();
 
     // The greatest quantity with which this order would count as an exit.
-    let reducible = match trading.difference_stop(&intent.account, view.state.level()) {
+    let reducible = match trading.difference_halt(&intent.account, view.state.level()) {
         // An unexplained difference from the exchange has stopped the account, exits included.
         Some((Mode::CancelOnly, _)) => Total::ZERO,
         // On futures the flags of an order make it reducing, never its quantity.

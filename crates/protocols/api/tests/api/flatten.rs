@@ -6,7 +6,7 @@ use domain::orders::PositionSide;
 use domain::orders::report::Text;
 use domain::trading::Subject;
 use domain::trading::command::{Adjustment, TradingAction};
-use domain::trading::flatten::{Rest, RestKind};
+use domain::trading::flatten::{Residual, ResidualKind};
 use testing::desk::{audit, name};
 use tonic::{Request, Response, Status};
 use wire::switch::Scope;
@@ -108,8 +108,8 @@ async fn progress_shows_residual_and_direct_positions() {
     let begun = engaged.mass_cancel.unwrap().flatten.unwrap();
     assert_eq!((&begun.pending_accounts[..], &*begun.direct[0].account), (&["desk".to_owned()][..], "bots"));
 
-    let rest = Rest {
-        kind: RestKind::Final,
+    let rest = Residual {
+        kind: ResidualKind::Final,
         symbol: name("BTCUSDT"),
         position_side: PositionSide::Short,
         quantity: name::<domain::Decimal>("-1").into(),
@@ -119,7 +119,7 @@ async fn progress_shows_residual_and_direct_positions() {
         .trading(TradingAction::EndFlatten {
             subject: Subject::All,
             account: name("desk"),
-            rests: vec![rest],
+            residuals: vec![rest],
             audit: audit(),
         })
         .await;

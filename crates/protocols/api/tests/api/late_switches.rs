@@ -76,7 +76,7 @@ impl Partition {
         sleep(Duration::from_millis(ms)).await;
         self.cluster.heal();
         let logged = async {
-            while self.cluster.replica(self.alone).is_trading_stopped() {
+            while self.cluster.replica(self.alone).is_trading_halted() {
                 sleep(Duration::from_millis(50)).await;
             }
         };

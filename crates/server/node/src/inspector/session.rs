@@ -116,7 +116,7 @@ async fn serve(
 /// Returns whether an operator has stopped trading at this node, or for one of the subjects.
 fn is_stopped(inspector: &Inspector, subjects: &[Subject]) -> bool {
     let Some(replica) = &inspector.replica else { return false };
-    if replica.is_trading_stopped() {
+    if replica.is_trading_halted() {
         return true;
     }
 

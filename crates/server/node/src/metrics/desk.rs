@@ -75,7 +75,7 @@ impl DeskData {
             serves
                 && state
                     .monitor()
-                    .present_stops(account, status.term)
+                    .present_halts(account, status.term)
                     .iter()
                     .all(|stop| stop.cause.is_planned())
         };

@@ -5,7 +5,7 @@
 
 use cli_common::output::rfc3339;
 use domain::level;
-use domain::limits::{OUTAGES_MAX, STOPS_MAX, STOPS_PER_ACCOUNT_MAX};
+use domain::limits::{HALTS_MAX, HALTS_PER_ACCOUNT_MAX, OUTAGES_MAX};
 use domain::reliability::spans::span;
 use wire::v1;
 
@@ -82,7 +82,7 @@ pub(super) fn lost_at_older_node(period: &v1::AvailabilityResponse, reaches_now:
         .filter(|_| can_be_full(period.outages.len() + period.unknown.len(), OUTAGES_MAX))
         .map(|gap| span(gap.at_unix_ms, gap.duration_ms).end);
 
-    let share = STOPS_PER_ACCOUNT_MAX.min(STOPS_MAX / period.trading.len().max(1));
+    let share = HALTS_PER_ACCOUNT_MAX.min(HALTS_MAX / period.trading.len().max(1));
     let begins_late =
         |account: &v1::AccountAvailability| account.recorded_ms < period.up_ms + period.downtime_ms;
     let stops_until_unix_ms = period
@@ -97,11 +97,11 @@ pub(super) fn lost_at_older_node(period: &v1::AvailabilityResponse, reaches_now:
 
 /// Returns whether an audit record is that of the upgrade with which the records of stops have begun.
 pub(super) fn begins_stops(record: &v1::AuditRecord) -> bool {
-    record.action == "upgrade finish" && record.subject == format!("feature level {}", level::TRADING_STOPS)
+    record.action == "upgrade finish" && record.subject == format!("feature level {}", level::TRADING_HALTS)
 }
 
 /// Marks the stops before that upgrade as lost. The nodes cannot: their state does not date it.
-pub(super) fn note_start_of_stops(period: &mut v1::AvailabilityResponse, audits: &[v1::AuditRecord]) {
+pub(super) fn note_start_of_halts(period: &mut v1::AvailabilityResponse, audits: &[v1::AuditRecord]) {
     if let Some(upgrade) = audits.iter().find(|record| begins_stops(record))
         && !period.trading.is_empty()
     {

@@ -7,7 +7,7 @@
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::rfc3339;
 use domain::reliability::spans::{Span, span};
-use domain::trading::StopCause;
+use domain::trading::HaltCause;
 use serde::Serialize;
 use tenure_client::Client;
 use wire::v1;
@@ -221,7 +221,7 @@ fn summary(impact: &Reliability) -> String {
 /// Returns whether a stop has a cause of its own, and is not an outage of leases that the draft names
 /// already.
 fn is_own_cause(cause: &str) -> bool {
-    StopCause::from_name(cause).is_some()
+    HaltCause::from_name(cause).is_some()
 }
 
 /// An event before sorting: its Unix time in milliseconds, its source, its text and its audit serial.

@@ -116,7 +116,7 @@ pub(super) async fn read(
     let level = FeatureLevel(node.map_or(u32::MAX, |node| node.level));
     if level < level::RELIABILITY {
         gaps.push("Outages are recorded from feature level 5 on: see tenure upgrade status.".into());
-    } else if level < level::TRADING_STOPS {
+    } else if level < level::TRADING_HALTS {
         gaps.push("Stops of trading are recorded from feature level 6 on: see tenure upgrade status.".into());
     }
 
@@ -130,7 +130,7 @@ pub(super) async fn read(
 
     match audits(client, &records, needed).await {
         Ok(audits) => {
-            doubts::note_start_of_stops(&mut records.leases, &audits);
+            doubts::note_start_of_halts(&mut records.leases, &audits);
             records.audits = Some(audits);
         }
         Err(failure) => records.gaps.push(format!(

@@ -1,6 +1,6 @@
 //! The sections of the reports for people.
 
-use domain::trading::StopCause;
+use domain::trading::HaltCause;
 use tenure_json::availability::{AccountAvailability, DayTotal, StrategyAvailability, TakeOver, TradingStop};
 use wire::v1;
 
@@ -32,7 +32,7 @@ pub(super) fn explanation(cause: &str) -> &str {
         "hung" => "the watchdog stopped the bot",
         "cut_off" => "the bot's machine did not reach the exchange",
         // Without a meaning, it is a cause of a newer version.
-        cause => StopCause::from_name(cause).map_or(cause, |cause| cause.meaning()),
+        cause => HaltCause::from_name(cause).map_or(cause, |cause| cause.meaning()),
     }
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use wire::v1;
 
 use super::document::{Document, Markup, duration, percent};
-use super::doubts::{lost_at_older_node, note_start_of_stops};
+use super::doubts::{lost_at_older_node, note_start_of_halts};
 use super::incident::{EVENT_CHARS_MAX, Incident, TIMELINE_AUDITS_MAX, latest_incident};
 use super::records::Records;
 use super::reliability::Reliability;
@@ -399,7 +399,7 @@ fn time_before_level_6_lacks_stops() {
         ("init", "feature level 6", Some(true)),
     ] {
         let mut records = desk_day(&[]);
-        note_start_of_stops(&mut records.leases, &[audit(5, 1, action, subject)]);
+        note_start_of_halts(&mut records.leases, &[audit(5, 1, action, subject)]);
         assert_eq!(met(&records, "accounts_open"), expected, "{action}: {subject}");
     }
 }

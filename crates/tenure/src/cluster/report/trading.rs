@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cli_common::output::rfc3339;
-use domain::limits::STOP_PRECISION_MS;
+use domain::limits::HALT_PRECISION_MS;
 use domain::reliability::audits::RECONCILED;
-use domain::trading::StopCause;
+use domain::trading::HaltCause;
 use serde::Serialize;
 use wire::v1;
 
@@ -75,13 +75,13 @@ fn until_last_symbol(records: &Records, account: &str, from_ms: i64, mut recover
         .filter(|trading| trading.account == account)
         .flat_map(|trading| &trading.stops);
     let is_of_failover =
-        |stop: &&v1::TradingStop| StopCause::from_name(&stop.cause).is_some_and(StopCause::is_of_failover);
+        |stop: &&v1::TradingStop| HaltCause::from_name(&stop.cause).is_some_and(HaltCause::is_of_failover);
 
     for stop in stops.filter(|stop| stop.at_unix_ms >= from_ms).filter(is_of_failover) {
         let after_ms = records.elapsed_ms(from_ms, stop.at_unix_ms);
 
         // A stop that began after the account had recovered belongs to a later failover.
-        if after_ms > recovered_ms + STOP_PRECISION_MS {
+        if after_ms > recovered_ms + HALT_PRECISION_MS {
             break;
         }
         if stop.ongoing {

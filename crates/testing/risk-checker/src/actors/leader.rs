@@ -29,7 +29,10 @@ impl Actors {
         let state = &cluster.state;
         let is_due = |order: &&Order| {
             let row = cluster.order(order.label);
-            has_stale_view || row.is_some_and(|row| state.desk().is_in_mass_cancel(row) || kill_switch::is_abandoned(state.desk(), row))
+            has_stale_view
+                || row.is_some_and(|row| {
+                    state.desk().is_in_mass_cancel(row) || kill_switch::is_abandoned(state.desk(), row)
+                })
         };
         // A *firm* cancel is authorised already, and depends on no replacement.
         let orders =

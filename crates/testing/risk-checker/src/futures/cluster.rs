@@ -15,7 +15,7 @@ use domain::orders::report::{OrderName, Rejection, ReportSource, Terms, Text, Ve
 use domain::orders::{self, Fill, FillKey, Intent, OrderType, Reason, Tag, TimeInForce};
 use domain::trading::balance::{BalanceEntry, Difference};
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::{Rest, RestKind};
+use domain::trading::flatten::{Residual, ResidualKind};
 use domain::trading::futures::books::{FindingKind, FuturesEntry, PositionDifference, ShownPosition};
 use domain::trading::futures::income;
 use domain::trading::futures::settings::{FuturesSettings, MarginSettings, MarginType, PositionMode};
@@ -275,16 +275,21 @@ impl Cluster {
                 stage: Stage::Drained,
                 audit: audit(),
             },
-            Event::EndFlatten { scope, rest } => {
-                let left = |position: Position| Rest {
-                    kind: RestKind::Final,
+            Event::EndFlatten { scope, residual } => {
+                let left = |position: Position| Residual {
+                    kind: ResidualKind::Final,
                     symbol: NAMES.symbol(position.symbol),
                     position_side: position.side,
                     quantity: total(model.books.quantity(position)),
                     cause: Text::new("cause"),
                 };
-                let rests = Vec::from_iter(rest.map(left));
-                TradingAction::EndFlatten { subject: NAMES.subject(scope), account, rests, audit: audit() }
+                let residuals = Vec::from_iter(residual.map(left));
+                TradingAction::EndFlatten {
+                    subject: NAMES.subject(scope),
+                    account,
+                    residuals,
+                    audit: audit(),
+                }
             }
             Event::Mode(scope, mode) => {
                 TradingAction::SetMode { subject: NAMES.subject(scope), mode, audit: audit() }

@@ -212,7 +212,7 @@ impl Run {
             Event::Kill(scope) => _ = model.kills.insert(scope),
             Event::MassCancel { scope, flatten } => model.begin_mass_cancel(scope, flatten),
             Event::Drain(_) => model.mass_cancel.iter_mut().for_each(|running| running.is_drained = true),
-            Event::EndFlatten { rest, .. } => model.end_flatten(rest),
+            Event::EndFlatten { residual, .. } => model.end_flatten(residual),
             Event::Unkill(scope) => model.release(scope),
             Event::Mode(scope, mode) => _ = model.modes.insert(scope, mode),
             _ => unreachable!("{event:?} is no command on the trading records"),

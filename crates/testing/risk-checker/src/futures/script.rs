@@ -57,11 +57,11 @@ impl Run {
                 let names = format!("side={} strategy={owner}{}", position.side, location(position.symbol));
                 format!("close {} {} {names} round={round}{scope}", side.name(), Shown(quantity))
             }
-            Event::EndFlatten { scope, rest } => {
+            Event::EndFlatten { scope, residual } => {
                 let left = |position: Position| {
                     format!(" {} {}{}", position.side, self.held(position), location(position.symbol))
                 };
-                format!("flattened{}{}", rest.map(left).unwrap_or_default(), scope_field(scope))
+                format!("flattened{}{}", residual.map(left).unwrap_or_default(), scope_field(scope))
             }
 
             Event::Acquire { lease, ttl_ms } => format!("take {} bot ttl={ttl_ms}", lease.name()),

@@ -58,7 +58,7 @@ pub(crate) enum Event {
     /// Ends a flatten, perhaps with one position left.
     EndFlatten {
         scope: Scope,
-        rest: Option<Position>,
+        residual: Option<Position>,
     },
 
     // Bots and the exchange.

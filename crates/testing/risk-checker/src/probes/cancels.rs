@@ -95,7 +95,8 @@ impl Run {
 
         for order in model.orders.open().filter(|order| is_sent_by_cluster(order)) {
             let row = self.cluster.order(order.label).expect("an open order is in memory");
-            let is_canceled = state.desk().is_in_mass_cancel(row) || kill_switch::is_abandoned(state.desk(), row);
+            let is_canceled =
+                state.desk().is_in_mass_cancel(row) || kill_switch::is_abandoned(state.desk(), row);
             let must_be_canceled = model.switches.cancels(order) || model.is_abandoned(order);
             let detail = || format!("the leader cancels order o{}: {is_canceled}", order.label);
             self.tally.check(
@@ -115,7 +116,11 @@ impl Run {
                 let detail = || {
                     format!("order o{} has a cancel, although its replacement was never placed", order.label)
                 };
-                self.tally.check(Kind::FailedReplacementCancelsOrder, !state.desk().has_firm_cancel(row), detail);
+                self.tally.check(
+                    Kind::FailedReplacementCancelsOrder,
+                    !state.desk().has_firm_cancel(row),
+                    detail,
+                );
             }
         }
     }

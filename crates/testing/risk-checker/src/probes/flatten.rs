@@ -50,7 +50,8 @@ impl Run {
         // A protective stop stays until the sale needs its coins.
         let is_protected = model.is_under_protection(place);
         let is_kept = |label: &Label| {
-            is_protected && cluster.order(*label).is_some_and(|row| !cluster.state.desk().is_in_mass_cancel(row))
+            is_protected
+                && cluster.order(*label).is_some_and(|row| !cluster.state.desk().is_in_mass_cancel(row))
         };
         if !open.iter().all(is_kept) {
             self.try_sale(&mut cluster, &model, (place, LOT), Kind::ClosedWithoutCause);

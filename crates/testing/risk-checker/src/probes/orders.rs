@@ -233,7 +233,12 @@ impl Run {
             return;
         }
         let replaced = request.replaces.and_then(|old| self.cluster.order(old)).map(|old| old.id);
-        let advice = status::advice(self.cluster.state.desk(), &self.cluster.intent(request, &self.model), replaced, reasons);
+        let advice = status::advice(
+            self.cluster.state.desk(),
+            &self.cluster.intent(request, &self.model),
+            replaced,
+            reasons,
+        );
         let detail = || format!("the advice for order o{} is {advice:?}", request.label);
 
         if verdict.is_exit && verdict.refusing.contains(Control::Size) {

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use backup::Timestamp;
-use domain::limits::STOP_PRECISION_MS;
+use domain::limits::HALT_PRECISION_MS;
 use futures_util::future::try_join_all;
 use tests::cli::Cli;
 use tests::desk::{Desk, Setup, TIMEOUT};
@@ -148,7 +148,7 @@ impl AgedDesk {
 
         // A shorter stop could fall between two moments at which the cluster examines its accounts.
         self.set_kill_switch(true).await?;
-        let shortest_stop = sleep(Duration::from_millis(STOP_PRECISION_MS));
+        let shortest_stop = sleep(Duration::from_millis(HALT_PRECISION_MS));
         for hour in TRADING_HOURS..HOURS {
             retried("a renewal", || self.renew()).await?;
             retried("a backup", || self.puller.back_up(end_of(hour))).await?;

@@ -1,5 +1,5 @@
 //! The plan of one pass of a flatten: which market orders close the positions of an account, which positions
-//! must wait, and which remain as rests. Nothing here does I/O or reads a clock.
+//! must wait, and which remain as residuals. Nothing here does I/O or reads a clock.
 //!
 //! A closing order must never reverse a position, or sell holdings. A futures exchange enforces that, so
 //! there its own positions decide. On Spot nothing does, so the log decides, once it agrees with the
@@ -17,7 +17,7 @@ use domain::orders::id::OrderId;
 use domain::orders::order::{Order, TermAndTime};
 use domain::orders::report::Text;
 use domain::orders::{PositionSide, Side};
-use domain::trading::flatten::{Rest, RestKind};
+use domain::trading::flatten::{Residual, ResidualKind};
 use domain::trading::futures::PositionName;
 use domain::trading::venue::{Instrument, Market};
 use domain::trading::{BlockCause, PositionKey, Subject, Total, TradingBlock};
@@ -40,7 +40,7 @@ pub(super) struct Pass<'a> {
     pub(super) holdings: &'a Holdings,
     pub(super) rules: &'a Rules,
     pub(super) read_lag_ms: u64,
-    /// Whether the flatten has ended on the account, so that only its rests are left to close.
+    /// Whether the flatten has ended on the account, so that only its residuals are left to close.
     pub(super) has_ended: bool,
     /// See [`awaited_orders`].
     pub(super) awaited: BTreeMap<Symbol, OrderId>,
@@ -57,7 +57,7 @@ pub(super) struct Plan {
     /// Orders for futures positions that have used up their rounds. The flatten does not wait for them.
     pub(super) retries: Vec<Close>,
     pub(super) stop_steps: BTreeMap<OrderId, StopStep>,
-    pub(super) rests: Vec<Rest>,
+    pub(super) residuals: Vec<Residual>,
     /// The first reason why the flatten cannot end yet.
     pub(super) waits_for: Option<String>,
     /// Positions on which the exchange and the log disagree, each with its quantity in the log.
@@ -69,7 +69,7 @@ pub(super) enum SkipReason {
     /// A later pass may.
     Wait(String),
     /// The position remains.
-    Rest(String, RestKind),
+    Residual(String, ResidualKind),
 }
 
 impl Pass<'_> {
@@ -87,10 +87,10 @@ impl Pass<'_> {
         let mut awaited = self.awaited.iter().filter(|(symbol, _)| self.halt(symbol).is_none());
         plan.waits_for = awaited.next().map(|(symbol, order)| awaiting(symbol, *order)).or(plan.waits_for);
 
-        // The log takes retries, and rests of other kinds, only from this feature level on.
+        // The log takes retries, and residuals of other kinds, only from this feature level on.
         if self.state.level() < level::PROTECTION {
             plan.retries.clear();
-            plan.rests.iter_mut().for_each(|rest| rest.kind = RestKind::Final);
+            plan.residuals.iter_mut().for_each(|residual| residual.kind = ResidualKind::Final);
         }
 
         // Retries that overlap could keep the flatten from ever ending.
@@ -109,7 +109,7 @@ impl Pass<'_> {
         for name in names {
             let (symbol, side) = &name;
             let shown = self.holdings.positions.get(&name).map_or(Total::ZERO, |shown| shown.quantity.into());
-            // Without a key, no strategy in the scope has the position. It is then a rest if the scope covers
+            // Without a key, no strategy in the scope has the position. It is then a residual if the scope covers
             // its symbol.
             match kill_switch::position_to_flatten(
                 self.state.desk(),
@@ -123,7 +123,7 @@ impl Pass<'_> {
                     plan.add(symbol, *side, shown, orders);
                 }
                 None if is_in_scope(self.subject, symbol, None) => {
-                    plan.add(symbol, *side, shown, rest(UNOWNED))
+                    plan.add(symbol, *side, shown, residual(UNOWNED))
                 }
                 None => {}
             }
@@ -133,7 +133,7 @@ impl Pass<'_> {
     /// Returns the orders that close a futures position, of which the exchange shows this quantity.
     fn reduce(&self, key: &PositionKey, shown: Total, plan: &mut Plan) -> Result<Vec<Close>, SkipReason> {
         let logged = self.state.trading().account_position(self.account, &key.symbol, key.position_side);
-        self.check_symbol(&key.symbol, RestKind::Retried)?;
+        self.check_symbol(&key.symbol, ResidualKind::Retried)?;
 
         // While the query may lag, only the part on which both agree is closed. An order for more would be
         // refused.
@@ -146,7 +146,7 @@ impl Pass<'_> {
             }
         }
 
-        // After the end of the flatten only its rest is closed, and nothing that was bought since.
+        // After the end of the flatten only its residual is closed, and nothing that was bought since.
         let side = if quantity > Total::ZERO { Side::Sell } else { Side::Buy };
         let mut size = quantity.absolute();
         if self.has_ended {
@@ -162,13 +162,13 @@ impl Pass<'_> {
             None => vec![size.decimal()],
         };
 
-        // A position without a round left is reported as a rest, but still gets orders as retries.
+        // A position without a round left is reported as a residual, but still gets orders as retries.
         let is_exhausted =
             kill_switch::flatten_rounds(self.state.desk(), self.subject, key) >= FLATTEN_ROUNDS_MAX;
         if is_exhausted && plan.retries.len() < CLOSING_ORDERS_PER_PASS {
             plan.retries.extend(self.round(key, side, parts.clone(), FLATTEN_ROUNDS_MAX).unwrap_or_default());
         }
-        self.next_round(key, side, parts, RestKind::Retried)
+        self.next_round(key, side, parts, ResidualKind::Retried)
     }
 
     /// Returns the positions of the account that the log has for strategies in the scope.
@@ -178,10 +178,10 @@ impl Pass<'_> {
             .filter(|key| key.account == *self.account)
     }
 
-    /// Fails unless the positions in a symbol can be judged now. A halt makes them rests of this kind.
-    pub(super) fn check_symbol(&self, symbol: &Symbol, kind: RestKind) -> Result<(), SkipReason> {
+    /// Fails unless the positions in a symbol can be judged now. A halt makes them residuals of this kind.
+    pub(super) fn check_symbol(&self, symbol: &Symbol, kind: ResidualKind) -> Result<(), SkipReason> {
         if let Some(block) = self.halt(symbol) {
-            return Err(SkipReason::Rest(block.to_string(), kind));
+            return Err(SkipReason::Residual(block.to_string(), kind));
         }
 
         match self.awaited.get(symbol).and_then(|id| self.state.orders().get(*id)) {
@@ -204,7 +204,7 @@ impl Pass<'_> {
     }
 
     /// Splits a quantity into market orders that the exchange accepts. There is at least one: a quantity
-    /// below the minimum order is a rest of dust instead.
+    /// below the minimum order is a residual of dust instead.
     pub(super) fn parts(
         &self,
         symbol: &Symbol,
@@ -223,24 +223,24 @@ impl Pass<'_> {
     }
 
     /// Returns the exchange's rules of a symbol, or else those of the `desk`. A coarser step in the desk must
-    /// not leave a rest.
+    /// not leave a residual.
     pub(super) fn listed<'a>(&'a self, symbol: &Symbol, desk: &'a Instrument) -> &'a Instrument {
         self.rules.get(symbol).and_then(|rules| rules.as_ref()?.instrument.as_ref()).unwrap_or(desk)
     }
 
-    /// Returns the orders of a position's next round. Without a round left, the position is a rest of this
+    /// Returns the orders of a position's next round. Without a round left, the position is a residual of this
     /// kind.
     pub(super) fn next_round(
         &self,
         key: &PositionKey,
         side: Side,
         parts: Vec<Decimal>,
-        kind: RestKind,
+        kind: ResidualKind,
     ) -> Result<Vec<Close>, SkipReason> {
         let round = kill_switch::flatten_rounds(self.state.desk(), self.subject, key) + 1;
         if round > FLATTEN_ROUNDS_MAX {
             let cause = format!("still open after {FLATTEN_ROUNDS_MAX} rounds{}", self.last_failure(key));
-            return Err(SkipReason::Rest(cause, kind));
+            return Err(SkipReason::Residual(cause, kind));
         }
         self.round(key, side, parts, round)
     }
@@ -312,9 +312,9 @@ impl Plan {
             Ok(_) => {}
             Err(SkipReason::Wait(reason)) => _ = self.waits_for.get_or_insert(reason),
             // A position of zero leaves nothing to report.
-            Err(SkipReason::Rest(..)) if quantity.is_zero() => {}
-            Err(SkipReason::Rest(cause, kind)) => {
-                self.rests.push(Rest {
+            Err(SkipReason::Residual(..)) if quantity.is_zero() => {}
+            Err(SkipReason::Residual(cause, kind)) => {
+                self.residuals.push(Residual {
                     symbol: symbol.clone(),
                     position_side,
                     quantity,
@@ -407,12 +407,15 @@ pub(super) fn wait<T>(reason: String) -> Result<T, SkipReason> {
     Err(SkipReason::Wait(reason))
 }
 
-pub(super) fn rest<T>(cause: impl Into<String>) -> Result<T, SkipReason> {
-    Err(SkipReason::Rest(cause.into(), RestKind::Final))
+pub(super) fn residual<T>(cause: impl Into<String>) -> Result<T, SkipReason> {
+    Err(SkipReason::Residual(cause.into(), ResidualKind::Final))
 }
 
 pub(super) fn dust<T>(minimum: Decimal, asset: &Asset) -> Result<T, SkipReason> {
-    Err(SkipReason::Rest(format!("dust, below the minimum order of {minimum} {asset}"), RestKind::Dust))
+    Err(SkipReason::Residual(
+        format!("dust, below the minimum order of {minimum} {asset}"),
+        ResidualKind::Dust,
+    ))
 }
 
 #[cfg(test)]

@@ -2,8 +2,8 @@
 //!
 //! Each *pass* reads the account at the exchange, and proposes the market orders of its
 //! [plan](super::closing). The flatten ends when a pass finds nothing to close and nothing to wait for, and
-//! then logs the rests: the positions that it had to leave. Until then `tenure status` shows why it waits. On
-//! futures the passes go on afterwards, for as long as a rest can still be closed.
+//! then logs the residuals: the positions that it had to leave. Until then `tenure status` shows why it waits. On
+//! futures the passes go on afterwards, for as long as a residual can still be closed.
 //!
 //! The log has the orders and the rounds, so the next leader continues. Only timers begin anew.
 //!
@@ -16,7 +16,7 @@ use std::time::Duration;
 use domain::orders::command::{Close, OrderAction, StopStep};
 use domain::orders::id::OrderId;
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::Rest;
+use domain::trading::flatten::Residual;
 use domain::trading::{PositionKey, Subject, Total};
 use domain::{Action, Symbol, level};
 use tokio::time::Instant;
@@ -165,7 +165,7 @@ impl Reconciler<'_> {
             Err(error) => return format!("the account cannot be read: {error}"),
         };
 
-        let Plan { mut orders, retries, stop_steps, rests, waits_for, doubted } =
+        let Plan { mut orders, retries, stop_steps, residuals, waits_for, doubted } =
             self.plan(subject, &holdings, settled, timers);
         self.note_doubts(timers, doubted);
         self.propose_stop_steps(stop_steps, timers).await;
@@ -182,7 +182,7 @@ impl Reconciler<'_> {
         match waits_for {
             Some(reason) => reason,
             None if timers.has_ended => "its residual positions are retried".into(),
-            None => self.end_flatten(subject, rests).await,
+            None => self.end_flatten(subject, residuals).await,
         }
     }
 
@@ -288,13 +288,13 @@ impl Reconciler<'_> {
     }
 
     /// Logs the end of the flatten on this account. Returns what it waits for if the log does not take that.
-    async fn end_flatten(&self, subject: &Subject, rests: Vec<Rest>) -> String {
+    async fn end_flatten(&self, subject: &Subject, residuals: Vec<Residual>) -> String {
         let account = self.handle.account.clone();
-        for Rest { symbol, position_side, quantity, cause, .. } in &rests {
+        for Residual { symbol, position_side, quantity, cause, .. } in &residuals {
             tracing::warn!(%account, %symbol, %position_side, %quantity, %cause, "the flatten leaves a position");
         }
 
-        let reason = match rests.len() {
+        let reason = match residuals.len() {
             0 => format!("account {account} has no position left"),
             count => format!("account {account} has {count} positions left"),
         };
@@ -303,7 +303,7 @@ impl Reconciler<'_> {
             .propose_trading(vec![TradingAction::EndFlatten {
                 subject: subject.clone(),
                 account,
-                rests,
+                residuals,
                 audit,
             }])
             .await;

@@ -3,7 +3,7 @@
 //! A stop locks its coins, so it is lifted one pass before their sale. That must never happen unless the sale
 //! has passed every other check. A position that remains gets its stop back before the flatten ends.
 //!
-//! A check that returns `wait` leaves the position to a later pass, and one that returns `rest` gives it up.
+//! A check that returns `wait` leaves the position to a later pass, and one that returns `residual` gives it up.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +11,12 @@ use domain::desk::kill_switch::{self, FlattenSale};
 use domain::limits::FLATTEN_ROUNDS_MAX;
 use domain::orders::command::{Close, StopStep};
 use domain::orders::{Side, Status};
-use domain::trading::flatten::RestKind;
+use domain::trading::flatten::ResidualKind;
 use domain::trading::venue::Instrument;
 use domain::trading::{BlockCause, PositionKey, Total};
 use domain::{Asset, Decimal, level};
 
-use super::closing::{Pass, Plan, SkipReason, UNOWNED, awaiting, dust, is_in_scope, rest, wait};
+use super::closing::{Pass, Plan, SkipReason, UNOWNED, awaiting, dust, is_in_scope, residual, wait};
 
 /// Coins that the positions of one pass share.
 struct Coins {
@@ -37,18 +37,18 @@ impl Pass<'_> {
         for key in keys {
             let mut orders = self.sell(&key, &mut coins, plan);
             // A position is given up only once its lifted stop is placed again.
-            if matches!(orders, Err(SkipReason::Rest(..))) && self.reinstate_stops(&key, plan) {
+            if matches!(orders, Err(SkipReason::Residual(..))) && self.reinstate_stops(&key, plan) {
                 orders = wait(format!("the stop in {} is being placed again", key.symbol));
             }
             plan.add(&key.symbol, key.position_side, trading.held(&key), orders);
         }
 
-        // A position of no strategy, as from trades by hand, is never sold. It is only reported as a rest.
+        // A position of no strategy, as from trades by hand, is never sold. It is only reported as a residual.
         for key in trading.counters.positions.keys() {
             let is_unowned = key.account == *self.account && key.holder.strategy().is_none();
             let quantity = trading.quantity(key);
             if is_unowned && quantity > Total::ZERO && is_in_scope(self.subject, &key.symbol, None) {
-                plan.add(&key.symbol, key.position_side, quantity, rest(UNOWNED));
+                plan.add(&key.symbol, key.position_side, quantity, residual(UNOWNED));
             }
         }
 
@@ -66,9 +66,9 @@ impl Pass<'_> {
     fn sell(&self, key: &PositionKey, coins: &mut Coins, plan: &mut Plan) -> Result<Vec<Close>, SkipReason> {
         let Some(instrument) = self.state.trading().configuration.instrument_of(self.account, &key.symbol)
         else {
-            return rest("the desk does not have the symbol; add it again");
+            return residual("the desk does not have the symbol; add it again");
         };
-        self.check_symbol(&key.symbol, RestKind::Final)?;
+        self.check_symbol(&key.symbol, ResidualKind::Final)?;
 
         // `sale.unlocked` can be sold while all stops stay, and `sale.held` once `sale.stops` are canceled.
         let sale = kill_switch::flatten_sale(self.state.desk(), self.subject, key);
@@ -91,12 +91,12 @@ impl Pass<'_> {
         let available = free.saturating_plus(locked);
         self.check_balance(key, &instrument.base, available < wanted, plan)?;
         let Ok(parts) = self.sale_parts(key, instrument, wanted.min(available)) else {
-            return rest(format!("only {} {} are free", Total::from(available), instrument.base));
+            return residual(format!("only {} {} are free", Total::from(available), instrument.base));
         };
 
         // The coins of this sale are no longer free for the other positions of the pass. Locked coins that it
         // leaves do not become free for them either.
-        let orders = self.next_round(key, Side::Sell, parts, RestKind::Final)?;
+        let orders = self.next_round(key, Side::Sell, parts, ResidualKind::Final)?;
         let sold: Total = orders.iter().map(|order| Total::from(order.quantity)).sum();
         *free = available.saturating_minus(sold.decimal()).min(*free);
         coins.planned.insert(key.clone(), sold);
@@ -126,7 +126,7 @@ impl Pass<'_> {
             return wait(awaiting(&key.symbol, unconfirmed.id));
         }
 
-        // A sale that was refused or has expired unfilled since the last lift makes the position a rest,
+        // A sale that was refused or has expired unfilled since the last lift makes the position a residual,
         // which brings its stop back. If the exchange refuses that stop too, the remaining rounds go on.
         let lifted = kill_switch::lifted_stops_of(self.state.desk(), key);
         let Some(last_lift) = lifted.iter().filter_map(|(_, lifted)| lifted.cancel).max() else {
@@ -137,7 +137,7 @@ impl Pass<'_> {
             // An order's id is a serial, like that of the cancel.
             order.id.0 > last_lift && is_refused && order.filled_quantity().is_zero()
         });
-        if has_failed { rest(format!("the sale has failed{}", self.last_failure(key))) } else { Ok(()) }
+        if has_failed { residual(format!("the sale has failed{}", self.last_failure(key))) } else { Ok(()) }
     }
 
     /// Returns the quantity to sell, which is enough for an order.
@@ -153,14 +153,14 @@ impl Pass<'_> {
         // Only the check matters here: a position too small for an order is dust, whatever its sign.
         self.sale_parts(key, instrument, position.absolute().decimal())?;
         if position < Total::ZERO {
-            return rest("the position is short, and on Spot a flatten only sells");
+            return residual("the position is short, and on Spot a flatten only sells");
         }
 
         let is_enough = |quantity: Total| {
             quantity > Total::ZERO && self.sale_parts(key, instrument, quantity.decimal()).is_ok()
         };
         if !is_enough(sale.held) {
-            return rest(
+            return residual(
                 "open or unassigned sales, or trades in another symbol, may already sell these coins",
             );
         }
@@ -169,7 +169,7 @@ impl Pass<'_> {
         let limit = kill_switch::sale_limit(self.state.desk(), self.subject, key, &coins.planned);
         let wanted = limit.map_or(sale.held, |limit| limit.min(sale.held));
         if !is_enough(wanted) {
-            return rest("short positions on the account offset it, so its sale would take the holdings");
+            return residual("short positions on the account offset it, so its sale would take the holdings");
         }
 
         // A stop with `is_closing` is one that the cluster has placed again. Without a round left it must not
@@ -180,7 +180,7 @@ impl Pass<'_> {
         if is_reinstated
             && kill_switch::flatten_rounds(self.state.desk(), self.subject, key) >= FLATTEN_ROUNDS_MAX
         {
-            return rest(format!("it was not sold, and has its stop again{}", self.last_failure(key)));
+            return residual(format!("it was not sold, and has its stop again{}", self.last_failure(key)));
         }
         Ok(wanted.decimal().rounded_down_to(self.listed(&key.symbol, instrument).step))
     }

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use domain::limits::{FAILURES_KEPT_MS, ORDERS_FAILING_MS};
 use domain::orders::{OrderType, Side};
-use domain::trading::{Phase, StopCause};
+use domain::trading::{HaltCause, Phase};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 use venue_testing::Line;
 
+use crate::halts::{ended_halts, harness_with_records};
 use crate::harness::{Harness, parse};
-use crate::stops::{ended_stops, harness_with_records};
 use crate::symbols::{symbol, within};
 
 /// Three orders at this pace span just over the time from which failures are a stop.
@@ -39,7 +39,7 @@ async fn reject(harness: &mut Harness, orders: usize, error: (i64, &str)) {
 /// Returns the symbol and the reason of each streak that is a stop.
 async fn failing(harness: &Harness) -> Vec<String> {
     let state = harness.leading().await.local();
-    let stops = state.trading().failures.stops(&parse("main")).into_iter();
+    let stops = state.trading().failures.halts(&parse("main")).into_iter();
     stops
         .map(|(kind, streak)| {
             format!("{}: {}", kind.map_or("all", |(symbol, _)| symbol.as_str()), streak.reason)
@@ -50,8 +50,8 @@ async fn failing(harness: &Harness) -> Vec<String> {
 /// Fails unless the account has had exactly one stop, for failing orders in all symbols, of about this
 /// duration.
 async fn assert_one_stop(harness: &Harness, lasted: Duration) {
-    let stops = ended_stops(harness).await;
-    let [(StopCause::OrdersFailing, None, recorded)] = &stops[..] else { panic!("{stops:?}") };
+    let stops = ended_halts(harness).await;
+    let [(HaltCause::OrdersFailing, None, recorded)] = &stops[..] else { panic!("{stops:?}") };
     assert!(recorded.abs_diff(lasted) < Duration::from_millis(200), "{recorded:?} of {lasted:?}");
 }
 

@@ -41,7 +41,7 @@ impl Harness {
         within(120, "the end", async || mass_cancel().await.as_ref().is_some_and(has_ended)).await;
 
         let flatten = mass_cancel().await.and_then(|ended| ended.flatten).expect("a flatten");
-        let rests = flatten.rests.into_values().flatten();
+        let rests = flatten.residuals.into_values().flatten();
         rests.map(|rest| format!("{} {}: {}", rest.symbol, rest.quantity, rest.cause)).collect()
     }
 

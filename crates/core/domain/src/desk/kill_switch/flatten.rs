@@ -4,7 +4,7 @@
 //! view is refused. On a spot market nothing else keeps a sale within the position, so it must never exceed
 //! what the strategy certainly holds.
 
-use super::{kept_stops, rests, sale, scope};
+use super::{kept_stops, residuals, sale, scope};
 use crate::desk::{DeskMut, DeskView};
 use crate::limits::FLATTEN_ROUNDS_MAX;
 use crate::orders::order::Sender;
@@ -12,7 +12,7 @@ use crate::orders::reason::{Fault, Field};
 use crate::orders::{Intent, Order, OrderType, Reason, Side, TermAndTime};
 use crate::trading::account::{Account, AccountMode};
 use crate::trading::command::TradingAnswer;
-use crate::trading::flatten::{Flatten, Rest};
+use crate::trading::flatten::{Flatten, Residual};
 use crate::trading::mass_cancel::{MassCancel, Stage};
 use crate::trading::{CheckContext, Market, PositionKey, Subject, SwitchResult, Total, Trading};
 use crate::{AccountId, Audit, Decimal, Refusal, level};
@@ -70,7 +70,7 @@ pub(super) fn use_up_rounds(desk: &mut DeskMut<'_>, key: &PositionKey) {
 pub(crate) fn end_flatten(
     desk: &mut DeskMut<'_>,
     (subject, account): (&Subject, AccountId),
-    rests: Vec<Rest>,
+    residuals: Vec<Residual>,
     audit: Audit,
 ) -> Result<TradingAnswer, Refusal> {
     audit.check()?;
@@ -83,11 +83,11 @@ pub(crate) fn end_flatten(
         return Ok(TradingAnswer::Stale);
     };
 
-    // Open positions are those outside the scope, and the rests.
-    still_open.extend(rests.iter().map(|rest| (rest.symbol.clone(), rest.position_side)));
+    // Open positions are those outside the scope, and the residuals.
+    still_open.extend(residuals.iter().map(|residual| (residual.symbol.clone(), residual.position_side)));
     flatten.pending.remove(&account);
-    if !rests.is_empty() {
-        flatten.rests.insert(account.clone(), rests);
+    if !residuals.is_empty() {
+        flatten.residuals.insert(account.clone(), residuals);
     }
 
     for id in mass_cancel.kept_stops.clone() {
@@ -134,10 +134,11 @@ pub fn flattens_of<'a>(desk: DeskView<'a>, key: &PositionKey) -> impl Iterator<I
 }
 
 /// Returns whether the flatten of a scope covers a position, and still runs on its account or retries its
-/// rest.
+/// residual.
 fn is_flattening(desk: DeskView<'_>, subject: &Subject, key: &PositionKey) -> bool {
-    let is_under_way =
-        |flatten: &Flatten| flatten.pending.contains(&key.account) || flatten.retried_rest_of(key).is_some();
+    let is_under_way = |flatten: &Flatten| {
+        flatten.pending.contains(&key.account) || flatten.retried_residual_of(key).is_some()
+    };
     desk.trading.switches.flatten_of(subject).is_some_and(is_under_way)
         && scope::covers_position(desk, subject, key)
 }
@@ -241,14 +242,14 @@ pub(crate) fn check_reduces(
         }
         Market::Linear => {
             // The venue keeps a reducing order within the position. A retry must also stay within the
-            // rest, so that it closes nothing that was opened later.
+            // residual, so that it closes nothing that was opened later.
             let is_retry = desk
                 .trading
                 .switches
                 .flatten_of(subject)
-                .is_some_and(|flatten| flatten.retried_rest_of(&key).is_some());
+                .is_some_and(|flatten| flatten.retried_residual_of(&key).is_some());
             intent.is_reducing(Market::Linear)
-                && (!is_retry || added <= rests::retry_room(desk, subject, &key, intent.side))
+                && (!is_retry || added <= residuals::retry_room(desk, subject, &key, intent.side))
         }
     };
     (!reduces).then_some(Reason::Invalid(Field::ReduceOnly, Fault::WouldNotReduce))

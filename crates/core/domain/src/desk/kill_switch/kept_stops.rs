@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use planted::Bug;
 
-use super::{rests, scope};
+use super::{residuals, scope};
 use crate::desk::protection::{self, PositionStops};
 use crate::desk::{DeskMut, DeskView, bots};
 use crate::orders::table::Orders;
@@ -72,7 +72,7 @@ pub(crate) fn judge_kept_stops(desk: &mut DeskMut<'_>, account: &AccountId, symb
         // A reducing futures stop always fits, but goes once a flatten has ended and its position is
         // closed.
         let is_needed = |stop: &Order| {
-            fitting.contains(&stop.id) && !rests::has_outlived_rest(desk.view(), mass_cancel, stop)
+            fitting.contains(&stop.id) && !residuals::has_outlived_residual(desk.view(), mass_cancel, stop)
         };
         surplus.extend(kept.iter().filter(|stop| !is_needed(stop)).map(|stop| (subject.clone(), stop.id)));
     }

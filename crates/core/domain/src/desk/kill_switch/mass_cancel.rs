@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{flatten, kept_stops, rests, scope};
+use super::{flatten, kept_stops, residuals, scope};
 use crate::desk::DeskMut;
 use crate::orders::{Order, OrderId};
 use crate::trading::command::TradingAnswer;
@@ -60,11 +60,11 @@ fn list_orders_to_cancel(desk: &mut DeskMut<'_>, subject: Subject, keep_stops: b
         return;
     }
 
-    // The rests of an earlier flatten stay a problem, and their retries go on.
-    let has_rests =
-        desk.clock.level >= level::PROTECTION && !rests::open_rests(desk.view(), &subject).is_empty();
+    // The residuals of an earlier flatten stay a problem, and their retries go on.
+    let has_residuals =
+        desk.clock.level >= level::PROTECTION && !residuals::open_residuals(desk.view(), &subject).is_empty();
     let flatten =
-        flatten.or_else(|| desk.trading.switches.flatten_of(&subject).filter(|_| has_rests).cloned());
+        flatten.or_else(|| desk.trading.switches.flatten_of(&subject).filter(|_| has_residuals).cloned());
 
     let (canceled, kept_stops): (BTreeSet<_>, _) =
         kept_stops::protective_stops_in(desk.view(), &subject).into_iter().partition(is_canceled);
@@ -116,8 +116,8 @@ pub(crate) fn note_in_mass_cancels(desk: &mut DeskMut<'_>, order: &Order) {
         return;
     }
 
-    // New fills of the order make the rests in its symbol smaller.
-    rests::reduce_rests(desk, order);
+    // New fills of the order make the residuals in its symbol smaller.
+    residuals::reduce_residuals(desk, order);
 
     let is_lift_done = desk.view().is_lifted(order) && order.end_at_venue().is_some();
     let is_gateway_order = desk.view().is_gateway_order(order);

@@ -2,7 +2,7 @@
 //!
 //! [`mass_cancel`] lists the orders, and [`kept_stops`] the stops that stay. [`flatten`] follows the closing
 //! of positions, with the [`sale`] of a Spot position, the [`lifted_stops`] that make room for it, and the
-//! [`rests`] that it leaves. [`scope`] says what a switch covers.
+//! [`residuals`] that it leaves. [`scope`] says what a switch covers.
 //!
 //! This part keeps the plan and its progress. It changes no order: the leader reads the plan, and requests
 //! each cancel and each closing order.
@@ -11,7 +11,7 @@ mod flatten;
 mod kept_stops;
 mod lifted_stops;
 mod mass_cancel;
-mod rests;
+mod residuals;
 mod sale;
 mod scope;
 
@@ -20,7 +20,7 @@ pub use flatten::{
 };
 pub use kept_stops::{is_abandoned, protective_stops_in};
 pub use lifted_stops::{lifted_stops_of, reasons_against_reinstating, stops_giving_way};
-pub use rests::{open_rests, retry_room};
+pub use residuals::{open_residuals, retry_room};
 pub use sale::{FlattenSale, flatten_sale, forecast_sale, sale_limit};
 pub use scope::{direct_orders_in, may_lack_orders, position_to_flatten, positions_to_flatten};
 

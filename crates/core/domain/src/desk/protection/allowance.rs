@@ -1,19 +1,19 @@
 //! The *allowance*: a small rate of its own, for the exits of a strategy that exceed its message rates.
 //!
 //! If a bot's cancel of a stop has passed, no rate may refuse its successor. So each such cancel leaves a
-//! [`Reservation`], which admits one stop and one exit before it even if the allowance has no room. The
+//! [`SuccessorPass`], which admits one stop and one exit before it even if the allowance has no room. The
 //! allowance is then in debt, and the strategy's stops stay until that is paid off: a bot that keeps moving
 //! many stops gets no more orders in the long run than one that moves a single stop.
 //!
-//! Only a further stop of its own strategy ends a reservation. The replacement of a standing stop is the
-//! successor of that stop, so it must neither use up a reservation nor be admitted by one.
+//! Only a further stop of its own strategy ends a pass. The replacement of a standing stop is the
+//! successor of that stop, so it must neither use up a pass nor be admitted by one.
 
 use super::{position_stops, watches};
 use crate::desk::{DeskMut, DeskView};
 use crate::limits::{EXIT_ALLOWANCE_ORDERS, EXIT_ALLOWANCE_WINDOW_MS};
 use crate::orders::{Intent, Order, OrderId};
 use crate::trading::limits::MessageRate;
-use crate::trading::protection::Reservation;
+use crate::trading::protection::SuccessorPass;
 use crate::trading::{Holder, Market, PositionKey};
 use crate::{LeaseName, StrategyId};
 
@@ -40,33 +40,33 @@ pub(super) fn use_allowance(desk: &mut DeskMut<'_>, order: &Order) {
     }
 }
 
-/// Reserves the successor of a stop that the holder of a lease is about to cancel, if a protected
+/// Grants a pass for the successor of a stop that the holder of a lease is about to cancel, if a protected
 /// position needs that stop. For a list, either leg stands for the stop.
-pub(super) fn reserve_successor(desk: &mut DeskMut<'_>, order: &Order, lease: &LeaseName) {
+pub(super) fn grant_pass(desk: &mut DeskMut<'_>, order: &Order, lease: &LeaseName) {
     let Some(key) = position_stops::position_needing(desk.view(), order) else { return };
 
-    // A repeated cancel renews the reservation, because a successor that came too early can have used it.
+    // A repeated cancel renews the pass, because a successor that came too early can have used it.
     // But it adds none beside that of a later stop, or each move of the stop would leave one more.
     let stop = desk.orders.stop_leg_of(order);
     let is_repeated = desk.view().has_firm_cancel(order);
     for position in positions_of_successor(desk.view(), &key, lease) {
         watches::change_watch(desk, &position, |watch| {
-            if !is_repeated || watch.reservations.is_empty() || watch.reservations.contains_key(&stop) {
-                watch.reservations.insert(stop, Reservation::StopAndExit);
+            if !is_repeated || watch.passes.is_empty() || watch.passes.contains_key(&stop) {
+                watch.passes.insert(stop, SuccessorPass::StopAndExit);
             }
         });
     }
 }
 
-/// Ends the reservation of a stop that is replaced by another. It has one if a sale was to replace it
+/// Ends the pass of a stop that is replaced by another. It has one if a sale was to replace it
 /// before, and has failed.
-pub(super) fn end_reservation(desk: &mut DeskMut<'_>, order: &Order) {
+pub(super) fn end_pass(desk: &mut DeskMut<'_>, order: &Order) {
     let key = order.position_key();
     let stop = desk.orders.stop_leg_of(order);
     let watch = desk.trading.protection.watches.get(&key);
-    if watch.is_some_and(|watch| watch.reservations.contains_key(&stop)) {
+    if watch.is_some_and(|watch| watch.passes.contains_key(&stop)) {
         watches::change_watch(desk, &key, |watch| {
-            watch.reservations.remove(&stop);
+            watch.passes.remove(&stop);
         });
     }
 }
@@ -92,8 +92,8 @@ pub(super) fn positions_of_successor(
     risk.strategies_beside(key).filter(is_of_bot).cloned().collect()
 }
 
-/// Returns the canceled stop whose reservation an order would use; `None` if it has none.
-pub(super) fn reservation_for(desk: DeskView<'_>, intent: &Intent) -> Option<OrderId> {
+/// Returns the canceled stop whose pass an order would use; `None` if it has none.
+pub(super) fn pass_for(desk: DeskView<'_>, intent: &Intent) -> Option<OrderId> {
     // A plain take-profit takes the place of no stop, and bots often place it first.
     let is_plain = intent.options.list_name.is_none() && intent.options.trailing_delta_bps.is_none();
     let watches = &desk.trading.protection.watches;
@@ -105,24 +105,24 @@ pub(super) fn reservation_for(desk: DeskView<'_>, intent: &Intent) -> Option<Ord
     let watch = watches.get(&key).filter(|watch| watch.side == intent.side && desk.protects(&key))?;
 
     let is_stop = places_stop(desk, intent);
-    let mut reservations = watch.reservations.iter();
-    let found = reservations.find(|(_, reservation)| is_stop || **reservation == Reservation::StopAndExit);
+    let mut passes = watch.passes.iter();
+    let found = passes.find(|(_, pass)| is_stop || **pass == SuccessorPass::StopAndExit);
     found.map(|(stop, _)| *stop)
 }
 
-/// Lets an order that was just authorised use its reservation. For a list, `id` is the stop leg.
-pub(super) fn use_reservation(desk: &mut DeskMut<'_>, id: OrderId) {
+/// Lets an order that was just authorised use its pass. For a list, `id` is the stop leg.
+pub(super) fn use_pass(desk: &mut DeskMut<'_>, id: OrderId) {
     let Some(intent) = desk.orders.get(id).and_then(|order| order.intent()) else { return };
-    let Some(stop) = reservation_for(desk.view(), intent) else { return };
+    let Some(stop) = pass_for(desk.view(), intent) else { return };
 
     // An exit can rest, fail or close only a part, so the position still needs its stop afterwards.
     let key = PositionKey::of(intent);
     let is_stop = places_stop(desk.view(), intent);
     watches::change_watch(desk, &key, |watch| {
         if is_stop {
-            watch.reservations.remove(&stop);
+            watch.passes.remove(&stop);
         } else {
-            watch.reservations.insert(stop, Reservation::Stop);
+            watch.passes.insert(stop, SuccessorPass::Stop);
         }
     });
 }

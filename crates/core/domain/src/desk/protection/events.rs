@@ -77,16 +77,16 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         }
         Event::Authorizing(order) => allowance::use_allowance(desk, order),
         Event::Authorized(order) => incidents::note_authorized(desk, order),
-        Event::Added(order) => allowance::use_reservation(desk, order),
+        Event::Added(order) => allowance::use_pass(desk, order),
 
-        Event::BotCancels { order, lease } => allowance::reserve_successor(desk, order, lease),
+        Event::BotCancels { order, lease } => allowance::grant_pass(desk, order, lease),
         Event::BotReplacesStop { stop, successor } => {
             // A stop that gives way to a sale is canceled without a next stop, which the bot may place
             // later.
             if allowance::places_stop(desk.view(), successor) {
-                allowance::end_reservation(desk, stop);
+                allowance::end_pass(desk, stop);
             } else {
-                allowance::reserve_successor(desk, stop, &successor.lease);
+                allowance::grant_pass(desk, stop, &successor.lease);
             }
         }
         Event::Canceling { order, end, is_first } => {

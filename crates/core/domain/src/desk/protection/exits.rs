@@ -27,9 +27,9 @@ pub(crate) fn check_with_waivers(
         // Only an additional stop passes a switch. A replacement would take the old one away first.
         waivers.missing_stop &= overlap == Overlap::None;
 
-        // The replacement of a standing stop uses up no reservation, so it could pass by one for ever.
+        // The replacement of a standing stop uses up no pass, so one could admit it for ever.
         let replaces_stop = replaced.is_some_and(|old| position_stops::is_standing_stop(desk, old));
-        if !replaces_stop && allowance::reservation_for(desk, intent).is_some() {
+        if !replaces_stop && allowance::pass_for(desk, intent).is_some() {
             waivers.allowance = true;
             waivers.successor = true;
         }
@@ -42,7 +42,7 @@ pub(crate) fn check_with_waivers(
     })
 }
 
-/// Returns the waivers that an order has even without a reservation. `id` is set
+/// Returns the waivers that an order has even without a pass. `id` is set
 /// once the order is authorised.
 pub(crate) fn waivers(
     desk: DeskView<'_>,

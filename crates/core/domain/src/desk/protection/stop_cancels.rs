@@ -36,7 +36,7 @@ pub(crate) fn reasons_to_keep_stop(
 
     let mut reasons = obstacles_to_successor(desk, &key, stop, request);
 
-    // Every strategy that would get a reservation needs room in its allowance.
+    // Every strategy that would get a pass needs room in its allowance.
     let positions = allowance::positions_of_successor(desk, &key, lease);
     let mut rates = positions.iter().map(|position| rates_against_cancel(desk, position));
     reasons.extend(rates.find(|rates| !rates.is_empty()).unwrap_or_default());

@@ -35,7 +35,7 @@ fn gateway_account(desk: DeskView<'_>, id: &AccountId, present: TermAndTime) -> 
 
     // A difference from the exchange closes the account only if it leaves nothing but cancels.
     let difference =
-        desk.trading.difference_stop(id, desk.clock.level).filter(|(mode, _)| *mode == Mode::CancelOnly);
+        desk.trading.difference_halt(id, desk.clock.level).filter(|(mode, _)| *mode == Mode::CancelOnly);
     let account = desk.trading.account_block(id).or(difference.map(|(_, block)| block));
     // The account's block replaces the logged one, because it can also follow from the configuration or a
     // difference.

@@ -3,7 +3,7 @@
 use crate::desk::DeskView;
 use crate::limits::ORDERS_MAX;
 use crate::trading::account::Account;
-use crate::trading::{BlockCause, LimitKey, Obstacle, Phase, StopCause, Subject, TradingBlock};
+use crate::trading::{BlockCause, HaltCause, LimitKey, Obstacle, Phase, Subject, TradingBlock};
 use crate::{AccountId, Symbol, VenueId};
 
 /// Returns the obstacles to all orders of an account in a term, without those of its limits.
@@ -15,7 +15,7 @@ pub fn account_obstacles<'a>(desk: DeskView<'a>, account: &Account, term: u64) -
     obstacles.extend(breaker_obstacles(desk, &account.venue));
     obstacles.extend(account_block(desk, account, term).map(Obstacle::TradingBlock));
 
-    let difference = desk.trading.difference_stop(&account.id, desk.clock.level);
+    let difference = desk.trading.difference_halt(&account.id, desk.clock.level);
     obstacles.extend(difference.map(|(mode, block)| Obstacle::Difference(mode, block)));
     obstacles.extend(restrictions_of(desk, &account.id, None));
     obstacles.extend(store_obstacle(desk));
@@ -72,7 +72,7 @@ pub fn awaits_take_over(desk: DeskView<'_>, account: &AccountId, symbol: &Symbol
 
     let symbol_block = || symbol_block(desk, &account.id, symbol).cloned();
     let block = account_block(desk, account, term).or_else(symbol_block);
-    block.is_some_and(|block| StopCause::from(block.cause).is_of_failover())
+    block.is_some_and(|block| HaltCause::from(block.cause).is_of_failover())
 }
 
 /// Returns the obstacles from a venue's circuit breaker: that an operator has forced it open, and that

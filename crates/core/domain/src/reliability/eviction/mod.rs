@@ -2,21 +2,21 @@
 //! added to the [totals](super::totals) of its days.
 //!
 //! A fold sums all records that touch a span of time, and moves the start of the single records to the end of
-//! that span. So overlapping records count once, also if they are dropped at different times. An outage stops
+//! that span. So overlapping records count once, also if they are dropped at different times. An outage halts
 //! every account, so the accounts are folded with it.
 
 use super::Reliability;
 use super::bot_gaps::{Gap, GapCause, StrategyGaps};
 use super::failover::{self, failover_ms};
+use super::halts::{AccountHalts, Halts};
 use super::spans::{Span, covered_ms, length_ms, overlap};
-use super::stops::{AccountStops, Stops};
 use super::totals::{self, DayTotal, Series, Totals};
 use super::uptime::{OutageCause, Uptime};
 use crate::limits::{
     ACCOUNT_SERIES_MAX, DAY_TOTALS_PER_SERIES_MAX, FAILOVER_GOAL_MS, OUTAGES_MAX, STRATEGY_SERIES_MAX,
     TAKE_OVER_GOAL_MS,
 };
-use crate::trading::StopCause;
+use crate::trading::HaltCause;
 use crate::{AccountId, FeatureLevel, StrategyId, level};
 
 /// Meaning of a record's time for the totals.
@@ -33,10 +33,10 @@ enum Kind {
 impl Reliability {
     /// Drops the oldest outages beyond the limit.
     pub(crate) fn evict_outages(&mut self, level: FeatureLevel) {
-        let Self { uptime: Some(uptime), stops, totals, .. } = self else { return };
+        let Self { uptime: Some(uptime), halts, totals, .. } = self else { return };
         while uptime.outages.len() > OUTAGES_MAX {
             if level >= level::DAY_TOTALS {
-                fold_oldest_outage(totals, uptime, stops);
+                fold_oldest_outage(totals, uptime, halts);
             }
             if let Some(oldest) = uptime.outages.pop_front() {
                 uptime.since_ms = uptime.since_ms.max(oldest.end_ms);
@@ -45,26 +45,26 @@ impl Reliability {
         self.limit_totals();
     }
 
-    /// Drops the records of the accounts that were removed long before `at_ms`, and the oldest stops beyond
+    /// Drops the records of the accounts that were removed long before `at_ms`, and the oldest halts beyond
     /// each account's share.
-    pub(crate) fn evict_stops(&mut self, level: FeatureLevel, at_ms: i64) {
-        let Self { uptime: Some(uptime), stops, totals, .. } = self else { return };
+    pub(crate) fn evict_halts(&mut self, level: FeatureLevel, at_ms: i64) {
+        let Self { uptime: Some(uptime), halts, totals, .. } = self else { return };
         let has_totals = level >= level::DAY_TOTALS;
 
-        for account in stops.long_removed(at_ms) {
-            if let Some(mut records) = stops.0.remove(&account)
+        for account in halts.long_removed(at_ms) {
+            if let Some(mut records) = halts.0.remove(&account)
                 && has_totals
             {
-                fold_stops(totals, uptime, &account, &mut records, at_ms);
+                fold_halts(totals, uptime, &account, &mut records, at_ms);
             }
         }
 
-        let share = stops.share();
-        for (account, records) in &mut stops.0 {
+        let share = halts.share();
+        for (account, records) in &mut halts.0 {
             while records.ended.len() > share {
                 let end_ms = records.ended[0].end_ms;
                 if has_totals {
-                    fold_stops(totals, uptime, account, records, end_ms);
+                    fold_halts(totals, uptime, account, records, end_ms);
                 } else {
                     records.ended.pop_front();
                     records.since_ms = records.since_ms.max(end_ms);
@@ -98,13 +98,13 @@ impl Reliability {
     }
 
     fn limit_totals(&mut self) {
-        let Self { stops, bot_gaps, totals: Totals { leases, accounts, strategies, lost }, .. } = self;
+        let Self { halts, bot_gaps, totals: Totals { leases, accounts, strategies, lost }, .. } = self;
         if let Some(series) = leases {
             series.merge_beyond(DAY_TOTALS_PER_SERIES_MAX);
         }
 
-        let until_ms = totals::limit(accounts, ACCOUNT_SERIES_MAX, |account| !stops.0.contains_key(account));
-        lost.stops_until_ms = lost.stops_until_ms.max(until_ms);
+        let until_ms = totals::limit(accounts, ACCOUNT_SERIES_MAX, |account| !halts.0.contains_key(account));
+        lost.halts_until_ms = lost.halts_until_ms.max(until_ms);
 
         let is_removed = |strategy: &StrategyId| !bot_gaps.0.contains_key(strategy);
         let until_ms = totals::limit(strategies, STRATEGY_SERIES_MAX, is_removed);
@@ -113,17 +113,17 @@ impl Reliability {
 }
 
 /// Folds the time of leases and of all accounts up to the end of the oldest outage, and counts that outage.
-fn fold_oldest_outage(totals: &mut Totals, uptime: &mut Uptime, stops: &mut Stops) {
+fn fold_oldest_outage(totals: &mut Totals, uptime: &mut Uptime, halts: &mut Halts) {
     let oldest = uptime.outages[0];
     let record = if oldest.cause.is_failure() {
         let now_ms = uptime.outages.back().map_or(oldest.end_ms, |newest| newest.end_ms);
-        DayTotal::of_failure(&oldest.span(), failover_ms(&oldest, uptime, stops, now_ms), FAILOVER_GOAL_MS)
+        DayTotal::of_failure(&oldest.span(), failover_ms(&oldest, uptime, halts, now_ms), FAILOVER_GOAL_MS)
     } else {
         DayTotal { count: (!oldest.cause.is_unknown()).into(), ..DayTotal::of_record(oldest.end_ms) }
     };
 
-    for (account, records) in stops.0.iter_mut().filter(|(_, records)| records.since_ms < oldest.end_ms) {
-        fold_stops(totals, uptime, account, records, oldest.end_ms);
+    for (account, records) in halts.0.iter_mut().filter(|(_, records)| records.since_ms < oldest.end_ms) {
+        fold_halts(totals, uptime, account, records, oldest.end_ms);
     }
 
     let series = totals.leases.get_or_insert(Series::begin(uptime.since_ms));
@@ -131,25 +131,25 @@ fn fold_oldest_outage(totals: &mut Totals, uptime: &mut Uptime, stops: &mut Stop
     series.add(record);
 }
 
-/// Folds the time of an account up to `until_ms`, and drops the stops that have ended by then.
-fn fold_stops(
+/// Folds the time of an account up to `until_ms`, and drops the halts that have ended by then.
+fn fold_halts(
     totals: &mut Totals,
     uptime: &mut Uptime,
     account: &AccountId,
-    records: &mut AccountStops,
+    records: &mut AccountHalts,
     until_ms: i64,
 ) {
     // The downtime of an account is unknown for as long as that of the cluster is.
     let from_ms = records.since_ms.max(uptime.since_ms);
     let series = totals.accounts.entry(account.clone()).or_insert(Series::begin(from_ms));
-    let stop_times = records.all(until_ms).map(|(key, time)| (time, Kind::of_stop(key.cause)));
-    fold(series, &(from_ms..until_ms), stop_times.chain(outage_times(uptime)));
+    let halt_times = records.all(until_ms).map(|(key, time)| (time, Kind::of_halt(key.cause)));
+    fold(series, &(from_ms..until_ms), halt_times.chain(outage_times(uptime)));
     records.since_ms = records.since_ms.max(until_ms);
 
-    let ended = records.ended.iter().take_while(|stop| stop.end_ms <= until_ms).count();
-    for stop in records.ended.drain(..ended) {
-        series.add(DayTotal::of_record(stop.end_ms));
-        failover::note_dropped(uptime, &stop);
+    let ended = records.ended.iter().take_while(|halt| halt.end_ms <= until_ms).count();
+    for halt in records.ended.drain(..ended) {
+        series.add(DayTotal::of_record(halt.end_ms));
+        failover::note_dropped(uptime, &halt);
     }
 }
 
@@ -225,7 +225,7 @@ impl Kind {
         }
     }
 
-    fn of_stop(cause: StopCause) -> Self {
+    fn of_halt(cause: HaltCause) -> Self {
         match cause {
             cause if cause.is_planned() => Self::Planned,
             cause if cause.is_of_exchange() => Self::Exchange,

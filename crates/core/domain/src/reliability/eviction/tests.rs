@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{fold_oldest_outage, fold_stops};
+use super::{fold_halts, fold_oldest_outage};
 use crate::limits::{
-    ACCOUNTS_MAX, BOT_GAPS_MAX, BOT_GAPS_PER_STRATEGY_MAX, FAILOVER_GOAL_MS, OUTAGES_MAX,
-    REMOVED_ACCOUNT_STOPS_MS, STOPS_MAX, STOPS_PER_ACCOUNT_MAX, TAKE_OVER_GOAL_MS,
+    ACCOUNTS_MAX, BOT_GAPS_MAX, BOT_GAPS_PER_STRATEGY_MAX, FAILOVER_GOAL_MS, HALTS_MAX,
+    HALTS_PER_ACCOUNT_MAX, OUTAGES_MAX, REMOVED_ACCOUNT_HALTS_MS, TAKE_OVER_GOAL_MS,
 };
 use crate::reliability::bot_gaps::{GapCause, StrategyGaps};
+use crate::reliability::halts::HaltKey;
 use crate::reliability::spans::{DAY_MS, Span};
-use crate::reliability::stops::StopKey;
 use crate::reliability::totals::{DayTotal, Series, Totals};
-use crate::trading::StopCause;
+use crate::trading::HaltCause;
 use crate::{
     AccountId, ClockReading, FeatureLevel, LogTime, Outage, OutageCause, Reliability, StrategyId, Token,
     Uptime, level,
@@ -37,22 +37,22 @@ impl Fixture {
         self.records.evict_outages(self.level);
     }
 
-    /// Makes these the ongoing stops of an account.
-    fn set_stops(&mut self, number: usize, causes: impl IntoIterator<Item = StopCause>, at_ms: i64) {
-        let present = causes.into_iter().map(|cause| (StopKey { symbol: None, cause }, at_ms));
-        self.records.stops.record(account(number), present.collect(), at_ms);
-        self.records.evict_stops(self.level, at_ms);
+    /// Makes these the ongoing halts of an account.
+    fn set_halts(&mut self, number: usize, causes: impl IntoIterator<Item = HaltCause>, at_ms: i64) {
+        let present = causes.into_iter().map(|cause| (HaltKey { symbol: None, cause }, at_ms));
+        self.records.halts.record(account(number), present.collect(), at_ms);
+        self.records.evict_halts(self.level, at_ms);
     }
 
-    fn stop(&mut self, number: usize, cause: StopCause, time: Span) {
-        self.set_stops(number, [cause], time.start);
-        self.set_stops(number, [], time.end);
+    fn halt(&mut self, number: usize, cause: HaltCause, time: Span) {
+        self.set_halts(number, [cause], time.start);
+        self.set_halts(number, [], time.end);
     }
 
-    /// Records planned stops of 1 ms, one each 10 ms.
-    fn stop_often(&mut self, number: usize, from_ms: i64, count: usize) {
+    /// Records planned halts of 1 ms, one each 10 ms.
+    fn halt_often(&mut self, number: usize, from_ms: i64, count: usize) {
         for start_ms in (from_ms..).step_by(10).take(count) {
-            self.stop(number, StopCause::KillSwitch, start_ms..start_ms + 1);
+            self.halt(number, HaltCause::KillSwitch, start_ms..start_ms + 1);
         }
     }
 
@@ -83,18 +83,18 @@ fn strategy(number: usize) -> StrategyId {
     format!("strategy{number}").parse().unwrap()
 }
 
-/// With one stop too many the long one is dropped, and the single records begin at its end.
+/// With one halt too many the long one is dropped, and the single records begin at its end.
 #[test]
-fn dropped_stop_stays_in_totals() {
+fn dropped_halt_stays_in_totals() {
     for (count, since_ms, downtime_ms) in
-        [(STOPS_PER_ACCOUNT_MAX - 1, 0, None), (STOPS_PER_ACCOUNT_MAX, 5_000, Some(5_000))]
+        [(HALTS_PER_ACCOUNT_MAX - 1, 0, None), (HALTS_PER_ACCOUNT_MAX, 5_000, Some(5_000))]
     {
         let mut fixture = Fixture::at_level(level::DAY_TOTALS);
-        fixture.stop(0, StopCause::Banned, 0..5_000);
-        fixture.stop_often(0, 6_000, count);
+        fixture.halt(0, HaltCause::Banned, 0..5_000);
+        fixture.halt_often(0, 6_000, count);
 
-        let records = &fixture.records.stops.0[&account(0)];
-        assert_eq!((records.ended.len(), records.since_ms), (STOPS_PER_ACCOUNT_MAX, since_ms));
+        let records = &fixture.records.halts.0[&account(0)];
+        assert_eq!((records.ended.len(), records.since_ms), (HALTS_PER_ACCOUNT_MAX, since_ms));
         let series = fixture.records.totals.accounts.get(&account(0));
         assert_eq!(series.map(|series| series.totals[0].exchange_ms), downtime_ms);
     }
@@ -102,53 +102,53 @@ fn dropped_stop_stays_in_totals() {
 
 #[test]
 fn earlier_level_keeps_no_totals() {
-    let mut fixture = Fixture::at_level(level::TRADING_STOPS);
-    fixture.stop_often(0, 0, STOPS_PER_ACCOUNT_MAX + 1);
+    let mut fixture = Fixture::at_level(level::TRADING_HALTS);
+    fixture.halt_often(0, 0, HALTS_PER_ACCOUNT_MAX + 1);
     fixture.hand_over_often(20_000, OUTAGES_MAX + 1);
 
-    assert_eq!(fixture.records.stops.0[&account(0)].since_ms, 1);
+    assert_eq!(fixture.records.halts.0[&account(0)].since_ms, 1);
     assert!(fixture.records.totals.is_empty());
 }
 
 #[test]
 fn accounts_share_the_room() {
     let mut fixture = Fixture::at_level(level::DAY_TOTALS);
-    (0..32).for_each(|number| fixture.stop_often(number, 0, STOPS_MAX / 32 + 1));
-    assert_eq!(fixture.records.stops.0.values().map(|records| records.ended.len()).sum::<usize>(), STOPS_MAX);
+    (0..32).for_each(|number| fixture.halt_often(number, 0, HALTS_MAX / 32 + 1));
+    assert_eq!(fixture.records.halts.0.values().map(|records| records.ended.len()).sum::<usize>(), HALTS_MAX);
 }
 
 /// The records of a removed account stay for their full time, unless the other accounts need the room. Its
 /// totals stay after that.
 #[test]
 fn removed_account_is_dropped_late() {
-    let kept_ms = REMOVED_ACCOUNT_STOPS_MS.cast_signed();
+    let kept_ms = REMOVED_ACCOUNT_HALTS_MS.cast_signed();
     for (others, at_ms, is_kept) in
         [(ACCOUNTS_MAX - 1, kept_ms, true), (ACCOUNTS_MAX, 0, false), (1, kept_ms + 1, false)]
     {
         let mut fixture = Fixture::at_level(level::DAY_TOTALS);
-        fixture.stop(0, StopCause::Key, 0..10);
-        fixture.set_stops(0, [StopCause::Removed], 10);
-        (1..=others).for_each(|number| fixture.set_stops(number, [], 10 + at_ms));
+        fixture.halt(0, HaltCause::Key, 0..10);
+        fixture.set_halts(0, [HaltCause::Removed], 10);
+        (1..=others).for_each(|number| fixture.set_halts(number, [], 10 + at_ms));
 
-        let Reliability { stops, totals, .. } = &fixture.records;
-        assert_eq!(stops.0.contains_key(&account(0)), is_kept, "{others} others at {at_ms}");
+        let Reliability { halts, totals, .. } = &fixture.records;
+        assert_eq!(halts.0.contains_key(&account(0)), is_kept, "{others} others at {at_ms}");
         let downtime_ms = totals.accounts.get(&account(0)).map(|series| series.totals[0].unplanned_ms);
         assert_eq!(downtime_ms, (!is_kept).then_some(10));
     }
 }
 
 /// A crash is followed by a take-over and an unresolved order. The result does not depend on whether those
-/// stops are dropped before the outage.
+/// halts are dropped before the outage.
 #[test]
 fn dropped_failover_is_judged_whole() {
     let goal_ms = FAILOVER_GOAL_MS.cast_signed();
     for (end_ms, late_failures) in [(goal_ms, 0), (goal_ms + 1, 1)] {
-        for later_stops in [0, STOPS_PER_ACCOUNT_MAX - 1, STOPS_PER_ACCOUNT_MAX] {
+        for later_halts in [0, HALTS_PER_ACCOUNT_MAX - 1, HALTS_PER_ACCOUNT_MAX] {
             let mut fixture = Fixture::at_level(level::DAY_TOTALS);
             fixture.outage(OutageCause::Crash, 0..700);
-            fixture.stop(0, StopCause::TakeOver, 700..900);
-            fixture.stop(0, StopCause::UnresolvedOrder, 900..end_ms);
-            fixture.stop_often(0, 40_000, later_stops);
+            fixture.halt(0, HaltCause::TakeOver, 700..900);
+            fixture.halt(0, HaltCause::UnresolvedOrder, 900..end_ms);
+            fixture.halt_often(0, 40_000, later_halts);
             fixture.hand_over_often(60_000, OUTAGES_MAX);
 
             let total = fixture.first_lease_total();
@@ -208,7 +208,7 @@ fn extreme_times_are_folded() {
         for end_ms in times {
             let mut fixture = Fixture::at_level(level::DAY_TOTALS);
             fixture.outage(OutageCause::Crash, start_ms..end_ms);
-            fixture.stop(0, StopCause::TakeOver, start_ms..end_ms);
+            fixture.halt(0, HaltCause::TakeOver, start_ms..end_ms);
             fixture.gap(0, GapCause::Expired, start_ms..end_ms);
 
             fixture.hand_over_often(0, OUTAGES_MAX);
@@ -228,11 +228,11 @@ type Days = BTreeMap<i64, [u64; 4]>;
 #[derive(Default)]
 struct Model {
     now_ms: i64,
-    stops: [BTreeSet<StopCause>; 2],
+    halts: [BTreeSet<HaltCause>; 2],
     leases: Days,
     accounts: [Days; 2],
     strategy: Days,
-    ended_stops: [u64; 2],
+    ended_halts: [u64; 2],
     failures: u64,
 }
 
@@ -256,10 +256,10 @@ impl Model {
             count(&mut self.leases, [is_failure, outage.is_some(), is_unknown, false]);
             let has_failed = gap.is_some_and(|cause| cause != GapCause::Released);
             count(&mut self.strategy, [has_failed, gap.is_some(), false, false]);
-            for (days, stops) in self.accounts.iter_mut().zip(&self.stops) {
-                let unplanned = is_failure || stops.iter().any(|cause| !cause.is_planned());
-                let exchange = stops.iter().any(|cause| cause.is_of_exchange());
-                count(days, [unplanned, outage.is_some() || !stops.is_empty(), is_unknown, exchange]);
+            for (days, halts) in self.accounts.iter_mut().zip(&self.halts) {
+                let unplanned = is_failure || halts.iter().any(|cause| !cause.is_planned());
+                let exchange = halts.iter().any(|cause| cause.is_of_exchange());
+                count(days, [unplanned, outage.is_some() || !halts.is_empty(), is_unknown, exchange]);
             }
             self.now_ms += MINUTE_MS;
         }
@@ -273,10 +273,10 @@ fn days_of(series: &Series) -> Days {
 }
 
 /// Makes about 200 days of overlapping records, far more than are kept. The account 0 overflows by its own
-/// stops, and the account 1 only by the outages.
+/// halts, and the account 1 only by the outages.
 fn random_records(seed: u64) -> (Fixture, Model) {
-    const CAUSES: [StopCause; 4] =
-        [StopCause::KillSwitch, StopCause::Banned, StopCause::Key, StopCause::TakeOver];
+    const CAUSES: [HaltCause; 4] =
+        [HaltCause::KillSwitch, HaltCause::Banned, HaltCause::Key, HaltCause::TakeOver];
     let mut state = seed;
     let mut below = |limit: usize| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -285,7 +285,7 @@ fn random_records(seed: u64) -> (Fixture, Model) {
 
     let mut fixture = Fixture::at_level(level::DAY_TOTALS);
     let mut model = Model::default();
-    (0..2).for_each(|number| fixture.set_stops(number, [], 0));
+    (0..2).for_each(|number| fixture.set_halts(number, [], 0));
     for _ in 0..8_000 {
         let minutes = 1 + below(50) as u64;
         match below(6) {
@@ -301,11 +301,11 @@ fn random_records(seed: u64) -> (Fixture, Model) {
             choice => {
                 let number = usize::from(choice == 2);
                 let cause = CAUSES[below(CAUSES.len())];
-                if !model.stops[number].insert(cause) {
-                    model.stops[number].remove(&cause);
-                    model.ended_stops[number] += 1;
+                if !model.halts[number].insert(cause) {
+                    model.halts[number].remove(&cause);
+                    model.ended_halts[number] += 1;
                 }
-                fixture.set_stops(number, model.stops[number].clone(), model.now_ms);
+                fixture.set_halts(number, model.halts[number].clone(), model.now_ms);
             }
         }
         model.pass(minutes, None, None);
@@ -327,12 +327,12 @@ fn totals_and_records_equal_all_records() {
 
         // Add the single records.
         records.evict_strategy(&strategy(0), model.now_ms);
-        let Reliability { uptime: Some(uptime), stops, totals, .. } = &mut records else { unreachable!() };
-        for (account, stops) in &mut stops.0 {
-            fold_stops(totals, uptime, account, stops, model.now_ms);
+        let Reliability { uptime: Some(uptime), halts, totals, .. } = &mut records else { unreachable!() };
+        for (account, halts) in &mut halts.0 {
+            fold_halts(totals, uptime, account, halts, model.now_ms);
         }
         while !uptime.outages.is_empty() {
-            fold_oldest_outage(totals, uptime, stops);
+            fold_oldest_outage(totals, uptime, halts);
             uptime.since_ms = uptime.outages.pop_front().unwrap().end_ms;
         }
 
@@ -347,7 +347,7 @@ fn totals_and_records_equal_all_records() {
         for (number, series) in totals.accounts.values().enumerate() {
             assert_eq!(days_of(series), model.accounts[number], "seed {seed}, account {number}");
             let count: u64 = series.totals.iter().map(|total| total.count).sum();
-            assert_eq!(count, model.ended_stops[number], "seed {seed}, account {number}");
+            assert_eq!(count, model.ended_halts[number], "seed {seed}, account {number}");
         }
     }
 }

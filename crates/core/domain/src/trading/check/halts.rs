@@ -154,7 +154,7 @@ impl RiskView<'_> {
 
         // A difference in a balance can restrict the account to exits. An exit that passes it must still meet
         // the block of its symbol.
-        if let Some((mode, block)) = self.trading.difference_stop(&account.id, self.level)
+        if let Some((mode, block)) = self.trading.difference_halt(&account.id, self.level)
             && objections.is_subject_to(control_of(mode))
         {
             return Some((control_of(mode), Reason::Closed(block)));

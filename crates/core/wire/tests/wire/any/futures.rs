@@ -8,7 +8,7 @@ use domain::orders::options::{Options, WorkingType};
 use domain::orders::report::{OrderName, ReportSource};
 use domain::orders::{Fact, PositionSide, Report};
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::{Flatten, LiftedStop, Rest, RestKind};
+use domain::trading::flatten::{Flatten, LiftedStop, Residual, ResidualKind};
 use domain::trading::futures::PositionName;
 use domain::trading::futures::books::{
     FindingKind, FuturesBooks, FuturesEntry, PositionDifference, ShownPosition, SymbolFinding,
@@ -130,8 +130,8 @@ pub(super) fn order_action() -> BoxedStrategy<OrderAction> {
 pub(super) fn trading_action() -> BoxedStrategy<TradingAction> {
     prop_oneof![
         4 => (name(), entry()).prop_map(|(account, entry)| TradingAction::RecordFutures { account, entry }),
-        1 => (subject(), name(), vec(rest(), 0..3), audit().prop_map(Box::new))
-            .prop_map(|(subject, account, rests, audit)| TradingAction::EndFlatten { subject, account, rests, audit }),
+        1 => (subject(), name(), vec(residual(), 0..3), audit().prop_map(Box::new))
+            .prop_map(|(subject, account, residuals, audit)| TradingAction::EndFlatten { subject, account, residuals, audit }),
     ]
     .boxed()
 }
@@ -203,27 +203,27 @@ pub(super) fn flatten() -> BoxedStrategy<Flatten> {
         btree_set(name(), 0..3),
         btree_map(position_key(), any::<u32>(), 0..3),
         any::<u64>(),
-        btree_map(name(), vec(rest(), 1..3), 0..2),
+        btree_map(name(), vec(residual(), 1..3), 0..2),
     )
-        .prop_map(|(pending, rounds, orders, rests)| Flatten { pending, rounds, orders, rests })
+        .prop_map(|(pending, rounds, orders, residuals)| Flatten { pending, rounds, orders, residuals })
         .boxed()
 }
 
 /// Generates the commands that need format 7 of a kill switch that closes positions: a step on a stop order,
-/// or its end with a rest of a new kind.
+/// or its end with a residual of a new kind.
 pub(crate) fn protecting_action() -> BoxedStrategy<Action> {
     let step = (order_id(), position_key(), option::of(subject()), any::<Option<i64>>()).prop_map(
         |(stop, position, lift_for, wall_ms)| {
             Action::Order(Box::new(OrderAction::StopStep(StopStep { stop, position, lift_for, wall_ms })))
         },
     );
-    let end = (subject(), name(), rest(), select(&[RestKind::Dust, RestKind::Retried])).prop_map(
-        |(subject, account, rest, kind)| {
-            let rests = vec![Rest { kind, ..rest }];
+    let end = (subject(), name(), residual(), select(&[ResidualKind::Dust, ResidualKind::Retried])).prop_map(
+        |(subject, account, residual, kind)| {
+            let residuals = vec![Residual { kind, ..residual }];
             Action::Trading(Box::new(TradingAction::EndFlatten {
                 subject,
                 account,
-                rests,
+                residuals,
                 audit: desk::audit(),
             }))
         },
@@ -238,9 +238,9 @@ pub(super) fn lifted_stop() -> BoxedStrategy<LiftedStop> {
 }
 
 /// Generates a part of a position that a kill switch has not closed, of the kind that format 6 has.
-fn rest() -> impl Strategy<Value = Rest> {
-    (position_name(), total(), text()).prop_map(|((symbol, position_side), quantity, cause)| Rest {
-        kind: RestKind::Final,
+fn residual() -> impl Strategy<Value = Residual> {
+    (position_name(), total(), text()).prop_map(|((symbol, position_side), quantity, cause)| Residual {
+        kind: ResidualKind::Final,
         symbol,
         position_side,
         quantity,

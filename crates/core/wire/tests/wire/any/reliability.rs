@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use domain::reliability::audits::{ReportedAudit, ReportedAudits};
 use domain::reliability::decisions::{Decisions, Silence};
 use domain::reliability::jobs::LastJob;
-use domain::reliability::stops::{AccountStops, Stop, StopKey, Stops};
+use domain::reliability::halts::{AccountHalts, Halt, HaltKey, Halts};
 use domain::reliability::totals::{DayTotal, LostRecords, Series, Totals};
 use domain::reliability::uptime::Interruption;
-use domain::trading::StopCause;
+use domain::trading::HaltCause;
 use domain::{
     Action, ClockReading, Decision, Job, JobKind, NodeId, Outage, OutageCause, Reliability, Safeguard,
     Serial, SilenceScope, TermClock, Uptime, WallClockOffset,
@@ -54,7 +54,7 @@ pub(super) fn reliability() -> BoxedStrategy<Reliability> {
     (
         option::of(uptime),
         vec(last, 0..4),
-        stops(),
+        halts(),
         super::bots::gaps(),
         totals(),
         audits(),
@@ -62,11 +62,11 @@ pub(super) fn reliability() -> BoxedStrategy<Reliability> {
         any::<(bool, bool)>(),
     )
         .prop_map(
-            |(uptime, jobs, stops, bot_gaps, totals, audits, decisions, (lacks_voters, is_disk_low))| {
+            |(uptime, jobs, halts, bot_gaps, totals, audits, decisions, (lacks_voters, is_disk_low))| {
                 Reliability {
                     uptime,
                     jobs: jobs.into_iter().collect(),
-                    stops,
+                    halts,
                     bot_gaps,
                     totals,
                     audits,
@@ -159,8 +159,8 @@ fn totals() -> BoxedStrategy<Totals> {
     let series = (any::<(i64, i64)>(), vec(total, 0..3))
         .prop_map(|((since_ms, until_ms), totals)| Series { time: since_ms..until_ms, totals })
         .boxed();
-    let lost = any::<[Option<i64>; 3]>().prop_map(|[outages_until_ms, stops_until_ms, gaps_until_ms]| {
-        LostRecords { outages_until_ms, stops_until_ms, gaps_until_ms }
+    let lost = any::<[Option<i64>; 3]>().prop_map(|[outages_until_ms, halts_until_ms, gaps_until_ms]| {
+        LostRecords { outages_until_ms, halts_until_ms, gaps_until_ms }
     });
 
     (
@@ -182,14 +182,14 @@ fn audits() -> BoxedStrategy<ReportedAudits> {
     vec_deque(record, 0..3).prop_map(ReportedAudits).boxed()
 }
 
-fn stops() -> BoxedStrategy<Stops> {
+fn halts() -> BoxedStrategy<Halts> {
     let key = || {
-        (option::of(name()), select(StopCause::ALL.to_vec()))
-            .prop_map(|(symbol, cause)| StopKey { symbol, cause })
+        (option::of(name()), select(HaltCause::ALL.to_vec()))
+            .prop_map(|(symbol, cause)| HaltKey { symbol, cause })
     };
-    let stop =
-        (key(), any::<(i64, i64)>()).prop_map(|(key, (start_ms, end_ms))| Stop { key, start_ms, end_ms });
-    let records = (any::<i64>(), btree_map(key(), any::<i64>(), 0..3), vec_deque(stop, 0..3))
-        .prop_map(|(since_ms, ongoing, ended)| AccountStops { since_ms, ongoing, ended });
-    btree_map(name(), records, 0..3).prop_map(Stops).boxed()
+    let halt =
+        (key(), any::<(i64, i64)>()).prop_map(|(key, (start_ms, end_ms))| Halt { key, start_ms, end_ms });
+    let records = (any::<i64>(), btree_map(key(), any::<i64>(), 0..3), vec_deque(halt, 0..3))
+        .prop_map(|(since_ms, ongoing, ended)| AccountHalts { since_ms, ongoing, ended });
+    btree_map(name(), records, 0..3).prop_map(Halts).boxed()
 }

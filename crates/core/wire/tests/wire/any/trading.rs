@@ -26,7 +26,7 @@ use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::market::{MarketPrice, MarketPrices};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
-use domain::trading::protection::{EndedStop, FailedExits, Protection, Reservation, StopEnd, Watch};
+use domain::trading::protection::{EndedStop, FailedExits, Protection, SuccessorPass, StopEnd, Watch};
 use domain::trading::reconciled::Reconciled;
 use domain::trading::reserve::Reserves;
 use domain::trading::scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
@@ -684,22 +684,22 @@ fn protection() -> BoxedStrategy<Protection> {
         (time(), time(), any::<bool>(), ".{0,9}").prop_map(|(first_at, last_at, are_stops, cause)| {
             FailedExits { first_at, last_at, are_stops, cause: Text::new(&cause) }
         });
-    let reservation = select(vec![Reservation::StopAndExit, Reservation::Stop]);
+    let pass = select(vec![SuccessorPass::StopAndExit, SuccessorPass::Stop]);
     let watch = (
         select(&Side::ALL),
         option::of(ended),
         option::of(time()),
         option::of(serial()),
         option::of(failed),
-        btree_map(serial().prop_map(OrderId), reservation, 0..3),
+        btree_map(serial().prop_map(OrderId), pass, 0..3),
     )
-        .prop_map(|(side, ended_stop, uncovered_since, acknowledged, failed_exits, reservations)| Watch {
+        .prop_map(|(side, ended_stop, uncovered_since, acknowledged, failed_exits, passes)| Watch {
             side,
             ended_stop,
             uncovered_since,
             acknowledged,
             failed_exits,
-            reservations,
+            passes,
         });
 
     (

@@ -52,11 +52,11 @@ impl Actors {
         // Now and then the leader gives up, and ends the flatten with a position left.
         let is_left =
             |position: &Position| scope.covers(position.place()) && self.exchange.quantity(*position) != 0;
-        let rest = model.positions().find(is_left);
-        let order = rest
+        let residual = model.positions().find(is_left);
+        let order = residual
             .filter(|_| self.rng.percent(90))
             .and_then(|position| self.close(model, scope, position, None));
-        Some(order.unwrap_or(Event::EndFlatten { scope, rest }))
+        Some(order.unwrap_or(Event::EndFlatten { scope, residual }))
     }
 
     /// Returns the next closing order for a position; `side` overrides the right side. It can exceed the

@@ -25,7 +25,7 @@ pub(in crate::futures) struct MassCancel {
     /// Last round of the present flatten for each position.
     pub(in crate::futures) rounds: BTreeMap<Position, u32>,
     /// Position that the last flatten has left.
-    rest: Option<Position>,
+    residual: Option<Position>,
     /// Reducing stops that the end of a flatten has given up.
     given_up: BTreeSet<Label>,
 }
@@ -40,7 +40,7 @@ impl Model {
             is_flattening: false,
             is_drained: false,
             rounds: BTreeMap::new(),
-            rest: None,
+            residual: None,
             given_up: BTreeSet::new(),
         };
 
@@ -60,14 +60,16 @@ impl Model {
     }
 
     /// Ends the flatten. Only a position that is left still needs its stops.
-    pub(in crate::futures) fn end_flatten(&mut self, rest: Option<Position>) {
-        let needless =
-            self.open_orders().map(|order| order.request).filter(|request| Some(request.position) != rest);
+    pub(in crate::futures) fn end_flatten(&mut self, residual: Option<Position>) {
+        let needless = self
+            .open_orders()
+            .map(|order| order.request)
+            .filter(|request| Some(request.position) != residual);
         let given_up: Vec<Label> = needless.map(|request| request.label).collect();
 
         if let Some(mass_cancel) = &mut self.mass_cancel {
             mass_cancel.is_flattening = false;
-            mass_cancel.rest = rest;
+            mass_cancel.residual = residual;
             mass_cancel.given_up.extend(given_up);
         }
     }
@@ -77,7 +79,7 @@ impl Model {
     pub(in crate::futures) fn give_up_if_closed(&mut self, stop: Request) {
         let is_closed = self.has_protection && self.books.quantity(stop.position) == 0;
         if let Some(mass_cancel) = &mut self.mass_cancel
-            && mass_cancel.rest == Some(stop.position)
+            && mass_cancel.residual == Some(stop.position)
             && is_closed
         {
             mass_cancel.given_up.insert(stop.label);

@@ -89,8 +89,9 @@ impl Run {
     /// and trades have closed it since. The model allows that, and does not demand it.
     pub(in crate::futures) fn follow_closed_rests(&mut self) {
         let log = &self.cluster.log;
-        let is_canceled =
-            |request: &Request| log.order(request.label).is_some_and(|row| log.state.desk().is_in_mass_cancel(row));
+        let is_canceled = |request: &Request| {
+            log.order(request.label).is_some_and(|row| log.state.desk().is_in_mass_cancel(row))
+        };
 
         let stops = self.model.open_orders().map(|order| order.request).filter(|request| request.is_stop());
         for stop in Vec::from_iter(stops.filter(is_canceled)) {
@@ -106,7 +107,8 @@ impl Run {
         for order in model.open_orders() {
             let request = &order.request;
             let row = log.order(request.label).expect("an open order is in memory");
-            let is_canceled = log.state.desk().is_in_mass_cancel(row) || kill_switch::is_abandoned(log.state.desk(), row);
+            let is_canceled =
+                log.state.desk().is_in_mass_cancel(row) || kill_switch::is_abandoned(log.state.desk(), row);
             let must_be_canceled = model.is_in_mass_cancel(order) || model.is_abandoned(order);
 
             let kind = match request.origin {

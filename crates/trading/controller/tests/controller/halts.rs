@@ -1,13 +1,13 @@
-//! The records of an account's stops agree with what its orders meet.
+//! The records of an account's halts agree with what its orders meet.
 //!
-//! A stop here is a halt of trading, and no order. The log records each with its cause, start and end.
+//! The log records each with its cause, start and end.
 
 use std::time::Duration;
 
 use consensus::Change;
 use controller::limits::{LATE_ORDERS_MAX, LATE_ORDERS_PAUSE};
 use domain::orders::{Side, Status};
-use domain::trading::{BlockCause, Phase, StopCause};
+use domain::trading::{BlockCause, HaltCause, Phase};
 use serde_json::json;
 use testing::cluster::audit;
 use tokio::time::{Instant, sleep};
@@ -23,20 +23,20 @@ pub(crate) async fn harness_with_records() -> Harness {
     harness
 }
 
-/// Returns the cause, the symbol and the duration of each stop that has ended.
-pub(crate) async fn ended_stops(harness: &Harness) -> Vec<(StopCause, Option<String>, Duration)> {
+/// Returns the cause, the symbol and the duration of each halt that has ended.
+pub(crate) async fn ended_halts(harness: &Harness) -> Vec<(HaltCause, Option<String>, Duration)> {
     let records =
-        harness.leading().await.local().monitor().stops().0.remove(&parse("main")).expect("it has been open");
+        harness.leading().await.local().monitor().halts().0.remove(&parse("main")).expect("it has been open");
     assert!(records.ongoing.is_empty(), "{records:?}");
 
-    let stops = records.ended.into_iter().map(|stop| {
-        let duration = Duration::from_millis(stop.end_ms.abs_diff(stop.start_ms));
-        (stop.key.cause, stop.key.symbol.map(|symbol| symbol.to_string()), duration)
+    let halts = records.ended.into_iter().map(|halt| {
+        let duration = Duration::from_millis(halt.end_ms.abs_diff(halt.start_ms));
+        (halt.key.cause, halt.key.symbol.map(|symbol| symbol.to_string()), duration)
     });
-    stops.collect()
+    halts.collect()
 }
 
-/// The exchange drops all packets. The breaker opens only seconds later, but the recorded stop must begin
+/// The exchange drops all packets. The breaker opens only seconds later, but the recorded halt must begin
 /// with the order that got no answer.
 #[tokio::test(start_paused = true)]
 async fn silence_counts_from_first_unanswered_order() {
@@ -52,14 +52,14 @@ async fn silence_counts_from_first_unanswered_order() {
     harness.until_phase(Phase::Closed).await;
     let lasted = began.elapsed();
 
-    let stops = ended_stops(&harness).await;
-    let [(StopCause::ExchangeFailing, None, recorded)] = &stops[..] else { panic!("{stops:?}") };
+    let halts = ended_halts(&harness).await;
+    let [(HaltCause::ExchangeFailing, None, recorded)] = &halts[..] else { panic!("{halts:?}") };
     assert!(recorded.abs_diff(lasted) < Duration::from_millis(200), "{recorded:?} of {lasted:?}");
 }
 
 /// Two symbols are halted for a while. Only the one with an order may get a record.
 #[tokio::test(start_paused = true)]
-async fn only_symbols_in_use_have_stops() {
+async fn only_symbols_in_use_have_halts() {
     let mut harness = Harness::with_symbols(5).await;
     let used = symbol(3);
     let idle = symbol(4);
@@ -77,8 +77,8 @@ async fn only_symbols_in_use_have_stops() {
         sleep(Duration::from_secs(2)).await;
     }
 
-    let stops = ended_stops(&harness).await;
-    let halted = stops.iter().filter(|(cause, ..)| *cause == StopCause::Halted).map(|(_, symbol, _)| symbol);
+    let halts = ended_halts(&harness).await;
+    let halted = halts.iter().filter(|(cause, ..)| *cause == HaltCause::Halted).map(|(_, symbol, _)| symbol);
     assert_eq!(Vec::from_iter(halted), [&Some(used)]);
 }
 
@@ -116,10 +116,10 @@ async fn late_orders_pause_the_account() {
 
     sleep(LATE_ORDERS_PAUSE).await;
     harness.place_resting().await;
-    assert_eq!(ended_stops(&harness).await[0].0, StopCause::TooLate);
+    assert_eq!(ended_halts(&harness).await[0].0, HaltCause::TooLate);
 }
 
-/// An order is rejected for its own fault 3 s before an outage. The recorded stop must not reach back to it.
+/// An order is rejected for its own fault 3 s before an outage. The recorded halt must not reach back to it.
 #[tokio::test(start_paused = true)]
 async fn earlier_rejection_does_not_start_outage() {
     let mut harness = Harness::open().await;
@@ -135,8 +135,8 @@ async fn earlier_rejection_does_not_start_outage() {
     harness.set_lines(1..=3, Line::Works).await;
     harness.until_phase(Phase::Closed).await;
 
-    let stops = ended_stops(&harness).await;
-    assert!(stops.iter().all(|(.., duration)| *duration <= began.elapsed()), "{stops:?}");
+    let halts = ended_halts(&harness).await;
+    assert!(halts.iter().all(|(.., duration)| *duration <= began.elapsed()), "{halts:?}");
 }
 
 /// After a planned hand-over the new leader's first query hangs for 4 s. Only the beginning of that time may
@@ -149,11 +149,11 @@ async fn long_hand_over_becomes_unplanned() {
     harness.leading().await.change(Change::Transfer(None), audit()).await.expect("a follower takes over");
     sleep(Duration::from_secs(15)).await;
 
-    let causes = Vec::from_iter(ended_stops(&harness).await.into_iter().map(|(cause, ..)| cause));
-    assert_eq!(causes, [StopCause::HandOver, StopCause::TakeOver]);
+    let causes = Vec::from_iter(ended_halts(&harness).await.into_iter().map(|(cause, ..)| cause));
+    assert_eq!(causes, [HaltCause::HandOver, HaltCause::TakeOver]);
 }
 
-/// The account leaves the desk file for 3 s and returns. That time must be recorded as a stop.
+/// The account leaves the desk file for 3 s and returns. That time must be recorded as a halt.
 #[tokio::test(start_paused = true)]
 async fn removed_account_keeps_its_records() {
     let harness = harness_with_records().await;
@@ -162,5 +162,5 @@ async fn removed_account_keeps_its_records() {
     harness.configure(|_| ()).await;
     harness.until_reconciled().await;
 
-    assert_eq!(ended_stops(&harness).await[0].0, StopCause::Removed);
+    assert_eq!(ended_halts(&harness).await[0].0, HaltCause::Removed);
 }

@@ -1,7 +1,7 @@
-//! Stops of trading at this node alone.
+//! Halts of trading at this node alone.
 //!
 //! An *act* is an operator's command that restricts trading, such as a kill switch or a drain. Without a
-//! quorum the log cannot take it. This node then stops trading by itself until the log has the act.
+//! quorum the log cannot take it. This node then halts trading by itself until the log has the act.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,32 +13,32 @@ use crate::limits::ACT_WAIT;
 use crate::shared::Shared;
 use crate::write::order_hold::any_new_order;
 
-/// The number of [`TradingStop`]s that exist at this node.
+/// The number of [`LocalHalt`]s that exist at this node.
 #[derive(Default)]
-pub(crate) struct TradingStops(AtomicUsize);
+pub(crate) struct LocalHalts(AtomicUsize);
 
-impl TradingStops {
+impl LocalHalts {
     pub(crate) fn is_any(&self) -> bool {
         self.0.load(Ordering::Acquire) > 0
     }
 
-    /// Returns whether trading is stopped at this node, and one of these actions has a new order.
+    /// Returns whether trading is halted at this node, and one of these actions has a new order.
     pub(crate) fn forbid<'a>(&self, actions: impl IntoIterator<Item = &'a Action>) -> bool {
         self.is_any() && actions.into_iter().any(|action| any_new_order(action, &|_| true))
     }
 }
 
 /// While it exists, this node authorises, forwards and sends no orders.
-pub struct TradingStop(Arc<Shared>);
+pub struct LocalHalt(Arc<Shared>);
 
-impl TradingStop {
+impl LocalHalt {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
-        shared.trading_stops.0.fetch_add(1, Ordering::AcqRel);
+        shared.local_halts.0.fetch_add(1, Ordering::AcqRel);
         Self(shared)
     }
 
     /// Waits for an act that the log has to take. After [`ACT_WAIT`] there is probably no quorum: then
-    /// trading stops, and the stop is returned with the result.
+    /// trading halts, and the halt is returned with the result.
     pub(crate) async fn unless_done<T>(
         shared: &Arc<Shared>,
         act: impl Future<Output = T>,
@@ -49,13 +49,13 @@ impl TradingStop {
         }
 
         // The act goes on, but no order may pass while it waits.
-        let stop = Self::new(shared.clone());
-        (act.await, Some(stop))
+        let halt = Self::new(shared.clone());
+        (act.await, Some(halt))
     }
 }
 
-impl Drop for TradingStop {
+impl Drop for LocalHalt {
     fn drop(&mut self) {
-        self.0.trading_stops.0.fetch_sub(1, Ordering::AcqRel);
+        self.0.local_halts.0.fetch_sub(1, Ordering::AcqRel);
     }
 }

@@ -1,4 +1,4 @@
-//! Commands that stop trading while there is no quorum: this node obeys them at once, and they enter the log
+//! Commands that halt trading while there is no quorum: this node obeys them at once, and they enter the log
 //! when a majority answers again.
 //!
 //! Kill switches and drains are such commands. A node that restarts before they are logged forgets them, and
@@ -9,8 +9,8 @@ use observe::Trace;
 use tokio::sync::oneshot;
 
 use super::Replica;
+use crate::write::local_halt::LocalHalt;
 use crate::write::request_id::ClientRequest;
-use crate::write::trading_stop::TradingStop;
 use crate::write::until_logged::propose_until_logged;
 
 impl Replica {
@@ -19,31 +19,28 @@ impl Replica {
         self.naming.request(&self.shared)
     }
 
-    /// Stops all trading at this node until the caller drops the returned stop.
-    pub fn stop_trading(&self) -> TradingStop {
-        TradingStop::new(self.shared.clone())
+    /// Halts all trading at this node until the caller drops the returned halt.
+    pub fn halt_trading(&self) -> LocalHalt {
+        LocalHalt::new(self.shared.clone())
     }
 
     /// Waits for an operator's command that restricts trading. If the log does not take it soon, all trading
-    /// at this node stops until the caller drops the returned stop.
-    pub async fn stop_trading_unless_done<T>(
-        &self,
-        act: impl Future<Output = T>,
-    ) -> (T, Option<TradingStop>) {
-        TradingStop::unless_done(&self.shared, act).await
+    /// at this node halts until the caller drops the returned halt.
+    pub async fn halt_trading_unless_done<T>(&self, act: impl Future<Output = T>) -> (T, Option<LocalHalt>) {
+        LocalHalt::unless_done(&self.shared, act).await
     }
 
-    /// Whether an operator has stopped trading at this node alone, because the log could not take the
+    /// Whether an operator has halted trading at this node alone, because the log could not take the
     /// command.
-    pub fn is_trading_stopped(&self) -> bool {
-        self.shared.trading_stops.is_any()
+    pub fn is_trading_halted(&self) -> bool {
+        self.shared.local_halts.is_any()
     }
 
-    /// Proposes an action until the log has it, however long there is no quorum. Trading stays stopped here
+    /// Proposes an action until the log has it, however long there is no quorum. Trading stays halted here
     /// until then. Under the client's id the action does not run again if the client has repeated it at
     /// another node. Below feature level 7 the log remembers that id only for
     /// [`CLIENT_OUTCOME_MS`](domain::limits::CLIENT_OUTCOME_MS).
-    pub fn log_later(&self, request: Option<ClientRequest>, action: Action, stop: TradingStop) {
+    pub fn log_later(&self, request: Option<ClientRequest>, action: Action, halt: LocalHalt) {
         let shared = self.shared.clone();
         let router = self.router.clone();
         let naming = self.naming.clone();
@@ -62,7 +59,7 @@ impl Replica {
             if outcome.answer == Answer::Refused(Refusal::ReusedId) {
                 propose_until_logged(&router, own_command).await;
             }
-            drop(stop);
+            drop(halt);
         });
     }
 

@@ -1,14 +1,14 @@
-//! Conversions of the row with the stops of trading, the times without a bot, the totals, and the audit
+//! Conversions of the row with the halts of trading, the times without a bot, the totals, and the audit
 //! records for reports.
 //!
-//! A *stop* here is not an order: it is a period in which an account, or one of its symbols, took no orders.
+//! The stored messages keep their released names, in which a halt is a `Stop`.
 
 use std::collections::BTreeMap;
 
 use domain::Reliability;
-use domain::reliability::stops::{AccountStops, Stop, StopKey, Stops};
+use domain::reliability::halts::{AccountHalts, Halt, HaltKey, Halts};
 use domain::reliability::totals::Totals;
-use domain::trading::StopCause;
+use domain::trading::HaltCause;
 use lean_string::ToLeanString;
 
 use crate::order::parse_stored;
@@ -17,15 +17,15 @@ use crate::totals::{audit_rows, audits_of};
 use crate::{DecodeError, bot_gaps, log};
 
 impl From<&Reliability> for log::StopsRow {
-    fn from(Reliability { stops, bot_gaps, totals, audits, .. }: &Reliability) -> Self {
+    fn from(Reliability { halts, bot_gaps, totals, audits, .. }: &Reliability) -> Self {
         let mut accounts = Vec::new();
-        for (account, AccountStops { since_ms, ongoing, ended }) in &stops.0 {
+        for (account, AccountHalts { since_ms, ongoing, ended }) in &halts.0 {
             accounts.push(log::AccountStops {
                 account: account.to_lean_string(),
                 since_ms: *since_ms,
-                // An ongoing stop has no end. It is stored with 0, which the decoder ignores.
-                ongoing: ongoing.iter().map(|(key, start_ms)| stop_row(key, *start_ms, 0)).collect(),
-                ended: ended.iter().map(|stop| stop_row(&stop.key, stop.start_ms, stop.end_ms)).collect(),
+                // An ongoing halt has no end. It is stored with 0, which the decoder ignores.
+                ongoing: ongoing.iter().map(|(key, start_ms)| halt_row(key, *start_ms, 0)).collect(),
+                ended: ended.iter().map(|halt| halt_row(&halt.key, halt.start_ms, halt.end_ms)).collect(),
             });
         }
         Self {
@@ -49,17 +49,17 @@ impl TryFrom<log::StopsRow> for Reliability {
 
             let mut ongoing = BTreeMap::new();
             for row in ongoing_rows {
-                let Stop { key, start_ms, .. } = stop_of(row)?;
+                let Halt { key, start_ms, .. } = halt_of(row)?;
                 ascending("AccountStops.ongoing", ongoing.keys().next_back(), &key)?;
                 ongoing.insert(key, start_ms);
             }
 
-            let ended = ended.into_iter().map(stop_of).collect::<Result<_, _>>()?;
-            accounts.insert(account, AccountStops { since_ms, ongoing, ended });
+            let ended = ended.into_iter().map(halt_of).collect::<Result<_, _>>()?;
+            accounts.insert(account, AccountHalts { since_ms, ongoing, ended });
         }
 
         Ok(Self {
-            stops: Stops(accounts),
+            halts: Halts(accounts),
             bot_gaps: bot_gaps::gaps_of(row.strategies)?,
             totals: row.totals.map(Totals::try_from).transpose()?.unwrap_or_default(),
             audits: audits_of(row.audits)?,
@@ -68,7 +68,7 @@ impl TryFrom<log::StopsRow> for Reliability {
     }
 }
 
-fn stop_row(StopKey { symbol, cause }: &StopKey, start_ms: i64, end_ms: i64) -> log::Stop {
+fn halt_row(HaltKey { symbol, cause }: &HaltKey, start_ms: i64, end_ms: i64) -> log::Stop {
     log::Stop {
         symbol: symbol.as_ref().map(ToLeanString::to_lean_string),
         cause: cause.to_lean_string(),
@@ -77,8 +77,8 @@ fn stop_row(StopKey { symbol, cause }: &StopKey, start_ms: i64, end_ms: i64) -> 
     }
 }
 
-fn stop_of(log::Stop { symbol, cause, start_ms, end_ms }: log::Stop) -> Result<Stop, DecodeError> {
+fn halt_of(log::Stop { symbol, cause, start_ms, end_ms }: log::Stop) -> Result<Halt, DecodeError> {
     let symbol = symbol.map(|symbol| parse_stored("Stop.symbol", &symbol)).transpose()?;
-    let cause = StopCause::from_name(&cause).ok_or_else(|| DecodeError::new("Stop.cause", "unknown"))?;
-    Ok(Stop { key: StopKey { symbol, cause }, start_ms, end_ms })
+    let cause = HaltCause::from_name(&cause).ok_or_else(|| DecodeError::new("Stop.cause", "unknown"))?;
+    Ok(Halt { key: HaltKey { symbol, cause }, start_ms, end_ms })
 }

@@ -1,7 +1,7 @@
 //! The room for exits while the memory is full, and its division among the desk's bots, each known by its
 //! lease.
 //!
-//! A bot can take as much as it leaves free. So a runaway bot gets half of the reserve, and the others always
+//! A bot can take as much as it leaves free. So a runaway bot gets half of the headroom, and the others always
 //! find room, however many the desk has. Its state can take more, so that it can record a stop. Its stops can
 //! take the most, so that a bot that has canceled its stop can place the next one, even after it has saved
 //! until it was refused.
@@ -22,8 +22,9 @@ pub(super) enum Room {
     None,
 }
 
-/// The growth of the state since this node found it full.
-pub(super) struct ExitReserve {
+/// The *headroom* is the memory that exits, stops and the bots' state may use beyond the capacity. This is its
+/// use: the growth of the state since this node found it full.
+pub(super) struct Headroom {
     /// The size of the state at that time. It can be far beyond the capacity, if a limit was lowered.
     full_at: usize,
     lease_sizes_at_first: BTreeMap<LeaseName, usize>,
@@ -31,7 +32,7 @@ pub(super) struct ExitReserve {
     counted_to: Serial,
 }
 
-impl ExitReserve {
+impl Headroom {
     pub(super) fn open(state: &State) -> Self {
         Self {
             full_at: state.size(),
@@ -52,14 +53,14 @@ impl ExitReserve {
     }
 
     /// Compares the bytes that this bot has added since the memory became full with the free rest of the
-    /// reserve.
-    pub(super) fn room_of(&self, state: &State, lease: &LeaseName, reserve_bytes: usize) -> Room {
+    /// headroom.
+    pub(super) fn room_of(&self, state: &State, lease: &LeaseName, headroom_bytes: usize) -> Room {
         let of_lease = |counts: &BTreeMap<LeaseName, usize>| counts.get(lease).copied().unwrap_or_default();
         let new_state =
             of_lease(state.lease_states().sizes()).saturating_sub(of_lease(&self.lease_sizes_at_first));
         let taken = of_lease(&self.new_orders) * ORDER_ROW_BYTES + new_state;
 
-        let free = (self.full_at + reserve_bytes).saturating_sub(state.size());
+        let free = (self.full_at + headroom_bytes).saturating_sub(state.size());
         Room::of(taken, free)
     }
 }

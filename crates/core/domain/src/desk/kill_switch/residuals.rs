@@ -1,0 +1,86 @@
+//! Follows each [`Residual`] that a flatten has reported.
+//!
+//! A residual shrinks with each trade against it, and never grows. So a retry never closes a position that was
+//! opened later.
+
+use super::sale;
+use crate::desk::{DeskMut, DeskView};
+use crate::orders::{Order, Side};
+use crate::trading::flatten::{Residual, ResidualKind};
+use crate::trading::mass_cancel::MassCancel;
+use crate::trading::{Market, PositionKey, Subject, Total};
+use crate::{AccountId, level};
+
+/// Takes the new fills of an order off the residuals in its symbol. The table must still have the order as it
+/// was before.
+pub(super) fn reduce_residuals(desk: &mut DeskMut<'_>, order: &Order) {
+    let before = desk.orders.get(order.id).map(|row| row.filled_quantity()).unwrap_or_default();
+    let filled = Total::from(order.filled_quantity()).minus(before.into());
+    if desk.clock.level < level::PROTECTION || filled <= Total::ZERO {
+        return;
+    }
+
+    for (subject, mass_cancel) in &mut desk.trading.switches.mass_cancels {
+        // The flatten of one strategy ignores the fills of the others.
+        let is_of_other_strategy =
+            matches!((subject, order.strategy()), (Subject::Strategy(own), Some(other)) if own != other);
+        let Some(flatten) = mass_cancel.flatten.as_mut().filter(|_| !is_of_other_strategy) else {
+            continue;
+        };
+        let Some(residuals) = flatten.residuals.get_mut(order.account()) else { continue };
+
+        // A sale lowers a long residual and a purchase raises a short one, each at most to zero.
+        let mut left = filled;
+        for residual in residuals.iter_mut().filter(|residual| residual.is_of(&order.position_key())) {
+            let closed = left.min(order.side().map_or(Total::ZERO, |side| residual.closable_by(side)));
+            residual.quantity = if order.side() == Some(Side::Sell) {
+                residual.quantity.minus(closed)
+            } else {
+                residual.quantity.plus(closed)
+            };
+            left = left.minus(closed);
+        }
+
+        residuals.retain(|residual| !residual.quantity.is_zero());
+        flatten.residuals.retain(|_, residuals| !residuals.is_empty());
+    }
+}
+
+/// Returns whether a kept stop of futures has lost its position since the flatten has ended on its
+/// account.
+pub(super) fn has_outlived_residual(desk: DeskView<'_>, mass_cancel: &MassCancel, stop: &Order) -> bool {
+    let Some(flatten) = &mass_cancel.flatten else { return false };
+    let key = stop.position_key();
+    desk.clock.level >= level::PROTECTION
+        && stop.market == Market::Linear
+        && !flatten.pending.contains(&key.account)
+        && flatten.residual_of(&key).is_none()
+        && desk.trading.account_position(&key.account, &key.symbol, key.position_side).is_zero()
+}
+
+/// Returns the quantity that retries may still close of a position, by orders on a side. Below zero, the
+/// open ones exceed it.
+pub fn retry_room(desk: DeskView<'_>, subject: &Subject, key: &PositionKey, side: Side) -> Total {
+    let residual =
+        desk.trading.switches.flatten_of(subject).and_then(|flatten| flatten.retried_residual_of(key));
+    residual
+        .map_or(Total::ZERO, |residual| residual.closable_by(side))
+        .minus(sale::closing_quantity(desk, key))
+}
+
+/// Returns the residuals of a flatten that are more than dust.
+pub fn open_residuals<'a>(desk: DeskView<'a>, subject: &Subject) -> Vec<(&'a AccountId, &'a Residual)> {
+    let accounts =
+        desk.trading.switches.flatten_of(subject).into_iter().flat_map(|flatten| &flatten.residuals);
+    let residuals =
+        accounts.flat_map(|(account, residuals)| residuals.iter().map(move |residual| (account, residual)));
+
+    // A residual names no holder, and `is_dust` needs a position for its price. So each one in the symbol is
+    // tried.
+    let is_dust = |account: &AccountId, residual: &Residual| {
+        let mut holders = PositionKey::rows_in(&desk.trading.counters.positions, account, &residual.symbol);
+        residual.kind == ResidualKind::Dust
+            || holders.any(|(key, _)| desk.is_dust(key, residual.quantity.absolute()))
+    };
+    residuals.filter(|(account, residual)| !is_dust(account, residual)).collect()
+}
