@@ -1,12 +1,28 @@
-//! Dependency rules of `ARCHITECTURE.md`: the crates of this workspace that a crate may use, and the crates
-//! that may use an outside library directly.
+//! Dependency rules of `ARCHITECTURE.md`: the crates of this workspace that a crate may use, the order of the
+//! folders of `crates`, and the crates that may use an outside library directly.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use anyhow::{Context, Result};
 use serde_json::Value;
 
-use crate::run::{cargo, output};
+use crate::run::{cargo, output, root};
+
+/// The folders of `crates`, from the lowest up. A crate uses only those of its own folder and of lower ones.
+const FOLDERS: [&str; 11] = [
+    "base",
+    "tenure-proto",
+    "tenure-client",
+    "core",
+    "trading",
+    "protocols",
+    "server",
+    "commands",
+    "tenure",
+    "testing",
+    "tools",
+];
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
 const OURS: [(&str, &[&str]); 41] = [
@@ -219,12 +235,42 @@ pub(crate) fn broken() -> Result<Vec<String>> {
     let metadata = output(cargo().args(["metadata", "--no-deps", "--format-version", "1", "--locked"]))?;
     let metadata: Value = serde_json::from_str(&metadata)?;
     let packages = metadata["packages"].as_array().context("metadata lists packages")?;
+
     let mut crates = BTreeMap::new();
+    let mut folders = BTreeMap::new();
     for package in packages {
         let name = package["name"].as_str().context("a package has a name")?;
         crates.insert(name.to_owned(), dependencies(package)?);
+        folders.extend(folder_of(package).map(|folder| (name, folder)));
     }
-    Ok(find(&crates))
+    Ok([find(&crates), pointing_up(&crates, &folders)].concat())
+}
+
+/// Returns the folder of `crates` in which a package lies. The end-to-end tests lie in none.
+fn folder_of(package: &Value) -> Option<&str> {
+    let manifest = Path::new(package["manifest_path"].as_str()?);
+    manifest.strip_prefix(root().join("crates")).ok()?.iter().next()?.to_str()
+}
+
+/// Returns a message for each dependency on a higher folder. `folders` has the folder of each crate.
+fn pointing_up(crates: &BTreeMap<String, Vec<String>>, folders: &BTreeMap<&str, &str>) -> Vec<String> {
+    let height = |folder: &str| FOLDERS.iter().position(|known| *known == folder);
+
+    let mut broken = Vec::new();
+    for (name, folder) in folders {
+        if height(folder).is_none() {
+            broken.push(format!("crates/{folder} has no place in FOLDERS of crates/tools/xtask/src/rules.rs"));
+            continue;
+        }
+
+        for dependency in &crates[*name] {
+            let Some(other) = folders.get(dependency.as_str()) else { continue };
+            if height(other) > height(folder) {
+                broken.push(format!("{name} in crates/{folder} must not depend on {dependency} in crates/{other}"));
+            }
+        }
+    }
+    broken
 }
 
 /// Returns the direct dependencies of the build. Tests may use more.
@@ -292,6 +338,16 @@ mod tests {
         assert_eq!(broken_by("redis", "mlua"), 1);
         assert_eq!(broken_by("domain", "openraft-macros"), 1);
         assert_eq!(broken_by("newcomer", "bytes"), 1);
+    }
+
+    #[test]
+    fn dependency_on_higher_folder_is_reported() {
+        let crates = BTreeMap::from([("one".into(), vec!["other".into()]), ("other".into(), Vec::new())]);
+        let broken = |one, other| pointing_up(&crates, &[("one", one), ("other", other)].into()).len();
+
+        assert_eq!(broken("core", "server"), 1);
+        assert_eq!(broken("newcomer", "base"), 1);
+        assert_eq!(broken("core", "core") + broken("core", "base"), 0);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use syn::{Attribute, Ident, LitStr, Token};
 use super::markdown::{Block, code_list, table};
 use super::source::{CodeDoc, Source, doc, repeated, string};
 
-const CODES: &str = "crates/server/diagnosis/src/problem.rs";
+const CODES: &str = "crates/core/diagnosis/src/problem.rs";
 const RISK_CODES: &str = "crates/protocols/api/src/risk/code.rs";
 const LEADER_NOTES: &str = "crates/trading/controller/src/notes.rs";
 
