@@ -14,12 +14,13 @@ use crate::error::{enum_of, required_field};
 use crate::log::access_answer::Answer;
 use crate::log::command::Action;
 use crate::log::set_credential;
-use crate::order::{enum_conversions, parse_stored};
+use crate::order::parse_stored;
 use crate::record::audit_of;
 use crate::sorted_rows::{ascending_map, ascending_set};
+use crate::stored::stored_enum;
 use crate::{DecodeError, log};
 
-enum_conversions! {
+stored_enum! {
     Role as UserRole { Viewer, Trader, Operator, Admin, Backup }
 }
 

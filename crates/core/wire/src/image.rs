@@ -31,7 +31,7 @@ use crate::key::{bytes_of, key_of, token_of, value_of};
 use crate::level::recorded;
 use crate::log::row::Row;
 use crate::long_rows::{
-    CompleteRow, LongDecoder, access_parts, configuration_parts, order_parts, halts_parts, trading_parts,
+    CompleteRow, LongDecoder, access_parts, configuration_parts, halts_parts, order_parts, trading_parts,
 };
 use crate::order::row::{tombstone_of, tombstone_row, watermark_of, watermark_row};
 use crate::outcome::outcome_parts;
@@ -292,7 +292,7 @@ impl StateDecoder {
                 // These parts of the same records have come before, as a long row. They are taken out and put
                 // back below. Anything that is left comes from an earlier row of this kind.
                 let earlier = Arc::make_mut(&mut self.image.reliability);
-                let stops = std::mem::take(&mut earlier.stops);
+                let halts = std::mem::take(&mut earlier.halts);
                 let bot_gaps = std::mem::take(&mut earlier.bot_gaps);
                 let totals = std::mem::take(&mut earlier.totals);
                 let audits = std::mem::take(&mut earlier.audits);
@@ -300,7 +300,7 @@ impl StateDecoder {
                     return Err(DecodeError::new("ReliabilityRow", "repeated"));
                 }
                 self.image.reliability =
-                    Arc::new(Reliability { stops, bot_gaps, totals, audits, ..row.try_into()? });
+                    Arc::new(Reliability { halts, bot_gaps, totals, audits, ..row.try_into()? });
             }
             Row::Watermark(row) => {
                 let (strategy, watermark) = watermark_of(row)?;

@@ -7,10 +7,10 @@
 //!
 //! In reading order: [`v1`] (the API for clients and operators), [`method`] (all of its methods),
 //! [`fingerprint`] (the identity of its writes), [`switch`] (its words for switches), [`peer`] (the protocol
-//! between nodes), [`log`] (the storage format); then the conversions: [`command`], [`outcome`] and their
-//! parts ([`key`], `value`, [`request_id`], [`record`], [`access`]); and the encodings of a log entry
-//! ([`payload`]), of the feature level that it needs ([`level`]), and of the state in a snapshot ([`image`])
-//! and row by row ([`rows`]).
+//! between nodes), [`log`] (the storage format); then the conversions: `stored` (how they are declared),
+//! [`command`], [`outcome`] and their parts ([`key`], `value`, [`request_id`], [`record`], [`access`]); and the
+//! encodings of a log entry ([`payload`]), of the feature level that it needs ([`level`]), and of the state in
+//! a snapshot ([`image`]) and row by row ([`rows`]).
 
 pub mod access;
 pub mod bot;
@@ -20,6 +20,7 @@ mod command;
 mod decisions;
 pub mod error;
 pub mod fingerprint;
+mod halts;
 pub mod image;
 pub mod key;
 mod lean_prost;
@@ -35,7 +36,7 @@ mod reliability;
 pub mod request_id;
 pub mod rows;
 mod sorted_rows;
-mod halts;
+mod stored;
 mod streaming;
 pub mod switch;
 mod totals;

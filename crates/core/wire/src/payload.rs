@@ -202,7 +202,9 @@ fn is_trading_of_level_6(action: &TradingAction) -> bool {
 /// Returns whether a trading command is of a kind that format 7 has added, or sets one of its fields.
 fn is_trading_of_level_7(action: &TradingAction) -> bool {
     match action {
-        TradingAction::EndFlatten { residuals, .. } => residuals.iter().any(|residual| residual.kind != ResidualKind::Final),
+        TradingAction::EndFlatten { residuals, .. } => {
+            residuals.iter().any(|residual| residual.kind != ResidualKind::Final)
+        }
         TradingAction::Configure { draft, .. } => {
             draft.strategies.iter().any(|strategy| strategy.protect_positions || strategy.stop_required)
         }

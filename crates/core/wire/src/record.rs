@@ -12,7 +12,8 @@ use domain::Audit;
 use domain::{HistoryEvent, HistoryRecord, LogTime, NodeId, SealedHistory, Serial, Tenure};
 use prost::Message;
 
-use crate::error::{decode_message, enum_of, required_field, u128_of};
+use crate::error::{decode_message, enum_of, required_field};
+use crate::stored::stored;
 use crate::{DecodeError, log};
 
 /// Encodes a record of a history file. `store` adds its length, and the checksum of the file.
@@ -83,22 +84,7 @@ pub(crate) fn audit_of(what: &'static str, audit: Option<log::Audit>) -> Result<
     Ok(Box::new(required_field(what, audit)?.into()))
 }
 
-impl From<&SealedHistory> for log::SealedHistory {
-    fn from(sealed: &SealedHistory) -> Self {
-        let SealedHistory { number, first, last, records, chain } = *sealed;
-        Self { number, first: first.0, last: last.0, records, chain: u128_bytes(chain) }
-    }
-}
-
-impl TryFrom<log::SealedHistory> for SealedHistory {
-    type Error = DecodeError;
-
-    fn try_from(sealed: log::SealedHistory) -> Result<Self, DecodeError> {
-        let log::SealedHistory { number, first, last, records, chain } = sealed;
-        let chain = u128_of("SealedHistory.chain", &chain)?;
-        Ok(Self { number, first: Serial(first), last: Serial(last), records, chain })
-    }
-}
+stored! { SealedHistory as log::SealedHistory { number, first, last, records, chain } }
 
 /// Encodes a digest or a hash chain.
 pub(crate) fn u128_bytes(value: u128) -> Bytes {

@@ -3,8 +3,6 @@
 //! `Uptime` holds the outages. Its `interruption` is the end of a term whose next leader is not recorded yet,
 //! and `ahead_ms` is how far the wall clocks of members are ahead of the leader's.
 
-use std::collections::BTreeMap;
-
 use domain::reliability::jobs::LastJob;
 use domain::reliability::uptime::Interruption;
 use domain::{
@@ -15,6 +13,7 @@ use domain::{
 use crate::decisions::{self, decisions_of};
 use crate::error::{enum_of, required_field};
 use crate::sorted_rows::ascending;
+use crate::stored::{Stored, stored, stored_map};
 use crate::{DecodeError, log};
 
 /// Implements the conversions between two enums whose variants have the same names.
@@ -47,7 +46,7 @@ impl From<&Reliability> for log::ReliabilityRow {
             decisions,
             lacks_voters,
             is_disk_low,
-            stops: _,
+            halts: _,
             bot_gaps: _,
             totals: _,
             audits: _,
@@ -120,20 +119,9 @@ impl TryFrom<log::Job> for Job {
     }
 }
 
-impl From<&ClockReading> for log::ClockReading {
-    fn from(ClockReading { wall_ms, ahead_ms, paused_ms }: &ClockReading) -> Self {
-        Self { wall_ms: *wall_ms, offsets: offsets(ahead_ms), paused_ms: *paused_ms }
-    }
-}
+stored! { ClockReading as log::ClockReading { wall_ms, ahead_ms: offsets, paused_ms } }
 
-impl TryFrom<log::ClockReading> for ClockReading {
-    type Error = DecodeError;
-
-    fn try_from(reading: log::ClockReading) -> Result<Self, DecodeError> {
-        let log::ClockReading { wall_ms, offsets, paused_ms } = reading;
-        Ok(Self { wall_ms, ahead_ms: offsets_of("ClockReading.offsets", offsets)?, paused_ms })
-    }
-}
+stored_map! { NodeId => i64 as log::ClockOffset { node => ahead_ms } }
 
 impl From<&Uptime> for log::Uptime {
     fn from(Uptime { since_ms, clock, ahead_ms, interruption, outages }: &Uptime) -> Self {
@@ -149,7 +137,7 @@ impl From<&Uptime> for log::Uptime {
             since_ms: *since_ms,
             term: clock.term,
             wall_zero_ns: clock.wall_zero.as_ns(),
-            offsets: offsets(ahead_ms),
+            offsets: ahead_ms.store(),
             interruption: interruption.map(|Interruption { last_ms, pause_ms_max, cause }| {
                 log::Interruption { last_ms, pause_ms_max, cause: cause.map(cause_number) }
             }),
@@ -173,26 +161,9 @@ impl TryFrom<log::Uptime> for Uptime {
         Ok(Self {
             since_ms,
             clock: TermClock { term, wall_zero: WallClockOffset::from_ns(wall_zero_ns) },
-            ahead_ms: offsets_of("Uptime.offsets", offsets)?,
+            ahead_ms: Stored::load("Uptime.offsets", offsets)?,
             interruption: interruption.transpose()?,
             outages: outages.collect::<Result<_, _>>()?,
         })
     }
-}
-
-/// Encodes how far the wall clock of each node is ahead.
-fn offsets(ahead_ms: &BTreeMap<NodeId, i64>) -> Vec<log::ClockOffset> {
-    ahead_ms.iter().map(|(node, ahead_ms)| log::ClockOffset { node: node.0, ahead_ms: *ahead_ms }).collect()
-}
-
-fn offsets_of(
-    what: &'static str,
-    offsets: Vec<log::ClockOffset>,
-) -> Result<BTreeMap<NodeId, i64>, DecodeError> {
-    let mut by_node = BTreeMap::new();
-    for log::ClockOffset { node, ahead_ms } in offsets {
-        ascending(what, by_node.last_key_value().map(|(node, _)| node), &NodeId(node))?;
-        by_node.insert(NodeId(node), ahead_ms);
-    }
-    Ok(by_node)
 }

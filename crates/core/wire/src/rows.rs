@@ -13,7 +13,7 @@ use crate::image::{head, key_row, outcome_row, script_row};
 use crate::log;
 use crate::log::row::Row;
 use crate::long_rows::{
-    PARTS_MAX, access_parts, configuration_parts, order_parts, order_parts_max, halts_parts, trading_parts,
+    PARTS_MAX, access_parts, configuration_parts, halts_parts, order_parts, order_parts_max, trading_parts,
 };
 use crate::order::row::{tombstone_row, watermark_row};
 

@@ -13,6 +13,7 @@ use lean_string::{LeanString, ToLeanString};
 use crate::error::required_field;
 use crate::order::parse_stored;
 use crate::sorted_rows::ascending_map;
+use crate::stored::{Stored, stored};
 use crate::{DecodeError, log};
 
 impl From<&Totals> for log::Totals {
@@ -33,7 +34,7 @@ impl TryFrom<log::Totals> for Totals {
 
     fn try_from(row: log::Totals) -> Result<Self, DecodeError> {
         Ok(Self {
-            leases: row.leases.map(series_of),
+            leases: row.leases.map(series_of).transpose()?,
             accounts: named_of("Totals.accounts", row.accounts)?,
             strategies: named_of("Totals.strategies", row.strategies)?,
             lost: LostRecords {
@@ -71,52 +72,22 @@ fn named_of<Name: Ord + FromStr<Err: ToString>>(
     what: &'static str,
     rows: Vec<log::TotalsSeries>,
 ) -> Result<BTreeMap<Name, Series>, DecodeError> {
-    let all = rows.into_iter().map(|row| Ok((parse_stored(what, &row.name)?, series_of(row))));
+    let all = rows.into_iter().map(|row| Ok((parse_stored(what, &row.name)?, series_of(row)?)));
     ascending_map(what, all)
 }
 
 fn series_row(name: LeanString, Series { time, totals }: &Series) -> log::TotalsSeries {
-    let totals = totals.iter().map(total_row).collect();
-    log::TotalsSeries { name, since_ms: time.start, until_ms: time.end, totals }
+    log::TotalsSeries { name, since_ms: time.start, until_ms: time.end, totals: totals.store() }
 }
 
-fn series_of(row: log::TotalsSeries) -> Series {
-    Series { time: row.since_ms..row.until_ms, totals: row.totals.iter().map(total_of).collect() }
+fn series_of(row: log::TotalsSeries) -> Result<Series, DecodeError> {
+    Ok(Series { time: row.since_ms..row.until_ms, totals: Stored::load("TotalsSeries.totals", row.totals)? })
 }
 
-fn total_row(total: &DayTotal) -> log::DayTotal {
-    log::DayTotal {
-        start_ms: total.start_ms,
-        end_ms: total.end_ms,
-        count: total.count,
-        unplanned_ms: total.unplanned_ms,
-        exchange_ms: total.exchange_ms,
-        planned_ms: total.planned_ms,
-        unknown_ms: total.unknown_ms,
-        restore_ms: total.restore_ms,
-        majority_lost_ms: total.majority_lost_ms,
-        failures: total.failures,
-        late_failures: total.late_failures,
-        longest_ms: total.longest_ms,
-        slowest_ms: total.slowest_ms,
-    }
-}
-
-fn total_of(total: &log::DayTotal) -> DayTotal {
-    DayTotal {
-        start_ms: total.start_ms,
-        end_ms: total.end_ms,
-        count: total.count,
-        unplanned_ms: total.unplanned_ms,
-        exchange_ms: total.exchange_ms,
-        planned_ms: total.planned_ms,
-        unknown_ms: total.unknown_ms,
-        restore_ms: total.restore_ms,
-        majority_lost_ms: total.majority_lost_ms,
-        failures: total.failures,
-        late_failures: total.late_failures,
-        longest_ms: total.longest_ms,
-        slowest_ms: total.slowest_ms,
+stored! {
+    DayTotal as log::DayTotal {
+        start_ms, end_ms, count, unplanned_ms, exchange_ms, planned_ms, unknown_ms, restore_ms,
+        majority_lost_ms, failures, late_failures, longest_ms, slowest_ms
     }
 }
 
@@ -124,7 +95,7 @@ fn total_of(total: &log::DayTotal) -> DayTotal {
 mod tests {
     use domain::Reliability;
     use domain::limits::{
-        ACCOUNT_SERIES_MAX, ACCOUNTS_MAX, BOT_GAPS_MAX, DAY_TOTALS_MAX, REPORTED_AUDITS_BYTES_MAX, HALTS_MAX,
+        ACCOUNT_SERIES_MAX, ACCOUNTS_MAX, BOT_GAPS_MAX, DAY_TOTALS_MAX, HALTS_MAX, REPORTED_AUDITS_BYTES_MAX,
         STRATEGIES_MAX, STRATEGY_SERIES_MAX,
     };
     use domain::reliability::bot_gaps::{Gap, GapCause, StrategyGaps};

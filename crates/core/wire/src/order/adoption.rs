@@ -1,6 +1,4 @@
 //! Conversions of an adoption, the command that gives external orders to a strategy.
-//!
-//! Invalid data is a [`DecodeError`], and so are ids that are repeated or out of order.
 
 use domain::Audit;
 use domain::orders::command::{Adoption, OrderAction};

@@ -1,7 +1,5 @@
 //! Conversions of answers to order commands.
 //!
-//! Invalid data is a [`DecodeError`].
-//!
 //! `Signing` is the data that the sender of an authorised request signs: the client order id, the timestamp,
 //! and the window after which the exchange refuses the request.
 
@@ -11,9 +9,9 @@ use lean_string::{LeanString, ToLeanString};
 
 use crate::error::required_field;
 use crate::log::order_answer::Answer as Kind;
+use crate::order::client_order_id_of;
 use crate::order::order_of;
 use crate::order::reason::reasons_of;
-use crate::order::report::client_order_id_of;
 use crate::{DecodeError, log};
 
 impl From<&OrderAnswer> for log::OrderAnswer {

@@ -1,17 +1,14 @@
 //! Conversions of the fills of a stored order.
 //!
-//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
-//!
 //! Fills have one of two *layouts*, which decides how they are kept and hashed: the older `Listed`, or
 //! `Summed`. Only the latter marks single fills as disputed, and keeps the fills beyond its limit as sums,
 //! the *overflow*.
 
 use domain::orders::fills::{Fills, KeptFill, Layout, Overflow};
-use lean_string::ToLeanString;
 
 use crate::order::report::trade_of;
-use crate::order::{decimal_of, decimal_text, parse_stored};
 use crate::sorted_rows::{ascending_map, ascending_set};
+use crate::stored::stored;
 use crate::{DecodeError, log};
 
 /// Encodes the fields that only the summed layout has, or returns `None` for the listed one. A disputed fill
@@ -49,20 +46,4 @@ pub(super) fn fills_of(
     Ok(fills)
 }
 
-impl From<&Overflow> for log::FillOverflow {
-    fn from(Overflow { last, traded, busted }: &Overflow) -> Self {
-        Self { last: last.to_lean_string(), traded: decimal_text(traded), busted: decimal_text(busted) }
-    }
-}
-
-impl TryFrom<log::FillOverflow> for Overflow {
-    type Error = DecodeError;
-
-    fn try_from(log::FillOverflow { last, traded, busted }: log::FillOverflow) -> Result<Self, DecodeError> {
-        Ok(Self {
-            last: parse_stored("FillOverflow.last", &last)?,
-            traded: decimal_of("FillOverflow.traded", &traded)?,
-            busted: decimal_of("FillOverflow.busted", &busted)?,
-        })
-    }
-}
+stored! { Overflow as log::FillOverflow { last, traded, busted } }

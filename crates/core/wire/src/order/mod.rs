@@ -21,35 +21,6 @@ use lean_string::{LeanString, ToLeanString};
 
 use crate::DecodeError;
 
-/// Implements the conversions between an enumeration of `domain` and its protobuf counterpart, written
-/// `Domain as Protobuf { variants }`. The protobuf one has an additional `Unspecified`, which fails to
-/// decode.
-macro_rules! enum_conversions {
-    ($($domain:ident as $log:ident { $($variant:ident),+ })+) => {
-        $(impl From<$domain> for crate::log::$log {
-            fn from(value: $domain) -> Self {
-                match value {
-                    $($domain::$variant => Self::$variant,)+
-                }
-            }
-        }
-
-        impl TryFrom<crate::log::$log> for $domain {
-            type Error = crate::DecodeError;
-
-            fn try_from(value: crate::log::$log) -> Result<Self, crate::DecodeError> {
-                match value {
-                    crate::log::$log::Unspecified => {
-                        Err(crate::DecodeError::new(stringify!($log), "unspecified"))
-                    }
-                    $(crate::log::$log::$variant => Ok(Self::$variant),)+
-                }
-            }
-        })+
-    };
-}
-pub(crate) use enum_conversions;
-
 /// Parses a stored name or number. `what` names the field for the error, as in all functions below.
 pub(crate) fn parse_stored<T: FromStr<Err: ToString>>(
     what: &'static str,

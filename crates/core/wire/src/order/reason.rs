@@ -1,6 +1,4 @@
 //! Conversions of the reasons why an order is not authorised.
-//!
-//! Invalid data is a [`DecodeError`].
 
 use domain::orders::reason::{
     Fault, Field, Limit, LimitScope, Mode, PriceSource, Reason, ReferencePrice, Scope,
@@ -10,10 +8,11 @@ use crate::error::{enum_of, required_field};
 use crate::key::token_of;
 use crate::log::invalid_field::Fault as FaultKind;
 use crate::log::reason::Reason as Kind;
-use crate::order::{decimal_of, decimal_text, enum_conversions, lease_name_of, order_of};
+use crate::order::{decimal_of, decimal_text, lease_name_of, order_of};
+use crate::stored::stored_enum;
 use crate::{DecodeError, log};
 
-enum_conversions! {
+stored_enum! {
     Field as OrderField {
         Key, Account, Strategy, Symbol, OrderType, TimeInForce, Quantity, Price, StopPrice, Notional, ReduceOnly, Order,
         Cumulative, Trades, Commission, TrailingDelta, QuoteQuantity, PositionSide, WorkingType, ClosePosition, List, Label,

@@ -1,14 +1,11 @@
 //! Conversions of reports: facts about an order from a venue or a bot.
 //!
-//! Invalid data is a [`DecodeError`].
-//!
 //! A report names an order and has one `Fact`, such as a status, trades or the outcome of a cancel. Its
 //! `Terms` are side, type, quantity and price as the exchange describes them.
 
 use domain::Serial;
 use domain::orders::external::ForcedCause;
 use domain::orders::fill::{Commission, Fill, FillKey};
-use domain::orders::id::ClientOrderId;
 use domain::orders::report::{
     CancelOutcome, Conditions, Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, UnknownCause,
     VenueStatus,
@@ -16,15 +13,14 @@ use domain::orders::report::{
 use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
-use crate::order::options::{position_side_number, position_side_of};
-use crate::order::request::time_in_force_of;
+use crate::order::client_order_id_of;
 use crate::order::{
-    decimal_of, decimal_option_of, decimal_text, enum_conversions, order_of, parse_stored,
-    parse_stored_option,
+    decimal_of, decimal_option_of, decimal_text, order_of, parse_stored, parse_stored_option,
 };
+use crate::stored::{Stored, stored, stored_enum};
 use crate::{DecodeError, log};
 
-enum_conversions! {
+stored_enum! {
     ReportSource as Witness { Venue, Bot }
     ForcedCause as ForcedCause { Liquidation, Adl, Settlement }
     UnknownCause as UnknownCause { Timeout, Reset, ServerError, SenderLost, NotUnderstood }
@@ -88,11 +84,6 @@ impl TryFrom<log::Report> for Report {
             fact: required_field("Report.fact", fact)?.try_into()?,
         })
     }
-}
-
-pub(crate) fn client_order_id_of(what: &'static str, client: &str) -> Result<ClientOrderId, DecodeError> {
-    ClientOrderId::parse(client)
-        .ok_or_else(|| DecodeError::new(what, "not a client order id of this program"))
 }
 
 impl From<&Fact> for log::report::Fact {
@@ -230,11 +221,11 @@ impl From<&Terms> for log::Terms {
         } = *conditions;
         Self {
             side: log::OrderSide::from(*side).into(),
-            order_type: order_type.map_or(log::OrderType::Unspecified, Into::into).into(),
-            time_in_force: time_in_force.map_or(log::TimeInForce::Unspecified, Into::into).into(),
+            order_type: order_type.store(),
+            time_in_force: time_in_force.store(),
             quantity: quantity.as_ref().map(decimal_text),
             price: price.as_ref().map(decimal_text),
-            position_side: position_side_number(*position_side),
+            position_side: position_side.store(),
             stop_price: stop_price.as_ref().map(decimal_text),
             trailing_delta_bps,
             reduce_only,
@@ -266,19 +257,13 @@ impl TryFrom<log::Terms> for Terms {
             expires_at_ms,
         } = terms;
         let stop_price = decimal_option_of("Terms.stop_price", stop_price)?;
-
-        // A report need not name the type of the order.
-        let order_type = match enum_of("Terms.order_type", order_type)? {
-            log::OrderType::Unspecified => None,
-            order_type => Some(order_type.try_into()?),
-        };
         Ok(Self {
             side: enum_of::<log::OrderSide>("Terms.side", side)?.try_into()?,
-            order_type,
-            time_in_force: time_in_force_of("Terms.time_in_force", time_in_force)?,
+            order_type: Stored::load("Terms.order_type", order_type)?,
+            time_in_force: Stored::load("Terms.time_in_force", time_in_force)?,
             quantity: decimal_option_of("Terms.quantity", quantity)?,
             price: decimal_option_of("Terms.price", price)?,
-            position_side: position_side_of("Terms.position_side", position_side)?,
+            position_side: Stored::load("Terms.position_side", position_side)?,
             conditions: Conditions {
                 stop_price,
                 trailing_delta_bps,
@@ -297,10 +282,6 @@ pub(crate) fn trade(key: &FillKey, fill: &Fill) -> log::Trade {
     let FillKey { trade, venue_order_id } = key;
     let Fill { quantity, price, quote_quantity, realized_profit, is_bust, commission, maker, venue_ms } =
         fill;
-    let commission = commission.as_ref().map(|Commission { amount, asset }| log::Commission {
-        amount: decimal_text(amount),
-        asset: asset.as_str().into(),
-    });
     log::Trade {
         trade: trade.as_str().into(),
         venue_order_id: venue_order_id.as_str().into(),
@@ -309,7 +290,7 @@ pub(crate) fn trade(key: &FillKey, fill: &Fill) -> log::Trade {
         quote_quantity: quote_quantity.as_ref().map(decimal_text),
         realized_profit: realized_profit.as_ref().map(decimal_text),
         is_bust: *is_bust,
-        commission,
+        commission: commission.store(),
         maker: *maker,
         venue_ms: *venue_ms,
     }
@@ -332,21 +313,17 @@ pub(crate) fn trade_of(trade: log::Trade) -> Result<(FillKey, Fill), DecodeError
         trade: parse_stored("Trade.trade", &trade)?,
         venue_order_id: parse_stored("Trade.venue_order_id", &venue_order_id)?,
     };
-    let commission = commission.map(|log::Commission { amount, asset }| {
-        Ok::<_, DecodeError>(Commission {
-            amount: decimal_of("Commission.amount", &amount)?,
-            asset: parse_stored("Commission.asset", &asset)?,
-        })
-    });
     let fill = Fill {
         quantity: decimal_of("Trade.quantity", &quantity)?,
         price: decimal_of("Trade.price", &price)?,
         quote_quantity: decimal_option_of("Trade.quote_quantity", quote_quantity)?,
         realized_profit: decimal_option_of("Trade.realized_profit", realized_profit)?,
         is_bust,
-        commission: commission.transpose()?,
+        commission: Stored::load("Trade.commission", commission)?,
         maker,
         venue_ms,
     };
     Ok((key, fill))
 }
+
+stored! { Commission as log::Commission { amount, asset } }

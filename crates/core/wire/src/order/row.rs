@@ -1,7 +1,5 @@
 //! Conversions of stored orders, in snapshots and in the history, and of the tombstones of archived ones.
 //!
-//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
-//!
 //! *Evidence* is the join of all reports about an order. An order has two: `venue` from the exchange and from
 //! trusted bots, and `hints` from other bots. A *tombstone* keeps the idempotency key of an archived order,
 //! so that it is never placed twice. A *watermark* stands for the evicted keys of a strategy.
@@ -28,12 +26,10 @@ use crate::image::epoch_of;
 use crate::order::fills::{fills_of, summed_fills};
 use crate::order::reason::{PLAIN, reasons_of};
 use crate::order::report::trade;
-use crate::order::{
-    client_order_id_of, decimal_of, decimal_option_of, decimal_text, order_of, parse_stored,
-    parse_stored_option,
-};
+use crate::order::{decimal_of, decimal_option_of, decimal_text, order_of, parse_stored};
 use crate::record::u128_bytes;
 use crate::sorted_rows::{ascending_map, ascending_set};
+use crate::stored::{Stored, stored, stored_enum_with_default};
 use crate::{DecodeError, log};
 
 impl From<&Order> for log::OrderRow {
@@ -71,32 +67,23 @@ impl From<&Order> for log::OrderRow {
             Origin::External(external) => Kind::External((&**external).into()),
         };
 
-        // Spot is the default, so that orders from before futures keep their bytes.
-        let market = match market {
-            Market::Spot => log::Market::Unspecified,
-            Market::Linear => log::Market::Linear,
-        };
-
         // Empty evidence is left out.
         let evidence_row = |evidence: &Evidence| (!evidence.is_empty()).then(|| evidence.into());
         Self {
             id: id.0.0,
             origin: Some(origin),
-            market: market.into(),
+            market: market.store(),
             is_closing: *is_closing,
             is_activated: *is_activated,
             amendment: amendment.as_deref().map(Into::into),
             authorization: authorization.as_ref().map(Into::into),
             denial: denial.as_ref().map(Into::into),
             cancels: cancels.iter().map(|cancel| cancel.0).collect(),
-            chain: chain.as_deref().map(|Chain { first, replaces }| log::Chain {
-                first: first.0.0,
-                replaces: replaces.map(|order| order.0.0),
-            }),
+            chain: chain.store(),
             oco: oco.map(|oco| oco.stop.0.0),
             venue: evidence_row(venue),
             hints: evidence_row(hints),
-            presence: log::Presence::from(*presence).into(),
+            presence: presence.store(),
             resolution: resolution.as_deref().map(Into::into),
             revision: revision.0,
             updated_at_ns: updated_at.as_ns(),
@@ -144,10 +131,6 @@ impl TryFrom<log::OrderRow> for Order {
             Kind::Intent(intent) => Origin::Intent(Arc::new(intent.try_into()?)),
             Kind::External(external) => Origin::External(Box::new(external.try_into()?)),
         };
-        let market = match enum_of("OrderRow.market", market)? {
-            log::Market::Unspecified => Market::Spot,
-            log::Market::Linear => Market::Linear,
-        };
         let cancels =
             ascending_set("OrderRow.cancels", cancels.into_iter().map(|cancel| Ok(Serial(cancel))))?;
         let evidence = |evidence: Option<log::Evidence>| evidence.map(TryInto::try_into).transpose();
@@ -155,21 +138,19 @@ impl TryFrom<log::OrderRow> for Order {
         Ok(Self {
             id: order_of(id),
             origin,
-            market,
+            market: Stored::load("OrderRow.market", market)?,
             is_closing,
             is_activated,
-            amendment: amendment.map(TryInto::try_into).transpose()?.map(Box::new),
+            amendment: Stored::load("OrderRow.amendment", amendment)?,
             authorization: authorization.map(TryInto::try_into).transpose()?,
             denial: denial.map(TryInto::try_into).transpose()?,
             cancels: cancels.into_iter().collect(),
-            chain: chain.map(|log::Chain { first, replaces }| {
-                Box::new(Chain { first: order_of(first), replaces: replaces.map(order_of) })
-            }),
+            chain: Stored::load("OrderRow.chain", chain)?,
             oco: oco.map(|stop| Oco { stop: order_of(stop) }),
             venue: evidence(venue)?.unwrap_or_default(),
             hints: evidence(hints)?.map(Hints::from).unwrap_or_default(),
             joined_fills: JoinedFills::default(),
-            presence: enum_of::<log::Presence>("OrderRow.presence", presence)?.into(),
+            presence: Stored::load("OrderRow.presence", presence)?,
             resolution: resolution.map(TryInto::try_into).transpose()?.map(Box::new),
             revision: Serial(revision),
             updated_at: LogTime::from_ns(updated_at_ns),
@@ -183,62 +164,16 @@ impl TryFrom<log::OrderRow> for Order {
     }
 }
 
-impl From<&External> for log::ExternalOrder {
-    fn from(external: &External) -> Self {
-        let External { account, symbol, restored, list, owner, forced, client_id, adopted_at } = external;
-        Self {
-            account: account.as_str().into(),
-            symbol: symbol.as_str().into(),
-            restored: restored.map(|id| id.to_lean_string()),
-            list: list.as_ref().map(ToLeanString::to_lean_string),
-            owner: owner.as_ref().map(ToLeanString::to_lean_string),
-            forced: forced.map_or(log::ForcedCause::Unspecified, Into::into).into(),
-            client_id: client_id.as_ref().map(ToLeanString::to_lean_string),
-            adopted_at_ns: adopted_at.map(LogTime::as_ns),
-        }
+stored! {
+    External as log::ExternalOrder {
+        account, symbol, restored, list, owner, forced, client_id, adopted_at: adopted_at_ns
     }
+    Authorization as log::Authorization { serial, term, at: at_ns, sender, wall_ms, window_ms }
+    Chain as log::Chain { first, replaces }
+    Valuation as log::Valuation { price, contract_size, quote }
 }
 
-impl TryFrom<log::ExternalOrder> for External {
-    type Error = DecodeError;
-
-    fn try_from(external: log::ExternalOrder) -> Result<Self, DecodeError> {
-        let log::ExternalOrder { account, symbol, restored, list, owner, forced, client_id, adopted_at_ns } =
-            external;
-        let forced = match enum_of("ExternalOrder.forced", forced)? {
-            log::ForcedCause::Unspecified => None,
-            cause => Some(cause.try_into()?),
-        };
-        Ok(Self {
-            account: parse_stored("ExternalOrder.account", &account)?,
-            symbol: parse_stored("ExternalOrder.symbol", &symbol)?,
-            restored: restored.map(|id| client_order_id_of("ExternalOrder.restored", &id)).transpose()?,
-            list: parse_stored_option("ExternalOrder.list", list)?,
-            owner: parse_stored_option("ExternalOrder.owner", owner)?,
-            forced,
-            client_id: parse_stored_option("ExternalOrder.client_id", client_id)?,
-            adopted_at: adopted_at_ns.map(LogTime::from_ns),
-        })
-    }
-}
-
-impl From<&Authorization> for log::Authorization {
-    fn from(authorization: &Authorization) -> Self {
-        let Authorization { serial, term, at, sender, wall_ms, window_ms } = *authorization;
-        let sender = log::Sender::from(sender).into();
-        Self { serial: serial.0, term, at_ns: at.as_ns(), sender, wall_ms, window_ms }
-    }
-}
-
-impl TryFrom<log::Authorization> for Authorization {
-    type Error = DecodeError;
-
-    fn try_from(authorization: log::Authorization) -> Result<Self, DecodeError> {
-        let log::Authorization { serial, term, at_ns, sender, wall_ms, window_ms } = authorization;
-        let sender = enum_of::<log::Sender>("Authorization.sender", sender)?.try_into()?;
-        Ok(Self { serial: Serial(serial), term, at: LogTime::from_ns(at_ns), sender, wall_ms, window_ms })
-    }
-}
+stored_enum_with_default! { Market as Market { Spot; Linear } }
 
 impl From<&Denial> for log::Denial {
     fn from(denial: &Denial) -> Self {
@@ -263,30 +198,6 @@ impl TryFrom<log::Denial> for Denial {
             Kind::Withdrawn(PLAIN) => Self::Withdrawn,
             Kind::Expired(PLAIN) => Self::Expired,
             Kind::Refused(log::Reasons { reasons }) => Self::Refused(reasons_of(reasons)?),
-        })
-    }
-}
-
-impl From<&Valuation> for log::Valuation {
-    fn from(valuation: &Valuation) -> Self {
-        let Valuation { price, contract_size, quote } = valuation;
-        Self {
-            price: decimal_text(price),
-            contract_size: decimal_text(contract_size),
-            quote: quote.as_str().into(),
-        }
-    }
-}
-
-impl TryFrom<log::Valuation> for Valuation {
-    type Error = DecodeError;
-
-    fn try_from(valuation: log::Valuation) -> Result<Self, DecodeError> {
-        let log::Valuation { price, contract_size, quote } = valuation;
-        Ok(Self {
-            price: decimal_of("Valuation.price", &price)?,
-            contract_size: decimal_of("Valuation.contract_size", &contract_size)?,
-            quote: parse_stored("Valuation.quote", &quote)?,
         })
     }
 }

@@ -8,7 +8,8 @@ use lean_string::ToLeanString;
 use crate::log;
 use crate::log::command as kind;
 use crate::record::u128_bytes;
-use crate::trading::{balance, flatten, futures, ledger, market, position, protection};
+use crate::stored::Stored;
+use crate::trading::{balance, futures, ledger, market, position, protection};
 
 /// Encodes a trading command as its variant of `kind::Action`, the protobuf `oneof` of all commands.
 /// `command.rs` decodes it.
@@ -95,11 +96,11 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
         TradingAction::RecordFutures { account, entry } => {
             kind::Action::RecordFutures(futures::message(account, entry))
         }
-        TradingAction::EndFlatten { subject, account, rests, audit } => {
+        TradingAction::EndFlatten { subject, account, residuals, audit } => {
             kind::Action::EndFlatten(log::EndFlatten {
                 subject: Some(subject.into()),
                 account: account.to_lean_string(),
-                rests: rests.iter().map(flatten::rest_row).collect(),
+                rests: residuals.store(),
                 audit: Some((&**audit).into()),
             })
         }

@@ -1,6 +1,4 @@
 //! Conversions of answers to trading commands.
-//!
-//! Invalid data is a [`DecodeError`].
 
 use domain::trading::command::TradingAnswer;
 use domain::trading::configuration::{Problem, Revision};

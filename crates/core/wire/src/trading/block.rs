@@ -1,6 +1,4 @@
 //! Conversions of blocks: why an account or a symbol takes no new orders.
-//!
-//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +8,12 @@ use domain::{AccountId, Symbol};
 use lean_string::ToLeanString;
 
 use crate::error::{enum_of, required_field};
-use crate::order::{enum_conversions, parse_stored, parse_stored_option};
+use crate::order::{parse_stored, parse_stored_option};
 use crate::sorted_rows::ascending_map;
+use crate::stored::stored_enum;
 use crate::{DecodeError, log};
 
-enum_conversions! {
+stored_enum! {
     BlockCause as BlockCause {
         Unread, UnresolvedOrder, UnknownSymbol, Halted, TakeOver, OrderCount, Key, Futures, Difference, TooLate,
         Liquidation, PositionDifference, Settings

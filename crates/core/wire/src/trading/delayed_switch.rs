@@ -1,19 +1,18 @@
 //! Conversions of delayed kill switches, and of the releases of scopes.
 //!
-//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
-//!
 //! A *delayed* kill switch is one that a node has kept until it had a quorum again. `Releases` has the serial
 //! at which the kill switch of each scope was last released, with which a delayed one is compared. Its `seen`
 //! is the last serial that the node had applied when it got the request.
 
 use bytes::Bytes;
 use domain::Serial;
-use domain::trading::delayed_switch::{DelayedSwitch, Releases};
+use domain::trading::Subject;
+use domain::trading::delayed_switch::DelayedSwitch;
 
 use crate::error::bytes_16_of;
 use crate::record::audit_of;
 use crate::request_id::{fingerprint_of, fingerprint_to_wire};
-use crate::sorted_rows::ascending_map;
+use crate::stored::stored_map;
 use crate::trading::records::subject_of;
 use crate::{DecodeError, log};
 
@@ -55,17 +54,4 @@ impl TryFrom<log::DelayedSwitch> for DelayedSwitch {
     }
 }
 
-pub(super) fn release_rows(releases: &Releases) -> Vec<log::ReleaseRow> {
-    releases
-        .0
-        .iter()
-        .map(|(subject, serial)| log::ReleaseRow { subject: Some(subject.into()), serial: serial.0 })
-        .collect()
-}
-
-pub(super) fn releases_of(rows: Vec<log::ReleaseRow>) -> Result<Releases, DecodeError> {
-    let release = |log::ReleaseRow { subject, serial }| {
-        Ok((subject_of("ReleaseRow.subject", subject)?, Serial(serial)))
-    };
-    Ok(Releases(ascending_map("TradingRow.releases", rows.into_iter().map(release))?))
-}
+stored_map! { Subject => Serial as log::ReleaseRow { subject => serial } }

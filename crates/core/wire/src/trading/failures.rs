@@ -1,7 +1,5 @@
 //! Conversions of the streaks of failed orders.
 //!
-//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
-//!
 //! A *streak* is a series of failures without a success between them. An account has one for each *kind* of
 //! order, a symbol with an order type, and one for all its orders, whose kind is `None`.
 

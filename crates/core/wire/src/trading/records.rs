@@ -1,48 +1,40 @@
 //! Conversions of switches, reconciled accounts and counters.
 //!
-//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
-//!
 //! A `Subject` is the scope of a kill switch or a trading mode. There are two kinds of circuit breakers:
 //! `Switches::breakers` are those that an operator has forced open, and the *turned* ones are those that open
 //! and close by themselves. The *clock* of a rate limit is the time at which the messages so far would be
 //! over at an even pace.
 
+use std::collections::BTreeMap;
+
 use domain::image::TradingRecords;
+use domain::orders::archived::ArchivedOrders;
+use domain::orders::archived_external::ArchivedExternal;
 use domain::orders::reason::Mode;
+use domain::trading::bots::Bots;
 use domain::trading::configuration::Day;
-use domain::trading::counters::{Counters, LastTrade, NotionalKey};
+use domain::trading::counters::{Counters, NotionalKey};
+use domain::trading::delayed_switch::Releases;
+use domain::trading::profit::Profits;
+use domain::trading::protection::Protection;
 use domain::trading::reconciled::Reconciled;
+use domain::trading::reserve::Reserves;
 use domain::trading::scope::{LimitKey, Owner, Subject};
 use domain::trading::switch::{SwitchNote, Switches};
 use domain::trading::total::Total;
-use domain::{LogTime, Serial, Symbol};
+use domain::trading::{Ledgers, MarketPrices};
+use domain::{AccountId, VenueId};
+use domain::{LogTime, Symbol};
 use lean_string::{LeanString, ToLeanString};
 
 use crate::error::{enum_of, required_field};
-use crate::order::{decimal_of, decimal_text, parse_stored, parse_stored_option};
+use crate::order::{parse_stored, parse_stored_option};
 use crate::sorted_rows::ascending_map;
-use crate::trading::archived::{
-    archived_external_of, archived_external_row, archived_of, external_watermark_row, last_archived_row,
-};
-use crate::trading::balance::{balances_of, balances_row};
+use crate::stored::{Stored, converted, stored, stored_map};
 use crate::trading::block::{block_rows, blocks_of};
-use crate::trading::bots::{bots_of, grants_row, hand_over_row, unsaved_order_row};
-use crate::trading::breaker::{breaker_of, breaker_row};
-use crate::trading::delayed_switch::{release_rows, releases_of};
 use crate::trading::failures::{failures_of, failures_rows};
-use crate::trading::flatten::{lifted_stop_of, lifted_stop_row};
 use crate::trading::futures::{books_of, books_row};
-use crate::trading::incidents::{
-    incidents_of, incidents_row, lease_loss_of, lease_loss_row, reserved_keys_row, reserved_orders_row,
-    reserves_of,
-};
-use crate::trading::ledger::{ledger_rows, ledgers_of};
-use crate::trading::market::{price_rows, prices_of, reported_trade_of, reported_trade_row};
-use crate::trading::mass_cancel::{mass_cancel_of, mass_cancel_row};
-use crate::trading::position::{
-    day_row, former_base_row, position_rows, positions_of, profits_of, sums_row, unpriced_fee_row,
-};
-use crate::trading::protection::{protection_of, protection_row};
+use crate::trading::position::{position_rows, positions_of};
 use crate::{DecodeError, log};
 
 impl From<&Subject> for log::Subject {
@@ -86,17 +78,37 @@ pub(crate) fn subject_of(what: &'static str, subject: Option<log::Subject>) -> R
     required_field(what, subject)?.try_into()
 }
 
-impl From<&SwitchNote> for log::Note {
-    fn from(note: &SwitchNote) -> Self {
-        let SwitchNote { actor, reason, serial, wall_ms } = note;
-        Self { actor: actor.into(), reason: reason.into(), serial: serial.0, wall_ms: *wall_ms }
-    }
+stored! { SwitchNote as log::Note { actor, reason, serial, wall_ms } }
+
+stored_map! {
+    Subject => SwitchNote as log::KillRow { subject => note }
+    VenueId => SwitchNote as log::BreakerRow { venue => note }
+    AccountId => u64 as log::RecordReconciled { account => term }
+    LimitKey => LogTime as log::ClockRow { limit => clock_ns }
+    NotionalKey => Total as log::NotionalRow { NotionalKey { limit, quote } => notional }
 }
 
-/// Decodes the note of a switch: the actor, the reason and the time of its last change.
-pub(crate) fn note_of(note: Option<log::Note>) -> Result<SwitchNote, DecodeError> {
-    let log::Note { actor, reason, serial, wall_ms } = required_field("Note", note)?;
-    Ok(SwitchNote { actor: actor.into(), reason: reason.into(), serial: Serial(serial), wall_ms })
+converted! { Subject as log::Subject, LimitKey as log::LimitKey }
+
+impl Stored<Vec<log::ModeRow>> for BTreeMap<Subject, (Mode, SwitchNote)> {
+    fn store(&self) -> Vec<log::ModeRow> {
+        let row = |(subject, (mode, note)): (&Subject, &(Mode, SwitchNote))| log::ModeRow {
+            subject: subject.store(),
+            mode: mode.store(),
+            note: note.store(),
+        };
+        self.iter().map(row).collect()
+    }
+
+    fn load(what: &'static str, rows: Vec<log::ModeRow>) -> Result<Self, DecodeError> {
+        let modes = rows.into_iter().map(|log::ModeRow { subject, mode, note }| {
+            Ok((
+                subject_of("ModeRow.subject", subject)?,
+                (mode_of(mode)?, Stored::load("ModeRow.note", note)?),
+            ))
+        });
+        ascending_map(what, modes)
+    }
 }
 
 impl From<&LimitKey> for log::LimitKey {
@@ -111,15 +123,17 @@ impl From<&LimitKey> for log::LimitKey {
     }
 }
 
-/// Decodes the scope of a risk limit: an account or a strategy, and optionally one symbol.
-pub(super) fn limit_key_of(key: Option<log::LimitKey>) -> Result<LimitKey, DecodeError> {
-    use log::limit_key::Owner as Kind;
-    let log::LimitKey { owner, symbol } = required_field("LimitKey", key)?;
-    let owner = match required_field("LimitKey.owner", owner)? {
-        Kind::Account(id) => Owner::Account(parse_stored("LimitKey.account", &id)?),
-        Kind::Strategy(id) => Owner::Strategy(parse_stored("LimitKey.strategy", &id)?),
-    };
-    Ok(LimitKey { owner, symbol: parse_stored_option("LimitKey.symbol", symbol)? })
+impl TryFrom<log::LimitKey> for LimitKey {
+    type Error = DecodeError;
+
+    fn try_from(log::LimitKey { owner, symbol }: log::LimitKey) -> Result<Self, DecodeError> {
+        use log::limit_key::Owner as Kind;
+        let owner = match required_field("LimitKey.owner", owner)? {
+            Kind::Account(id) => Owner::Account(parse_stored("LimitKey.account", &id)?),
+            Kind::Strategy(id) => Owner::Strategy(parse_stored("LimitKey.strategy", &id)?),
+        };
+        Ok(Self { owner, symbol: parse_stored_option("LimitKey.symbol", symbol)? })
+    }
 }
 
 /// Encodes all trading records but the configuration and the orders, as one row of a snapshot.
@@ -146,186 +160,112 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
     let Switches { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = switches;
     let Counters { positions, clocks, day, notionals, last_trades, reported_trades } = counters;
 
-    let kill = |(subject, note): (&Subject, &SwitchNote)| log::KillRow {
-        subject: Some(subject.into()),
-        note: Some(note.into()),
-    };
-    let mode = |(subject, (mode, note)): (&Subject, &(Mode, SwitchNote))| log::ModeRow {
-        subject: Some(subject.into()),
-        mode: log::TradingMode::from(*mode).into(),
-        note: Some(note.into()),
-    };
-    let notional = |(key, notional): (&NotionalKey, &Total)| log::NotionalRow {
-        limit: Some((&key.limit).into()),
-        quote: key.quote.to_lean_string(),
-        notional: notional.to_lean_string(),
-    };
-    let clock = |(key, clock): (&LimitKey, &LogTime)| log::ClockRow {
-        limit: Some(key.into()),
-        clock_ns: clock.as_ns(),
-    };
-
     log::TradingRow {
-        kills: kills.iter().map(kill).collect(),
-        modes: modes.iter().map(mode).collect(),
-        breakers: breakers
-            .iter()
-            .map(|(venue, note)| log::BreakerRow { venue: venue.to_lean_string(), note: Some(note.into()) })
-            .collect(),
-        reconciled: reconciled
-            .terms
-            .iter()
-            .map(|(account, term)| log::RecordReconciled { account: account.to_lean_string(), term: *term })
-            .collect(),
+        kills: kills.store(),
+        modes: modes.store(),
+        breakers: breakers.store(),
+        mass_cancels: mass_cancels.store(),
+        lifted_stops: lifted_stops.store(),
+        reconciled: reconciled.terms.store(),
+        clocks: clocks.store(),
+        notionals: notionals.store(),
+        last_trades: last_trades.store(),
+        reported_trades: reported_trades.store(),
+        turned_breakers: turned_breakers.store(),
+        ledgers: ledgers.0.store(),
+        market_prices: market_prices.0.store(),
+        position_sums: profits.sums.store(),
+        day_profits: profits.today.store(),
+        unpriced_fees: profits.unpriced_fees.store(),
+        former_bases: profits.former_bases.store(),
+        balances: balances.store(),
+        incidents: incidents.store(),
+        reserved_orders: reserves.orders.store(),
+        reserved_keys: reserves.keys.store(),
+        lease_losses: lease_losses.store(),
+        releases: releases.0.store(),
+        grants: bots.grants.store(),
+        unsaved_orders: bots.unsaved.store(),
+        hand_overs: bots.hand_overs.store(),
+        last_archived: archived.last_ids.store(),
+        archived_holds: archived.holds.store(),
+        archived_external: archived.external.closed_ms.store(),
+        external_watermarks: archived.external.watermarks_ms.store(),
+        is_recovering: *is_recovering,
         day: day.0,
         positions: position_rows(positions),
-        clocks: clocks.iter().map(clock).collect(),
-        notionals: notionals.iter().map(notional).collect(),
-        last_trades: last_trades
-            .iter()
-            .map(|((venue, symbol), last)| log::LastTradeRow {
-                venue: venue.to_lean_string(),
-                symbol: symbol.to_lean_string(),
-                venue_ms: last.venue_ms,
-                trade: last.trade.to_lean_string(),
-                price: decimal_text(&last.price),
-            })
-            .collect(),
-        turned_breakers: turned_breakers.iter().map(breaker_row).collect(),
         blocks: block_rows(&reconciled.blocks),
-        ledgers: ledger_rows(ledgers),
-        market_prices: price_rows(market_prices),
-        mass_cancels: mass_cancels.iter().map(mass_cancel_row).collect(),
-        is_recovering: *is_recovering,
-        lifted_stops: lifted_stops.iter().map(lifted_stop_row).collect(),
-        position_sums: profits.sums.iter().map(sums_row).collect(),
-        day_profits: profits.today.iter().map(day_row).collect(),
-        balances: balances.iter().map(balances_row).collect(),
         futures: futures.iter().map(books_row).collect(),
-        reported_trades: reported_trades.iter().map(reported_trade_row).collect(),
-        unpriced_fees: profits.unpriced_fees.iter().map(unpriced_fee_row).collect(),
-        former_bases: profits.former_bases.iter().map(former_base_row).collect(),
-        incidents: incidents.iter().map(incidents_row).collect(),
-        reserved_orders: reserves.orders.iter().map(reserved_orders_row).collect(),
-        reserved_keys: reserves.keys.iter().map(reserved_keys_row).collect(),
-        protection: protection_row(protection),
-        lease_losses: lease_losses.iter().map(lease_loss_row).collect(),
         failures: failures_rows(failures),
-        releases: release_rows(releases),
-        grants: bots.grants.iter().map(grants_row).collect(),
-        unsaved_orders: bots.unsaved.iter().map(unsaved_order_row).collect(),
-        hand_overs: bots.hand_overs.iter().map(hand_over_row).collect(),
-        last_archived: archived.last_ids.iter().map(last_archived_row).collect(),
-        archived_holds: archived.holds.iter().map(|id| id.0.0).collect(),
-        archived_external: archived.external.closed_ms.iter().map(archived_external_row).collect(),
-        external_watermarks: archived.external.watermarks_ms.iter().map(external_watermark_row).collect(),
+        // Empty records are left out, so that a snapshot below feature level 7 keeps its bytes.
+        protection: (*protection != Protection::default()).then(|| protection.into()),
     }
 }
 
 /// Decodes the row that [`trading_row`] has encoded.
 pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeError> {
-    // Kill switches with the progress of their mass cancels, trading modes, and breakers that are forced
-    // open.
-    let kills = row
-        .kills
-        .into_iter()
-        .map(|log::KillRow { subject, note }| Ok((subject_of("KillRow.subject", subject)?, note_of(note)?)));
-    let modes = row.modes.into_iter().map(|log::ModeRow { subject, mode, note }| {
-        Ok((subject_of("ModeRow.subject", subject)?, (mode_of(mode)?, note_of(note)?)))
-    });
-    let breakers = row.breakers.into_iter().map(|log::BreakerRow { venue, note }| {
-        Ok((parse_stored("BreakerRow.venue", &venue)?, note_of(note)?))
-    });
     let switches = Switches {
-        kills: ascending_map("TradingRow.kills", kills)?,
-        mass_cancels: ascending_map(
-            "TradingRow.mass_cancels",
-            row.mass_cancels.into_iter().map(mass_cancel_of),
-        )?,
+        kills: Stored::load("TradingRow.kills", row.kills)?,
+        mass_cancels: Stored::load("TradingRow.mass_cancels", row.mass_cancels)?,
         is_recovering: row.is_recovering,
-        lifted_stops: ascending_map(
-            "TradingRow.lifted_stops",
-            row.lifted_stops.into_iter().map(lifted_stop_of),
-        )?,
-        modes: ascending_map("TradingRow.modes", modes)?,
-        breakers: ascending_map("TradingRow.breakers", breakers)?,
+        lifted_stops: Stored::load("TradingRow.lifted_stops", row.lifted_stops)?,
+        modes: Stored::load("TradingRow.modes", row.modes)?,
+        breakers: Stored::load("TradingRow.breakers", row.breakers)?,
     };
 
-    // The Raft term in which each account was last reconciled, and the blocks of accounts and symbols.
-    let terms = row.reconciled.into_iter().map(|log::RecordReconciled { account, term }| {
-        Ok((parse_stored("RecordReconciled.account", &account)?, term))
-    });
-    let reconciled =
-        Reconciled { terms: ascending_map("TradingRow.reconciled", terms)?, blocks: blocks_of(row.blocks)? };
-
-    // The counters that risk limits are checked against.
-    let clocks = row
-        .clocks
-        .into_iter()
-        .map(|log::ClockRow { limit, clock_ns }| Ok((limit_key_of(limit)?, LogTime::from_ns(clock_ns))));
-    let notionals = row.notionals.into_iter().map(|log::NotionalRow { limit, quote, notional }| {
-        let key =
-            NotionalKey { limit: limit_key_of(limit)?, quote: parse_stored("NotionalRow.quote", &quote)? };
-        Ok((key, parse_stored("NotionalRow.notional", &notional)?))
-    });
-    let last_trades = row.last_trades.into_iter().map(|row| {
-        let log::LastTradeRow { venue, symbol, venue_ms, trade, price } = row;
-        let last = LastTrade {
-            venue_ms,
-            trade: parse_stored("LastTradeRow.trade", &trade)?,
-            price: decimal_of("LastTradeRow.price", &price)?,
-        };
-        let key =
-            (parse_stored("LastTradeRow.venue", &venue)?, parse_stored("LastTradeRow.symbol", &symbol)?);
-        Ok((key, last))
-    });
     let counters = Counters {
         positions: positions_of(row.positions)?,
-        clocks: ascending_map("TradingRow.clocks", clocks)?,
+        clocks: Stored::load("TradingRow.clocks", row.clocks)?,
         day: Day(row.day),
-        notionals: ascending_map("TradingRow.notionals", notionals)?,
-        last_trades: ascending_map("TradingRow.last_trades", last_trades)?,
-        reported_trades: ascending_map(
-            "TradingRow.reported_trades",
-            row.reported_trades.into_iter().map(reported_trade_of),
-        )?,
+        notionals: Stored::load("TradingRow.notionals", row.notionals)?,
+        last_trades: Stored::load("TradingRow.last_trades", row.last_trades)?,
+        reported_trades: Stored::load("TradingRow.reported_trades", row.reported_trades)?,
     };
 
-    // All other records.
-    let turned = row.turned_breakers.into_iter().map(breaker_of);
-    let breakers = ascending_map("TradingRow.turned_breakers", turned)?;
-    let ledgers = ledgers_of(row.ledgers)?;
-    let market_prices = prices_of(row.market_prices)?;
-    let profits = profits_of(row.position_sums, row.day_profits, row.unpriced_fees, row.former_bases)?;
-    let balances = ascending_map("TradingRow.balances", row.balances.into_iter().map(balances_of))?;
-    let futures = ascending_map("TradingRow.futures", row.futures.into_iter().map(books_of))?;
-    let incidents = ascending_map("TradingRow.incidents", row.incidents.into_iter().map(incidents_of))?;
-    let reserves = reserves_of(row.reserved_orders, row.reserved_keys)?;
-    let protection = protection_of(row.protection)?;
-    let lease_losses =
-        ascending_map("TradingRow.lease_losses", row.lease_losses.into_iter().map(lease_loss_of))?;
-    let releases = releases_of(row.releases)?;
-    let failures = failures_of(row.failures)?;
-    let bots = bots_of(row.grants, row.unsaved_orders, row.hand_overs)?;
-    let external = archived_external_of(row.archived_external, row.external_watermarks)?;
-    let archived = archived_of(row.last_archived, row.archived_holds, external)?;
+    let profits = Profits {
+        sums: Stored::load("TradingRow.position_sums", row.position_sums)?,
+        today: Stored::load("TradingRow.day_profits", row.day_profits)?,
+        unpriced_fees: Stored::load("TradingRow.unpriced_fees", row.unpriced_fees)?,
+        former_bases: Stored::load("TradingRow.former_bases", row.former_bases)?,
+    };
+
+    let bots = Bots {
+        grants: Stored::load("TradingRow.grants", row.grants)?,
+        unsaved: Stored::load("TradingRow.unsaved_orders", row.unsaved_orders)?,
+        hand_overs: Stored::load("TradingRow.hand_overs", row.hand_overs)?,
+    };
+
+    let archived = ArchivedOrders {
+        last_ids: Stored::load("TradingRow.last_archived", row.last_archived)?,
+        holds: Stored::load("TradingRow.archived_holds", row.archived_holds)?,
+        external: ArchivedExternal {
+            closed_ms: Stored::load("TradingRow.archived_external", row.archived_external)?,
+            watermarks_ms: Stored::load("TradingRow.external_watermarks", row.external_watermarks)?,
+        },
+    };
 
     Ok(TradingRecords {
         switches,
-        reconciled,
+        reconciled: Reconciled {
+            terms: Stored::load("TradingRow.reconciled", row.reconciled)?,
+            blocks: blocks_of(row.blocks)?,
+        },
         counters,
-        breakers,
-        ledgers,
-        market_prices,
+        breakers: Stored::load("TradingRow.turned_breakers", row.turned_breakers)?,
+        ledgers: Ledgers(Stored::load("TradingRow.ledgers", row.ledgers)?),
+        market_prices: MarketPrices(Stored::load("TradingRow.market_prices", row.market_prices)?),
         profits,
-        balances,
-        futures,
-        incidents,
-        reserves,
-        lease_losses,
-        failures,
-        releases,
-        protection,
+        balances: Stored::load("TradingRow.balances", row.balances)?,
+        futures: ascending_map("TradingRow.futures", row.futures.into_iter().map(books_of))?,
+        incidents: Stored::load("TradingRow.incidents", row.incidents)?,
+        reserves: Reserves {
+            orders: Stored::load("TradingRow.reserved_orders", row.reserved_orders)?,
+            keys: Stored::load("TradingRow.reserved_keys", row.reserved_keys)?,
+        },
+        lease_losses: Stored::load("TradingRow.lease_losses", row.lease_losses)?,
+        failures: failures_of(row.failures)?,
+        releases: Releases(Stored::load("TradingRow.releases", row.releases)?),
+        protection: row.protection.unwrap_or_default().try_into()?,
         bots,
         archived,
     })

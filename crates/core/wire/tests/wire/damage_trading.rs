@@ -66,7 +66,7 @@ fn invalid_configuration_field_is_named() {
         let again = config.strategies[0].symbol_limits[0].clone();
         config.strategies[0].symbol_limits.push(again);
     };
-    assert_eq!(bad_field(twice), "SymbolLimits");
+    assert_eq!(bad_field(twice), "Strategy.symbol_limits");
 
     assert_eq!(bad_field(|config| config.strategies[0].id.clear()), "Strategy.id");
     assert_eq!(bad_field(|config| config.strategies[0].lease.clear()), "Strategy.lease");
@@ -230,11 +230,11 @@ fn invalid_trading_record_is_named() {
 
     assert_eq!(bad_field(|records| records.kills.reverse()), "TradingRow.kills");
     assert_eq!(bad_field(|records| records.kills[0].subject = None), "KillRow.subject");
-    assert_eq!(bad_field(|records| records.kills[0].note = None), "Note");
+    assert_eq!(bad_field(|records| records.kills[0].note = None), "KillRow.note");
     assert_eq!(bad_field(|records| records.modes.push(records.modes[0].clone())), "TradingRow.modes");
     assert_eq!(bad_field(|records| records.modes[0].subject = None), "ModeRow.subject");
     assert_eq!(bad_field(|records| records.modes[0].mode = UNKNOWN_VARIANT), "TradingMode");
-    assert_eq!(bad_field(|records| records.modes[0].note = None), "Note");
+    assert_eq!(bad_field(|records| records.modes[0].note = None), "ModeRow.note");
     assert_eq!(
         bad_field(|records| records.breakers.push(records.breakers[0].clone())),
         "TradingRow.breakers"
@@ -245,7 +245,10 @@ fn invalid_trading_record_is_named() {
         "TurnedBreakerRow.venue"
     );
     assert_eq!(bad_field(|records| add_turned_breaker(records, |row| row.phase = 0)), "BreakerPhase");
-    assert_eq!(bad_field(|records| add_turned_breaker(records, |row| row.note = None)), "Note");
+    assert_eq!(
+        bad_field(|records| add_turned_breaker(records, |row| row.note = None)),
+        "TurnedBreakerRow.note"
+    );
 
     assert_eq!(bad_field(|records| records.ledgers = vec![log::LedgerRow::default()]), "LedgerRow.account");
     assert_eq!(bad_field(|records| records.ledgers = vec![ledger(None, 1); 2]), "TradingRow.ledgers");
@@ -276,7 +279,7 @@ fn invalid_trading_record_is_named() {
         "PositionRow.position"
     );
     assert_eq!(bad_field(|records| records.clocks.push(records.clocks[0].clone())), "TradingRow.clocks");
-    assert_eq!(bad_field(|records| records.clocks[0].limit = None), "LimitKey");
+    assert_eq!(bad_field(|records| records.clocks[0].limit = None), "ClockRow.limit");
     assert_eq!(bad_field(|records| records.clocks[0].limit.as_mut().unwrap().owner = None), "LimitKey.owner");
     assert_eq!(
         bad_field(|records| records.clocks[0].limit.as_mut().unwrap().symbol = Some(LeanString::new())),

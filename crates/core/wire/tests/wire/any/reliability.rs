@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use domain::reliability::audits::{ReportedAudit, ReportedAudits};
 use domain::reliability::decisions::{Decisions, Silence};
-use domain::reliability::jobs::LastJob;
 use domain::reliability::halts::{AccountHalts, Halt, HaltKey, Halts};
+use domain::reliability::jobs::LastJob;
 use domain::reliability::totals::{DayTotal, LostRecords, Series, Totals};
 use domain::reliability::uptime::Interruption;
 use domain::trading::HaltCause;

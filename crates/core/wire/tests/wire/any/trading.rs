@@ -26,7 +26,7 @@ use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::market::{MarketPrice, MarketPrices};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
-use domain::trading::protection::{EndedStop, FailedExits, Protection, SuccessorPass, StopEnd, Watch};
+use domain::trading::protection::{EndedStop, FailedExits, Protection, StopEnd, SuccessorPass, Watch};
 use domain::trading::reconciled::Reconciled;
 use domain::trading::reserve::Reserves;
 use domain::trading::scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
@@ -685,22 +685,18 @@ fn protection() -> BoxedStrategy<Protection> {
             FailedExits { first_at, last_at, are_stops, cause: Text::new(&cause) }
         });
     let pass = select(vec![SuccessorPass::StopAndExit, SuccessorPass::Stop]);
-    let watch = (
-        select(&Side::ALL),
-        option::of(ended),
-        option::of(time()),
-        option::of(serial()),
-        option::of(failed),
-        btree_map(serial().prop_map(OrderId), pass, 0..3),
-    )
-        .prop_map(|(side, ended_stop, uncovered_since, acknowledged, failed_exits, passes)| Watch {
-            side,
-            ended_stop,
-            uncovered_since,
-            acknowledged,
-            failed_exits,
-            passes,
-        });
+    let watch =
+        (
+            select(&Side::ALL),
+            option::of(ended),
+            option::of(time()),
+            option::of(serial()),
+            option::of(failed),
+            btree_map(serial().prop_map(OrderId), pass, 0..3),
+        )
+            .prop_map(|(side, ended_stop, uncovered_since, acknowledged, failed_exits, passes)| {
+                Watch { side, ended_stop, uncovered_since, acknowledged, failed_exits, passes }
+            });
 
     (
         btree_map(position_key(), watch, 0..3),
