@@ -134,8 +134,8 @@ pub fn run(plan: Plan) -> Result<Report> {
         checked_at: Duration::ZERO,
     };
 
-    match run.clients.protected_desk() {
-        Some(desk) => run.protect(&desk),
+    match run.clients.protection_load() {
+        Some(load) => run.protect(&load),
         None => run.go(),
     }
 }

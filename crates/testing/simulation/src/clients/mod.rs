@@ -30,10 +30,10 @@ use tokio::time::{sleep, timeout};
 use turmoil::Sim;
 
 pub(crate) use self::orders::RESOLVED_WITHIN;
-use self::orders::SharedDesk;
+use self::orders::SpotLoad;
 pub(crate) use self::orders::futures::FINISHED_WITHIN;
-use self::orders::futures::FuturesDesk;
-pub(crate) use self::orders::protection::ProtectedDesk;
+use self::orders::futures::FuturesLoad;
+pub(crate) use self::orders::protection::ProtectionLoad;
 use self::pubsub::PubSubClients;
 use crate::clock::now_ns;
 use crate::judge::messages::MessageRecord;
@@ -84,9 +84,9 @@ pub(crate) enum Phase {
 pub(crate) struct Clients {
     shared: Arc<Shared>,
     pubsub: PubSubClients,
-    desk: Option<Arc<SharedDesk>>,
-    futures: Option<Arc<FuturesDesk>>,
-    protected: Option<Arc<ProtectedDesk>>,
+    load: Option<Arc<SpotLoad>>,
+    futures: Option<Arc<FuturesLoad>>,
+    protected: Option<Arc<ProtectionLoad>>,
     phase: watch::Sender<Phase>,
     /// Number of acknowledged operations when the faults ended.
     acknowledged_before: AtomicU64,
@@ -184,20 +184,20 @@ impl Clients {
         let pubsub_clients = pubsub.clone();
         let pubsub_random = StdRng::seed_from_u64(random.random());
 
-        let desk = plan.trading.map(|trading| SharedDesk::new(trading, shared.clone()));
+        let load = plan.trading.map(|trading| SpotLoad::new(trading, shared.clone()));
         // Traders have random numbers of their own, so that trading does not change those of other clients.
-        let trade = trade(desk.clone(), phases.clone(), StdRng::seed_from_u64(plan.seed ^ TRADING_SEED));
-        let futures = plan.futures.map(|futures| FuturesDesk::new(futures, shared.clone()));
+        let trade = trade(load.clone(), phases.clone(), StdRng::seed_from_u64(plan.seed ^ TRADING_SEED));
+        let futures = plan.futures.map(|futures| FuturesLoad::new(futures, shared.clone()));
         let trade_futures = trade_futures(shared.clone(), futures.clone(), phases.clone());
 
-        // In a run that tests protection, its desk replaces all other load.
-        let protected = plan.protection.clone().map(|plan| ProtectedDesk::new(plan, shared.clone()));
-        let only_load = protected.clone().map(|desk| (desk, StdRng::seed_from_u64(plan.seed ^ TRADING_SEED)));
+        // In a run that tests protection, its load replaces all other.
+        let protected = plan.protection.clone().map(|plan| ProtectionLoad::new(plan, shared.clone()));
+        let only_load = protected.clone().map(|load| (load, StdRng::seed_from_u64(plan.seed ^ TRADING_SEED)));
 
         // One host for all clients: each host costs time at every step, and no fault affects this one.
         sim.client(HOST, async move {
-            if let Some((desk, random)) = only_load {
-                Box::pin(desk.work(random)).await;
+            if let Some((load, random)) = only_load {
+                Box::pin(load.work(random)).await;
                 return Ok(());
             }
 
@@ -213,7 +213,7 @@ impl Clients {
             );
             Ok(())
         });
-        Self { shared, pubsub, desk, futures, protected, phase, acknowledged_before: AtomicU64::new(0) }
+        Self { shared, pubsub, load, futures, protected, phase, acknowledged_before: AtomicU64::new(0) }
     }
 
     /// Sets the nodes that clients are configured with.
@@ -224,7 +224,7 @@ impl Clients {
         }
     }
 
-    pub(crate) fn protected_desk(&self) -> Option<Arc<ProtectedDesk>> {
+    pub(crate) fn protection_load(&self) -> Option<Arc<ProtectionLoad>> {
         self.protected.clone()
     }
 
@@ -237,16 +237,16 @@ impl Clients {
     }
 
     pub(crate) fn announce_power_cut(&self) {
-        self.desk.iter().for_each(|desk| desk.power_cut.notify_one());
-        self.futures.iter().for_each(|desk| desk.power_cut.notify_one());
+        self.load.iter().for_each(|load| load.power_cut.notify_one());
+        self.futures.iter().for_each(|load| load.power_cut.notify_one());
     }
 
     /// Lets a trader repeat the keys of the previous day. [`Clients::are_done`] is false until it has
     /// finished.
     pub(crate) fn announce_next_day(&self) {
-        if let Some(desk) = &self.desk {
+        if let Some(load) = &self.load {
             self.shared.working.fetch_add(1, Ordering::Relaxed);
-            desk.next_day.notify_one();
+            load.next_day.notify_one();
         }
     }
 
@@ -277,12 +277,12 @@ impl Clients {
 
     /// Returns the record of orders and the desk's configuration, in runs with trading.
     pub(crate) fn orders(&self) -> Option<(Record, judged::DeskConfiguration)> {
-        self.desk.as_ref().map(|desk| (desk.record(), desk.terms()))
+        self.load.as_ref().map(|load| (load.record(), load.terms()))
     }
 
     /// Returns the record of the futures account, in runs that have one.
     pub(crate) fn futures(&self) -> Option<futures::Record> {
-        self.futures.as_ref().map(|desk| desk.record())
+        self.futures.as_ref().map(|load| load.record())
     }
 
     /// Returns all calls and answers.
@@ -292,20 +292,20 @@ impl Clients {
 }
 
 /// Runs the Spot load, if there is one. If a next day is announced, it then repeats old keys.
-async fn trade(desk: Option<Arc<SharedDesk>>, phases: watch::Receiver<Phase>, mut random: StdRng) {
-    if let Some(desk) = desk {
-        desk.clone().work(phases, StdRng::from_rng(&mut random)).await;
-        desk.leave();
+async fn trade(load: Option<Arc<SpotLoad>>, phases: watch::Receiver<Phase>, mut random: StdRng) {
+    if let Some(load) = load {
+        load.clone().work(phases, StdRng::from_rng(&mut random)).await;
+        load.leave();
 
-        desk.next_day.notified().await;
-        orders::old_keys::repeat(&desk, random).await;
-        desk.leave();
+        load.next_day.notified().await;
+        orders::old_keys::repeat(&load, random).await;
+        load.leave();
     }
 }
 
-async fn trade_futures(shared: Arc<Shared>, desk: Option<Arc<FuturesDesk>>, phases: watch::Receiver<Phase>) {
-    if let Some(desk) = desk {
-        desk.work(phases, StdRng::seed_from_u64(shared.plan.seed ^ TRADING_SEED)).await;
+async fn trade_futures(shared: Arc<Shared>, load: Option<Arc<FuturesLoad>>, phases: watch::Receiver<Phase>) {
+    if let Some(load) = load {
+        load.work(phases, StdRng::seed_from_u64(shared.plan.seed ^ TRADING_SEED)).await;
         shared.working.fetch_sub(1, Ordering::Relaxed);
     }
 }

@@ -9,7 +9,7 @@ use consensus::Restoration;
 use domain::{Epoch, NodeId, Serial};
 
 use super::{FOUNDED_WITHIN, Report, Run};
-use crate::clients::{ProtectedDesk, trace};
+use crate::clients::{ProtectionLoad, trace};
 use crate::clock::EPOCH_MS;
 use crate::judge::protection::{Excuse, Harm, examine, reached};
 use crate::nodes::{Backup, NodeRequest, audit, contact};
@@ -24,12 +24,12 @@ const FINISHED_WITHIN: Duration = Duration::from_secs(60);
 const SERIALS_SKIPPED: u64 = 1_000_000;
 
 impl Run {
-    pub(super) fn protect(mut self, desk: &ProtectedDesk) -> Result<Report> {
+    pub(super) fn protect(mut self, load: &ProtectionLoad) -> Result<Report> {
         self.found()?;
-        desk.founded.notify_one();
+        load.founded.notify_one();
 
-        let deadline = Duration::from_millis(desk.plan.end_ms) + FINISHED_WITHIN;
-        let mut planned = desk.plan.disturbances.iter().peekable();
+        let deadline = Duration::from_millis(load.plan.end_ms) + FINISHED_WITHIN;
+        let mut planned = load.plan.disturbances.iter().peekable();
         let mut backup = None;
         while !self.clients.are_done() {
             ensure!(self.sim.elapsed() < deadline, "the final reads got no answer: {}", self.summary());
@@ -41,17 +41,17 @@ impl Run {
                 self.nemesis.disturb(&mut self.sim, *disturbance, Duration::from_millis(time.end));
             }
 
-            if desk.backup.is_wanted() {
+            if load.backup.is_wanted() {
                 // If no node runs, the previous backup stays.
                 backup = self.back_up().or(backup);
-                desk.backup.finish();
+                load.backup.finish();
             }
-            if desk.restore.is_wanted() {
+            if load.restore.is_wanted() {
                 self.restore(backup.take().expect("the operator begins with a backup"))?;
-                desk.restore.finish();
+                load.restore.finish();
             }
         }
-        Ok(self.report_outcomes(desk))
+        Ok(self.report_outcomes(load))
     }
 
     /// Copies the state of the node that has applied the most.
@@ -96,8 +96,8 @@ impl Run {
         Ok(())
     }
 
-    fn report_outcomes(mut self, desk: &ProtectedDesk) -> Report {
-        let record = desk.record();
+    fn report_outcomes(mut self, load: &ProtectionLoad) -> Report {
+        let record = load.record();
         let mut violations = self.nemesis.take_violations();
         violations.append(&mut self.invariants.violations);
 
@@ -135,12 +135,12 @@ impl Run {
         let summary = serde_json::json!({
             "seed": self.plan.seed,
             "nodes": self.plan.nodes,
-            "market": format!("{:?}", desk.plan.market),
+            "market": format!("{:?}", load.plan.market),
             "simulated_ms": self.sim.elapsed().as_millis() as u64,
             "counts": counts,
             "harms": harms,
             "excuses": excuses,
-            "pairs": desk.pairs(),
+            "pairs": load.pairs(),
             "trace": format!("{:016x}", trace(&record)),
         });
         Report { violations, summary, is_conclusive }

@@ -10,6 +10,7 @@ use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
+use super::desk::Call;
 use crate::clients::{ANSWER_WITHIN, PAUSE, REPEAT_WITHIN_NS, Shared, grpc};
 use crate::clock::now_ns;
 use crate::coverage;
@@ -46,10 +47,7 @@ impl Caller {
 
     /// Repeats a call until its outcome is known or it may not be repeated any more. Returns the last node
     /// with the outcome. A first attempt that certainly did not run is not repeated: it returns `NotRun`.
-    pub(super) async fn call<T>(
-        &mut self,
-        ask: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
-    ) -> (u64, CallOutcome<T>) {
+    pub(super) async fn call<T>(&mut self, ask: impl Call<T>) -> (u64, CallOutcome<T>) {
         let invoked_ns = now_ns();
         let mut may_have_run = false;
         if self.random.random_ratio(1, CALLS_AT_A_NODE) {
@@ -88,10 +86,7 @@ impl Caller {
     }
 
     /// Repeats a harmless call until it is answered.
-    pub(super) async fn call_until_answered<T>(
-        &mut self,
-        ask: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
-    ) -> T {
+    pub(super) async fn call_until_answered<T>(&mut self, ask: impl Call<T>) -> T {
         loop {
             if let (_, CallOutcome::Answer { value, .. }) = self.call(&ask).await {
                 return value;
@@ -100,11 +95,7 @@ impl Caller {
     }
 
     /// Repeats a call at one node until it is answered.
-    pub(super) async fn call_at<T>(
-        &mut self,
-        host: &str,
-        ask: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
-    ) -> T {
+    pub(super) async fn call_at<T>(&mut self, host: &str, ask: impl Call<T>) -> T {
         loop {
             if let Ok(Ok(response)) = timeout(ANSWER_WITHIN, ask(grpc::connect(host))).await {
                 return response.into_inner();
@@ -119,10 +110,7 @@ impl Caller {
     }
 
     /// Makes one attempt at the present node, and returns that node with the result.
-    async fn attempt<T>(
-        &mut self,
-        ask: &impl AsyncFn(Channel) -> Result<Response<T>, Status>,
-    ) -> (u64, Result<Response<T>, Status>) {
+    async fn attempt<T>(&mut self, ask: &impl Call<T>) -> (u64, Result<Response<T>, Status>) {
         let (node, host) = {
             let hosts = self.shared.hosts.lock();
             hosts[self.at % hosts.len()].clone()

@@ -1,16 +1,13 @@
 //! Configuration of the simulated desk: its symbols, accounts, strategies and limits.
 
-use venue_sim::engine::Symbol;
 use wire::v1;
 
 use super::convert::{ACCOUNT, VENUE, gateway};
+use super::desk::configuration::{self, LEASE_LOSS_MS};
 use crate::plan::Trading;
 
 /// Strategy that has `cancel_after_lease_loss_ms` in some runs.
 pub(super) const GUARDED_STRATEGY: &str = "s1";
-
-/// The shortest delay that a desk can set, so that the pauses of its traders exceed it.
-const LEASE_LOSS_MS: u64 = 1_000;
 
 /// Strategy of the trader in `trader/exits.rs`, and its lease.
 pub(super) const EXIT_STRATEGY: &str = "s3";
@@ -25,26 +22,7 @@ const DAY_OFFSET_MINUTES: i32 = 90;
 
 /// Returns the configuration as a node shows it, with no value left to a default.
 pub(super) fn configuration(plan: &Trading) -> v1::Configuration {
-    let order_types = [
-        v1::OrderType::Limit,
-        v1::OrderType::LimitMaker,
-        v1::OrderType::Market,
-        v1::OrderType::StopLoss,
-        v1::OrderType::StopLossLimit,
-    ];
-    let instrument = |symbol: Symbol| v1::Instrument {
-        symbol: symbol.name,
-        base: symbol.base,
-        quote: symbol.quote,
-        tick: symbol.price.step.to_string(),
-        step: symbol.lot.step.to_string(),
-        quantity_min: symbol.lot.min.to_string(),
-        quantity_max: "9000".into(),
-        notional_min: symbol.notional_min.to_string(),
-        order_types: order_types.iter().map(|it| (*it).into()).collect(),
-        reference_price: Some(symbol.opening_price.to_string()),
-        contract_size: Some("1".into()),
-    };
+    let instrument = |symbol| configuration::instrument(symbol, v1::OrderType::LimitMaker, 9000);
     let mut symbols: Vec<_> = crate::exchange::symbols(&plan.exchange).into_iter().map(instrument).collect();
     symbols.sort_by(|one, other| one.symbol.cmp(&other.symbol));
     let limits = plan.trusts_traders.then(|| v1::Limits {
@@ -53,15 +31,11 @@ pub(super) fn configuration(plan: &Trading) -> v1::Configuration {
         ..v1::Limits::default()
     });
     let account = |id: &str, mode: v1::AccountMode, limits: Option<v1::Limits>| v1::Account {
-        id: id.into(),
-        venue: VENUE.into(),
-        mode: mode.into(),
-        window_ms: Some(2000),
         trust_bot_reports: plan.trusts_traders && mode == v1::AccountMode::Direct,
         reconciliation: Some(mode == v1::AccountMode::Gateway),
         close_on_unknown: plan.closes_on_unknown && mode == v1::AccountMode::Gateway,
         limits: Some(limits.unwrap_or_default()),
-        ..v1::Account::default()
+        ..configuration::account(id, mode)
     };
     let strategy = |number: u32| v1::Strategy {
         id: format!("s{number}"),

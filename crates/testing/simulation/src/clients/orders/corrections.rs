@@ -15,8 +15,9 @@ use wire::v1::config_service_client::ConfigServiceClient;
 use wire::v1::order_service_client::OrderServiceClient;
 
 use super::caller::Caller;
-use super::operator::reason;
-use super::{SharedDesk, convert, exchange, is_on};
+use super::desk::commands::reason;
+use super::desk::reads;
+use super::{SpotLoad, convert, exchange, is_on};
 use crate::clients::Phase;
 use crate::clock::true_ms;
 use crate::judge::orders::record::{ADJUSTED_BY, ADJUSTED_SYMBOL, CallOutcome};
@@ -32,17 +33,17 @@ const MISSING_FOR_GOOD_MS: i64 = 15_000;
 /// Number of the newest orders among which it chooses one to resolve.
 const CANDIDATES: u32 = 100;
 
-pub(super) async fn work(desk: Arc<SharedDesk>, mut phases: watch::Receiver<Phase>, random: StdRng) {
-    let mut caller = desk.caller(random);
+pub(super) async fn work(load: Arc<SpotLoad>, mut phases: watch::Receiver<Phase>, random: StdRng) {
+    let mut caller = load.caller(random);
     while is_on(&mut phases).await {
         sleep(Duration::from_millis(caller.random.random_range(PAUSE_MS))).await;
-        if !desk.plan.has_gateway || !*desk.configured.borrow() {
+        if !load.plan.has_gateway || !*load.configured.borrow() {
             continue;
         }
 
         match caller.random.random_range(0..3) {
-            0 => adjust(&desk, &mut caller).await,
-            1 => resolve(&desk, &mut caller).await,
+            0 => adjust(&load, &mut caller).await,
+            1 => resolve(&load, &mut caller).await,
             _ => set_day(&mut caller).await,
         }
     }
@@ -50,9 +51,9 @@ pub(super) async fn work(desk: Arc<SharedDesk>, mut phases: watch::Receiver<Phas
 
 /// Adds a fixed quantity to a position, and counts the outcome, from which the judge computes the expected
 /// position.
-async fn adjust(desk: &SharedDesk, caller: &mut Caller) {
+async fn adjust(load: &SpotLoad, caller: &mut Caller) {
     let request = v1::AdjustPositionRequest {
-        account: convert::gateway(&desk.plan).into(),
+        account: convert::gateway(&load.plan).into(),
         strategy: "s2".into(),
         symbol: ADJUSTED_SYMBOL.into(),
         by: ADJUSTED_BY.to_string(),
@@ -63,7 +64,7 @@ async fn adjust(desk: &SharedDesk, caller: &mut Caller) {
     let adjust = async |channel| AccountServiceClient::new(channel).adjust_position(request.clone()).await;
 
     let (_, got) = caller.call(adjust).await;
-    let adjustments = &mut desk.record.lock().adjustments;
+    let adjustments = &mut load.record.lock().adjustments;
     match got {
         CallOutcome::Answer { .. } => adjustments.acknowledged += 1,
         CallOutcome::Unknown => adjustments.unknown += 1,
@@ -73,15 +74,16 @@ async fn adjust(desk: &SharedDesk, caller: &mut Caller) {
 
 /// Resolves an old order that the exchange does not have, as an operator would who has looked there. An
 /// unresolved one goes first; the cluster must refuse any other.
-async fn resolve(desk: &SharedDesk, caller: &mut Caller) {
+async fn resolve(load: &SpotLoad, caller: &mut Caller) {
     // A request that the network holds back can arrive at any time.
-    if desk.shared.plan.faults.contains(&Fault::Hold) {
+    if load.shared.plan.faults.contains(&Fault::Hold) {
         return;
     }
 
     let request = v1::ListOrdersRequest { limit: CANDIDATES, ..Default::default() };
-    let list = async |channel| OrderServiceClient::new(channel).list(request.clone()).await;
-    let (_, CallOutcome::Answer { value: mut listed, .. }) = caller.call(list).await else { return };
+    let (_, CallOutcome::Answer { value: mut listed, .. }) = caller.call(reads::orders(request)).await else {
+        return;
+    };
 
     let old_before_ms = true_ms() - MISSING_FOR_GOOD_MS;
     let (ledger, _) = convert::ledger(&exchange::ledger().await);
@@ -101,7 +103,7 @@ async fn resolve(desk: &SharedDesk, caller: &mut Caller) {
     let resolve = async |channel| OrderServiceClient::new(channel).resolve(request.clone()).await;
 
     if let (_, CallOutcome::Answer { .. }) = caller.call(resolve).await {
-        desk.record.lock().resolved.insert(request.order_id);
+        load.record.lock().resolved.insert(request.order_id);
     }
 }
 

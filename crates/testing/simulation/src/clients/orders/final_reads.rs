@@ -9,16 +9,15 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::time::sleep;
 use wire::v1;
-use wire::v1::account_service_client::AccountServiceClient;
 use wire::v1::config_service_client::ConfigServiceClient;
 use wire::v1::lease_service_client::LeaseServiceClient;
 use wire::v1::order_service_client::OrderServiceClient;
 
 use super::caller::Caller;
+use super::desk::reads;
 use super::operator::{compare, switched};
-use super::{SharedDesk, convert, exchange, mass_cancel, settling};
+use super::{SpotLoad, convert, exchange, mass_cancel, settling};
 use crate::exchange::{ROUNDED_ASSET, ROUNDED_SYMBOL};
-use crate::gateway::IDENTITY;
 use crate::judge::orders::is_settled;
 use crate::judge::orders::record::{BookedBalance, Ledger, Listing, Positions};
 use crate::nodes::Place;
@@ -38,30 +37,28 @@ const REPEATED_ONE_IN: u32 = 5;
 const ROUNDS_MAX: usize = 5;
 
 /// Performs the final reads, and stores their results in the record for the judge.
-pub(super) async fn look(desk: &Arc<SharedDesk>, mut random: StdRng) {
-    let mut caller = desk.caller(StdRng::seed_from_u64(random.random()));
-    if !*desk.configured.borrow() {
+pub(super) async fn look(load: &Arc<SpotLoad>, mut random: StdRng) {
+    let mut caller = load.caller(StdRng::seed_from_u64(random.random()));
+    if !*load.configured.borrow() {
         return;
     }
 
     // The state that the cluster has kept, read before the reports below can repair it.
     let kept = listing_of_all(&mut caller).await;
-    let show = async |channel| ConfigServiceClient::new(channel).show(v1::ShowRequest {}).await;
     // Any node may answer, so a difference names node 0.
-    compare(desk, 0, caller.call_until_answered(show).await);
-    let switches = async |channel| ConfigServiceClient::new(channel).switches(v1::SwitchesRequest {}).await;
-    let switches = switched(caller.call_until_answered(switches).await);
+    compare(load, 0, caller.call_until_answered(reads::configuration()).await);
+    let switches = switched(caller.call_until_answered(reads::switches()).await);
 
     // Stop the market maker, whose fills would keep changing the ledger.
     while exchange::control("POST", "/settings", r#"{"quoting": false}"#).await.is_none() {}
-    if desk.plan.has_gateway {
-        settling::settle(desk, &mut caller).await;
+    if load.plan.has_gateway {
+        settling::settle(load, &mut caller).await;
     }
 
     // Report the outbox and everything of the ledger that the log lacks. Some known facts are repeated: they
     // must change nothing.
     let (_, ledger_reports) = convert::ledger(&exchange::ledger().await);
-    let mut reports = std::mem::take(&mut *desk.outbox.lock());
+    let mut reports = std::mem::take(&mut *load.outbox.lock());
     let shown: Vec<_> = kept.values().map(|shown| (shown.client_order_id.as_str(), shown)).collect();
     reports.extend(ledger_reports.into_iter().filter(|report| {
         let facts = convert::said(report);
@@ -77,7 +74,7 @@ pub(super) async fn look(desk: &Arc<SharedDesk>, mut random: StdRng) {
         reports.chunks(REPORTS_AT_ONCE).map(<[v1::OrderReport]>::to_vec).collect();
     let share = calls.len().div_ceil(REPORTERS).max(1);
     let reporters = calls.chunks(share).map(|calls| {
-        let caller = desk.caller(StdRng::seed_from_u64(random.random()));
+        let caller = load.caller(StdRng::seed_from_u64(random.random()));
         send_reports(caller, calls.to_vec())
     });
     join_all(reporters.collect::<Vec<_>>()).await;
@@ -85,16 +82,16 @@ pub(super) async fn look(desk: &Arc<SharedDesk>, mut random: StdRng) {
     let leases = kept.values().map(|order| order.lease.clone()).filter(|lease| !lease.is_empty());
     let state = state_keys(&mut caller, leases.collect()).await;
 
-    let (ledger, ends) = ledger_and_listings(desk, &mut caller).await;
+    let (ledger, ends) = ledger_and_listings(load, &mut caller).await;
     let breaker_turned = breaker_turned(&mut caller).await;
-    let positions = positions(desk, &mut caller).await;
+    let positions = positions(load, &mut caller).await;
     let mut rounded_balance = None;
-    if desk.plan.has_gateway {
+    if load.plan.has_gateway {
         rounded_balance = booked_rounded_balance(&mut caller).await;
-        mass_cancel::cancel_all(desk, &mut caller).await;
+        mass_cancel::cancel_all(load, &mut caller).await;
     }
 
-    let mut record = desk.record.lock();
+    let mut record = load.record.lock();
     record.breaker_turned = breaker_turned;
     record.positions = positions;
     record.rounded_balance = rounded_balance;
@@ -130,11 +127,11 @@ async fn state_keys(caller: &mut Caller, leases: BTreeSet<String>) -> BTreeMap<S
 /// They are read in turn, and an order can change in between: its lease expires, or the leader repeats its
 /// cancel. So a round is repeated unless its first node still shows the same after it, and no cancel is on
 /// its way back from the exchange.
-async fn ledger_and_listings(desk: &SharedDesk, caller: &mut Caller) -> (Ledger, Vec<(Place, Listing)>) {
-    let hosts = desk.shared.hosts.lock().clone();
+async fn ledger_and_listings(load: &SpotLoad, caller: &mut Caller) -> (Ledger, Vec<(Place, Listing)>) {
+    let hosts = load.shared.hosts.lock().clone();
     let mut listing_at = async |host: &String| {
-        let page = async |before| caller.call_at(host, async |channel| list(channel, before).await).await;
-        desk.resolvable(listing(page).await)
+        let read = async |page| caller.call_at(host, reads::orders(page)).await;
+        load.resolvable(convert::listing(reads::all_pages(reads::every_order(), read).await))
     };
 
     let mut rounds = 0;
@@ -147,7 +144,7 @@ async fn ledger_and_listings(desk: &SharedDesk, caller: &mut Caller) -> (Ledger,
 
         rounds += 1;
         let first = listing_at(&hosts[0].1).await;
-        if rounds == ROUNDS_MAX || (first == ends[0].1 && is_settled(&ledger, &first, &desk.terms())) {
+        if rounds == ROUNDS_MAX || (first == ends[0].1 && is_settled(&ledger, &first, &load.terms())) {
             return (ledger, ends);
         }
         sleep(settling::PAUSE).await;
@@ -155,15 +152,14 @@ async fn ledger_and_listings(desk: &SharedDesk, caller: &mut Caller) -> (Ledger,
 }
 
 /// Returns the positions of the gateway account, except in a symbol with a lasting fault.
-async fn positions(desk: &SharedDesk, caller: &mut Caller) -> Positions {
-    let list =
-        async |channel| AccountServiceClient::new(channel).positions(v1::PositionsRequest::default()).await;
+async fn positions(load: &SpotLoad, caller: &mut Caller) -> Positions {
     // A row without a strategy is the position of the whole account. `ACCOUNT` is the traders' own account.
     let is_checked = |position: &v1::Position| {
         (position.account != convert::ACCOUNT && position.strategy.is_none())
-            && (desk.plan.exchange.lasting.is_none() || position.symbol != LastingFault::SYMBOL)
+            && (load.plan.exchange.lasting.is_none() || position.symbol != LastingFault::SYMBOL)
     };
-    let positions = caller.call_until_answered(list).await.positions.into_iter().filter(is_checked);
+    let positions =
+        caller.call_until_answered(reads::positions()).await.positions.into_iter().filter(is_checked);
     positions
         .map(|position| ((position.account, position.symbol), convert::number(&position.quantity)))
         .collect()
@@ -173,19 +169,12 @@ async fn positions(desk: &SharedDesk, caller: &mut Caller) -> Positions {
 /// confirmed one.
 async fn booked_rounded_balance(caller: &mut Caller) -> Option<BookedBalance> {
     // The fills are read first: one that gets its amount in between only widens the tolerance.
-    let request = v1::ListOrdersRequest {
-        symbol: ROUNDED_SYMBOL.into(),
-        limit: 1000,
-        ..v1::ListOrdersRequest::default()
-    };
-    let list = async |channel| OrderServiceClient::new(channel).list(request.clone()).await;
-    let orders = caller.call_until_answered(list).await.orders;
+    let request = v1::ListOrdersRequest { symbol: ROUNDED_SYMBOL.into(), ..reads::every_order() };
+    let orders = caller.call_until_answered(reads::orders(request)).await.orders;
     let fills = orders.iter().flat_map(|order| &order.fills);
     let fills_without_amount = fills.filter(|fill| fill.quote_quantity.is_none()).count();
 
-    let request = v1::BalancesRequest { account: IDENTITY.account.into() };
-    let list = async |channel| AccountServiceClient::new(channel).balances(request.clone()).await;
-    let balances = caller.call_until_answered(list).await.balances;
+    let balances = caller.call_until_answered(reads::balances()).await.balances;
     let balance =
         balances.iter().find(|balance| balance.asset == ROUNDED_ASSET && balance.state != "provisional")?;
     Some(BookedBalance { expected: convert::number(&balance.expected), fills_without_amount })
@@ -217,8 +206,8 @@ async fn breaker_turned(caller: &mut Caller) -> bool {
 
 /// Returns all orders as any node shows them.
 pub(super) async fn listing_of_all(caller: &mut Caller) -> Listing {
-    listing(async |before| caller.call_until_answered(async |channel| list(channel, before).await).await)
-        .await
+    let read = async |page| caller.call_until_answered(reads::orders(page)).await;
+    convert::listing(reads::all_pages(reads::every_order(), read).await)
 }
 
 async fn send_reports(mut caller: Caller, calls: Vec<Vec<v1::OrderReport>>) {
@@ -228,27 +217,5 @@ async fn send_reports(mut caller: Caller, calls: Vec<Vec<v1::OrderReport>>) {
             OrderServiceClient::new(channel).report(request).await
         };
         caller.call_until_answered(report).await;
-    }
-}
-
-async fn list(
-    channel: tonic::transport::Channel,
-    before: u64,
-) -> Result<tonic::Response<v1::ListOrdersResponse>, tonic::Status> {
-    let request = v1::ListOrdersRequest { before, limit: 1000, ..v1::ListOrdersRequest::default() };
-    OrderServiceClient::new(channel).list(request).await
-}
-
-/// Returns all pages of a list.
-async fn listing(mut page: impl AsyncFnMut(u64) -> v1::ListOrdersResponse) -> Listing {
-    let mut all = Listing::new();
-    let mut before = 0;
-    loop {
-        let v1::ListOrdersResponse { orders, next_before, .. } = page(before).await;
-        all.extend(convert::listing(orders));
-        if next_before == 0 {
-            return all;
-        }
-        before = next_before;
     }
 }

@@ -13,10 +13,10 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until};
 use wire::v1;
-use wire::v1::order_service_client::OrderServiceClient;
 
 use super::convert::AMENDED;
-use super::{Alive, SharedDesk, exchange};
+use super::desk::reads;
+use super::{Alive, SpotLoad, exchange};
 use crate::exchange::ORDERS_PER_10_SECONDS;
 use crate::gateway::IDENTITY;
 use crate::plan::{Incident, LastingFault};
@@ -36,18 +36,18 @@ const CHANGED_ORDERS: u32 = 3;
 
 /// Causes incidents until `end`, and the lasting fault at some time before. Then fills orders while all nodes
 /// are without power.
-pub(super) async fn cause(desk: &SharedDesk, end: Instant, mut random: StdRng) {
-    if !desk.plan.has_gateway {
+pub(super) async fn cause(load: &SpotLoad, end: Instant, mut random: StdRng) {
+    if !load.plan.has_gateway {
         return;
     }
     post("/settings", json!({"require_content_length": true})).await;
 
     // The lasting fault begins at a random moment of the phase with faults.
-    let lasting_from = end - desk.shared.plan.safety.mul_f64(random.random());
+    let lasting_from = end - load.shared.plan.safety.mul_f64(random.random());
     let lasting = async {
         sleep_until(lasting_from).await;
         let symbol = LastingFault::SYMBOL;
-        match desk.plan.exchange.lasting {
+        match load.plan.exchange.lasting {
             Some(LastingFault::Halted) => post("/halt", json!({"symbol": symbol})).await,
             Some(LastingFault::Delisted) => {
                 post("/halt", json!({"symbol": symbol, "status": "DELISTED"})).await
@@ -66,18 +66,18 @@ pub(super) async fn cause(desk: &SharedDesk, end: Instant, mut random: StdRng) {
             }
 
             sleep(pause).await;
-            let incident = *desk.plan.exchange.incidents.choose(&mut random).expect("it is not empty");
+            let incident = *load.plan.exchange.incidents.choose(&mut random).expect("it is not empty");
             tracing::info!(?incident, ?length, "an incident begins at the exchange");
-            desk.record.lock().incidents += 1;
-            begin(desk, incident, &mut random).await;
+            load.record.lock().incidents += 1;
+            begin(load, incident, &mut random).await;
             sleep(length).await;
-            end_all(desk).await;
+            end_all(load).await;
         }
     });
 
     // Fill orders while all nodes are down, so that nearly every run has a take-over with fills to find.
-    desk.power_cut.notified().await;
-    let sent = desk.sent.lock().clone();
+    load.power_cut.notified().await;
+    let sent = load.sent.lock().clone();
     join_all(sent.iter().map(async |Alive { symbol, client_order_id, .. }| {
         let fill = json!({"account": IDENTITY.account, "symbol": symbol, "client_order_id": client_order_id});
         exchange::control("POST", "/fill", &fill.to_string()).await
@@ -85,16 +85,16 @@ pub(super) async fn cause(desk: &SharedDesk, end: Instant, mut random: StdRng) {
     .await;
 }
 
-async fn begin(desk: &SharedDesk, incident: Incident, random: &mut StdRng) {
+async fn begin(load: &SpotLoad, incident: Incident, random: &mut StdRng) {
     let account = IDENTITY.account;
     let (path, body) = match incident {
         Incident::SlowNetwork => {
-            ("/settings", json!({"round_trip_ms": desk.plan.exchange.round_trip_ms + SLOW_MS}))
+            ("/settings", json!({"round_trip_ms": load.plan.exchange.round_trip_ms + SLOW_MS}))
         }
-        Incident::CutConnections => return block_some_nodes(desk, "connections", random).await,
-        Incident::RestrictedLocation => return block_some_nodes(desk, "location", random).await,
-        Incident::RefusedStream => return block_some_nodes(desk, "websockets", random).await,
-        Incident::LostEvents => return fill_unseen(desk, random).await,
+        Incident::CutConnections => return block_some_nodes(load, "connections", random).await,
+        Incident::RestrictedLocation => return block_some_nodes(load, "location", random).await,
+        Incident::RefusedStream => return block_some_nodes(load, "websockets", random).await,
+        Incident::LostEvents => return fill_unseen(load, random).await,
         Incident::OrderCount => {
             ("/order-count", json!({"account": account, "per_10_seconds": 2 * ORDERS_PER_10_SECONDS}))
         }
@@ -105,16 +105,16 @@ async fn begin(desk: &SharedDesk, incident: Incident, random: &mut StdRng) {
         Incident::Amendment => {
             let amend =
                 |id: &str| json!({"quantity": "0.002", "new_client_order_id": format!("{AMENDED}{id}")});
-            return change_orders(desk, random, "/amend", amend).await;
+            return change_orders(load, random, "/amend", amend).await;
         }
-        Incident::RoutedFill => return change_orders(desk, random, "/fill", |_| json!({"sor": true})).await,
+        Incident::RoutedFill => return change_orders(load, random, "/fill", |_| json!({"sor": true})).await,
     };
     post(path, body).await;
 }
 
 /// Ends every incident that does not end by itself.
-async fn end_all(desk: &SharedDesk) {
-    post("/settings", json!({"round_trip_ms": desk.plan.exchange.round_trip_ms})).await;
+async fn end_all(load: &SpotLoad) {
+    post("/settings", json!({"round_trip_ms": load.plan.exchange.round_trip_ms})).await;
     post("/firewall", json!({"block": "nothing"})).await;
     post("/keys", json!({"account": IDENTITY.account, "permission": "trade"})).await;
     post("/halt", json!({"symbol": SYMBOL, "status": "TRADING"})).await;
@@ -122,15 +122,15 @@ async fn end_all(desk: &SharedDesk) {
 }
 
 /// Loses all events from now on, and fills some orders.
-async fn fill_unseen(desk: &SharedDesk, random: &mut StdRng) {
+async fn fill_unseen(load: &SpotLoad, random: &mut StdRng) {
     let lose = json!({"name": "incident", "on": "event", "count": null, "do": "lose"});
     post("/faults", json!({"faults": [lose]})).await;
-    change_orders(desk, random, "/fill", |_| json!({})).await;
+    change_orders(load, random, "/fill", |_| json!({})).await;
 }
 
 /// Makes the exchange's firewall block about two thirds of the nodes. `block` is the kind of block.
-async fn block_some_nodes(desk: &SharedDesk, block: &str, random: &mut StdRng) {
-    let hosts = desk.shared.hosts.lock().clone();
+async fn block_some_nodes(load: &SpotLoad, block: &str, random: &mut StdRng) {
+    let hosts = load.shared.hosts.lock().clone();
     for (_, address) in hosts.iter().filter(|_| random.random_ratio(2, 3)) {
         post("/firewall", json!({"address": address, "block": block})).await;
     }
@@ -141,15 +141,14 @@ async fn block_some_nodes(desk: &SharedDesk, block: &str, random: &mut StdRng) {
 ///
 /// Orders with an unknown outcome are left alone: after an amendment, no id would be left by which the
 /// cluster finds them.
-async fn change_orders(desk: &SharedDesk, random: &mut StdRng, path: &str, change: impl Fn(&str) -> Value) {
+async fn change_orders(load: &SpotLoad, random: &mut StdRng, path: &str, change: impl Fn(&str) -> Value) {
     let request = v1::ListOrdersRequest {
         account: IDENTITY.account.into(),
         statuses: vec![v1::OrderStatus::Open.into()],
         limit: CHANGED_ORDERS,
         ..Default::default()
     };
-    let list = async |channel| OrderServiceClient::new(channel).list(request.clone()).await;
-    let (_, listed) = desk.caller(StdRng::seed_from_u64(random.random())).call(list).await;
+    let (_, listed) = load.caller(StdRng::seed_from_u64(random.random())).call(reads::orders(request)).await;
     let Some(page) = listed.answer() else { return };
 
     for v1::Order { symbol, client_order_id, list_id, .. } in &page.orders {

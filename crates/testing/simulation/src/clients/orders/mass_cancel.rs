@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use wire::v1;
-use wire::v1::config_service_client::ConfigServiceClient;
-use wire::v1::order_service_client::OrderServiceClient;
 
 use super::caller::Caller;
-use super::operator::{reason, to_wire};
-use super::{RESOLVED_WITHIN, SharedDesk, convert, exchange};
+use super::desk::commands::{self, KillSwitch};
+use super::desk::reads;
+use super::operator::to_wire;
+use super::{RESOLVED_WITHIN, SpotLoad, convert, exchange};
 use crate::clock::{now_ns, true_ms};
 use crate::judge::orders::record::{MassCancel, Subject, Switch, SwitchKind};
 use crate::plan::LastingFault;
@@ -22,17 +22,16 @@ const WATCH_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 /// Engages the kill switch, and records it as one.
-pub(super) async fn engage(desk: &SharedDesk, caller: &mut Caller, subject: Subject) -> MassCancel {
-    let request = request(caller, &subject);
+pub(super) async fn engage(load: &SpotLoad, caller: &mut Caller, subject: Subject) -> MassCancel {
+    let engage = commands::set_kill_switch(to_wire(&subject), KillSwitch::Cancel, caller.request_id());
     let invoked_ns = now_ns();
-    let engage = async |channel| ConfigServiceClient::new(channel).set_kill_switch(request.clone()).await;
     let (_, got) = caller.call(engage).await;
     let got = got.map(|response| response.header.unwrap_or_default().serial);
 
     let engaged = got.answer().copied();
     let switch = Switch { what: SwitchKind::Kill, subject: subject.clone(), on: true, invoked_ns, got };
     tracing::debug!(?switch, "began a mass cancel");
-    desk.record.lock().switches.push(switch);
+    load.record.lock().switches.push(switch);
     MassCancel { subject, engaged, released: None, finished_ms: None }
 }
 
@@ -43,12 +42,11 @@ pub(super) async fn watch(caller: &mut Caller, mass_cancel: &mut MassCancel) {
         switch.subject == subject
             && switch.mass_cancel.as_ref().is_some_and(|progress| progress.stage == "canceled")
     };
-    let switches = async |channel| ConfigServiceClient::new(channel).switches(v1::SwitchesRequest {}).await;
 
     let deadline = Instant::now() + WATCH_TIMEOUT;
     while mass_cancel.finished_ms.is_none() && Instant::now() < deadline {
         sleep(POLL_PAUSE).await;
-        let (_, got) = caller.call(switches).await;
+        let (_, got) = caller.call(reads::switches()).await;
         if got.answer().is_some_and(|shown| shown.kill_switches.iter().any(is_finished)) {
             mass_cancel.finished_ms = Some(true_ms());
         }
@@ -57,19 +55,18 @@ pub(super) async fn watch(caller: &mut Caller, mass_cancel: &mut MassCancel) {
 
 /// Cancels all orders after the faults have ended, and records those that the exchange still has open
 /// afterwards.
-pub(super) async fn cancel_all(desk: &SharedDesk, caller: &mut Caller) {
-    let request = request(caller, &Subject::All);
-    let engage = async |channel| ConfigServiceClient::new(channel).set_kill_switch(request.clone()).await;
+pub(super) async fn cancel_all(load: &SpotLoad, caller: &mut Caller) {
+    let engage = commands::set_kill_switch(to_wire(&Subject::All), KillSwitch::Cancel, caller.request_id());
     let engaged = caller.call_until_answered(engage).await.header.map(|header| header.serial);
 
     // The stage is of no use here: orders in a symbol with a lasting fault keep it from finishing.
     let deadline = Instant::now() + RESOLVED_WITHIN;
-    while Instant::now() < deadline && has_open_orders(desk, caller).await {
+    while Instant::now() < deadline && has_open_orders(load, caller).await {
         sleep(POLL_PAUSE).await;
     }
 
     let (ledger, _) = convert::ledger(&exchange::ledger().await);
-    let mut record = desk.record.lock();
+    let mut record = load.record.lock();
     record.mass_cancels.push(MassCancel {
         subject: Subject::All,
         engaged,
@@ -80,26 +77,13 @@ pub(super) async fn cancel_all(desk: &SharedDesk, caller: &mut Caller) {
 }
 
 /// Returns whether the gateway account has an open order, other than in a symbol with a lasting fault.
-async fn has_open_orders(desk: &SharedDesk, caller: &mut Caller) -> bool {
+async fn has_open_orders(load: &SpotLoad, caller: &mut Caller) -> bool {
     let open = [v1::OrderStatus::Open, v1::OrderStatus::PartiallyFilled, v1::OrderStatus::PendingCancel];
     let request = v1::ListOrdersRequest {
-        account: convert::gateway(&desk.plan).into(),
+        account: convert::gateway(&load.plan).into(),
         statuses: open.map(Into::into).to_vec(),
-        limit: 1000,
-        ..Default::default()
+        ..reads::every_order()
     };
-    let list = async |channel| OrderServiceClient::new(channel).list(request.clone()).await;
-    let orders = caller.call_until_answered(list).await.orders;
-    orders.iter().any(|order| desk.plan.exchange.lasting.is_none() || order.symbol != LastingFault::SYMBOL)
-}
-
-fn request(caller: &mut Caller, subject: &Subject) -> v1::SetKillSwitchRequest {
-    v1::SetKillSwitchRequest {
-        subject: Some(to_wire(subject)),
-        engaged: true,
-        cancel: true,
-        reason: reason(),
-        request_id: caller.request_id().into(),
-        ..Default::default()
-    }
+    let orders = caller.call_until_answered(reads::orders(request)).await.orders;
+    orders.iter().any(|order| load.plan.exchange.lasting.is_none() || order.symbol != LastingFault::SYMBOL)
 }

@@ -2,13 +2,15 @@
 //! an operator changes switches, and another makes `corrections`; a `watcher` follows the orders;
 //! `final_reads` collects the final record.
 //!
-//! [`SharedDesk`] is shared by all of them and keeps the record that `judge/orders` checks. A run with a
-//! futures account has the load of [`futures`] instead.
+//! [`SpotLoad`] is shared by all of them and keeps the record that `judge/orders` checks. A run with a
+//! futures account has the load of [`futures`] instead, and one that judges stops that of [`protection`]. All
+//! three use one [`desk`].
 
 mod caller;
 mod configuration;
 mod convert;
 mod corrections;
+mod desk;
 mod exchange;
 mod final_reads;
 pub(super) mod futures;
@@ -43,7 +45,7 @@ use crate::judge::orders::record::Listing;
 use crate::plan::{Fault, LastingFault, Trading};
 
 /// State that the traders, the operator and the final reads share.
-pub(super) struct SharedDesk {
+pub(super) struct SpotLoad {
     plan: Trading,
     shared: Arc<Shared>,
     record: Mutex<Record>,
@@ -68,7 +70,7 @@ struct Alive {
     client_order_id: String,
 }
 
-impl SharedDesk {
+impl SpotLoad {
     pub(super) fn new(plan: Trading, shared: Arc<Shared>) -> Arc<Self> {
         Arc::new(Self {
             plan,

@@ -10,7 +10,7 @@ use rand::seq::IteratorRandom;
 use wire::v1;
 use wire::v1::order_service_client::OrderServiceClient;
 
-use super::SharedDesk;
+use super::SpotLoad;
 use super::caller::Caller;
 use super::convert::new_order;
 use crate::clock::{LEAP, true_ms};
@@ -19,28 +19,28 @@ use crate::judge::orders::record::{CallOutcome, KeyProbe, OrderTerms};
 /// Number of random orders that are repeated, and of the newest ones, whose keys are evicted last.
 const REPEATED: usize = 10;
 
-pub(in crate::clients) async fn repeat(desk: &Arc<SharedDesk>, mut random: StdRng) {
-    let authorized = authorized_orders(desk);
+pub(in crate::clients) async fn repeat(load: &Arc<SpotLoad>, mut random: StdRng) {
+    let authorized = authorized_orders(load);
     let newest = authorized.iter().rev().take(REPEATED);
     let repeated: Vec<_> =
         authorized.iter().sample(&mut random, REPEATED).into_iter().chain(newest).collect();
 
-    let mut caller = desk.caller(random);
+    let mut caller = load.caller(random);
     for (order, wanted) in repeated {
-        probe(desk, &mut caller, wanted.clone(), Some(*order)).await;
+        probe(load, &mut caller, wanted.clone(), Some(*order)).await;
     }
 
     if let Some((_, wanted)) = authorized.first() {
         // The nodes' clocks have leapt by more than a day, and the timestamp of a new key must follow them.
         let key = format!("{}-new", true_ms() + LEAP.as_millis() as i64);
-        probe(desk, &mut caller, OrderTerms { key, ..wanted.clone() }, None).await;
+        probe(load, &mut caller, OrderTerms { key, ..wanted.clone() }, None).await;
     }
 }
 
 /// Returns id and terms of the single orders that were acknowledged as authorised, the oldest first.
-fn authorized_orders(desk: &SharedDesk) -> Vec<(u64, OrderTerms)> {
+fn authorized_orders(load: &SpotLoad) -> Vec<(u64, OrderTerms)> {
     let mut orders = Vec::new();
-    let record = desk.record.lock();
+    let record = load.record.lock();
     for request in &record.asked {
         // A leg that is requested without its list is another order.
         if record.other_leg(&request.wanted.key).is_some() {
@@ -57,12 +57,12 @@ fn authorized_orders(desk: &SharedDesk) -> Vec<(u64, OrderTerms)> {
 
 /// Submits an order, and records the outcome for the judge. `used_by` is the id of the order that has used
 /// its key; `None` for a new key.
-async fn probe(desk: &SharedDesk, caller: &mut Caller, wanted: OrderTerms, used_by: Option<u64>) {
+async fn probe(load: &SpotLoad, caller: &mut Caller, wanted: OrderTerms, used_by: Option<u64>) {
     let order = Some(new_order(&wanted, 0));
     let request = v1::SubmitRequest { order, request_id: caller.request_id().into() };
     let submit = async |channel| OrderServiceClient::new(channel).submit(request.clone()).await;
     let (_, got) = caller.call(submit).await;
 
     let got: CallOutcome<u64> = got.map(|response| response.order.unwrap_or_default().order_id);
-    desk.record.lock().key_probes.push(KeyProbe { key: wanted.key, used_by, got });
+    load.record.lock().key_probes.push(KeyProbe { key: wanted.key, used_by, got });
 }

@@ -12,12 +12,13 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tonic::transport::Channel;
 use wire::v1;
-use wire::v1::config_service_client::ConfigServiceClient;
 
 use super::caller::Caller;
 use super::configuration::configuration;
 use super::convert::{ACCOUNT, VENUE, gateway};
-use super::{Alive, SharedDesk, exchange, incidents, is_on, mass_cancel};
+use super::desk::commands::{self, KillSwitch};
+use super::desk::reads;
+use super::{Alive, SpotLoad, exchange, incidents, is_on, mass_cancel};
 use crate::clients::Phase;
 use crate::clock::now_ns;
 use crate::judge::orders::record::{ActiveSwitches, CallOutcome, Subject, Switch, SwitchKind};
@@ -35,37 +36,37 @@ const SWITCHED_MS: std::ops::Range<u64> = 100..1500;
 const FILL_MS: std::ops::Range<u64> = 100..1000;
 
 pub(super) struct Operator {
-    desk: Arc<SharedDesk>,
+    load: Arc<SpotLoad>,
     caller: Caller,
     random: StdRng,
 }
 
 impl Operator {
-    pub(super) fn new(desk: Arc<SharedDesk>, mut random: StdRng) -> Self {
-        let caller = desk.caller(StdRng::seed_from_u64(random.random()));
-        Self { desk, caller, random }
+    pub(super) fn new(load: Arc<SpotLoad>, mut random: StdRng) -> Self {
+        let caller = load.caller(StdRng::seed_from_u64(random.random()));
+        Self { load, caller, random }
     }
 
     pub(super) async fn work(mut self, mut phases: watch::Receiver<Phase>) {
         if !is_on(&mut phases).await {
             return;
         }
-        let desk = self.desk.clone();
-        let healed = Instant::now() + self.desk.shared.plan.safety;
+        let load = self.load.clone();
+        let healed = Instant::now() + self.load.shared.plan.safety;
 
         // The traders start once the desk is configured, so the failures of the exchange are set first.
-        while exchange::control("POST", "/faults", &faults(&self.desk.shared.plan)).await.is_none() {}
+        while exchange::control("POST", "/faults", &faults(&self.load.shared.plan)).await.is_none() {}
         self.configure().await;
 
         let fills =
-            fill_at_random(self.desk.clone(), phases.clone(), StdRng::seed_from_u64(self.random.random()));
-        let incidents = incidents::cause(&desk, healed, StdRng::seed_from_u64(self.random.random()));
+            fill_at_random(self.load.clone(), phases.clone(), StdRng::seed_from_u64(self.random.random()));
+        let incidents = incidents::cause(&load, healed, StdRng::seed_from_u64(self.random.random()));
         tokio::join!(fills, incidents, async {
             while is_on(&mut phases).await {
                 sleep(Duration::from_millis(self.random.random_range(PAUSE_MS))).await;
                 match self.random.random_range(0..5) {
                     0 => self.check_configuration().await,
-                    1 if desk.plan.has_gateway => self.cancel_in_mass().await,
+                    1 if load.plan.has_gateway => self.cancel_in_mass().await,
                     _ => self.switch_for_a_while().await,
                 }
             }
@@ -73,24 +74,16 @@ impl Operator {
     }
 
     async fn configure(&mut self) {
-        let request = v1::ApplyRequest {
-            configuration: Some(configuration(&self.desk.plan)),
-            dry_run: false,
-            reason: reason(),
-            request_id: self.caller.request_id().into(),
-            expected: None,
-        };
-        let apply = async |channel| ConfigServiceClient::new(channel).apply(request.clone()).await;
-        while !matches!(self.caller.call(apply).await, (_, CallOutcome::Answer { .. })) {}
-        self.desk.configured.send_replace(true);
+        let apply = commands::apply(configuration(&self.load.plan), self.caller.request_id());
+        self.caller.call_until_answered(apply).await;
+        self.load.configured.send_replace(true);
     }
 
     /// Checks that the acknowledged configuration is shown, whatever has happened since.
     async fn check_configuration(&mut self) {
-        let show = async |channel| ConfigServiceClient::new(channel).show(v1::ShowRequest {}).await;
-        let (node, got) = self.caller.call(show).await;
+        let (node, got) = self.caller.call(reads::configuration()).await;
         if let CallOutcome::Answer { value, .. } = got {
-            compare(&self.desk, node, value);
+            compare(&self.load, node, value);
         }
     }
 
@@ -119,11 +112,11 @@ impl Operator {
     /// Engages a kill switch that cancels orders, watches its progress for a while, and releases it.
     async fn cancel_in_mass(&mut self) {
         let subject = self.any_subject();
-        let mut mass_cancel = mass_cancel::engage(&self.desk, &mut self.caller, subject.clone()).await;
+        let mut mass_cancel = mass_cancel::engage(&self.load, &mut self.caller, subject.clone()).await;
         mass_cancel::watch(&mut self.caller, &mut mass_cancel).await;
 
         while !self.switch(SwitchKind::Kill, &subject, false).await {}
-        let mut record = self.desk.record.lock();
+        let mut record = self.load.record.lock();
         // The last recorded switch is the acknowledged release above: no other client sets switches during
         // the load.
         mass_cancel.released = record.switches.last().and_then(|release| release.got.answer().copied());
@@ -135,7 +128,7 @@ impl Operator {
             Subject::All,
             Subject::Venue(VENUE.into()),
             Subject::Account(ACCOUNT.into()),
-            Subject::Account(gateway(&self.desk.plan).into()),
+            Subject::Account(gateway(&self.load.plan).into()),
             Subject::Strategy("s1".into()),
             Subject::Trader("trader1".into()),
             Subject::Symbol("BTCUSDT".into()),
@@ -152,7 +145,7 @@ impl Operator {
         let is_known = got.answer().is_some();
         let switch = Switch { what, subject: subject.clone(), on, invoked_ns, got };
         tracing::debug!(?switch, "switched");
-        self.desk.record.lock().switches.push(switch);
+        self.load.record.lock().switches.push(switch);
         is_known
     }
 }
@@ -165,25 +158,13 @@ async fn set(
     on: bool,
     id: Vec<u8>,
 ) -> Result<tonic::Response<u64>, tonic::Status> {
-    let mut client = ConfigServiceClient::new(channel);
-    let request_id = id.into();
+    let subject = to_wire(subject);
     let header = match what {
         SwitchKind::Kill => {
-            let subject = Some(to_wire(subject));
-            let request = v1::SetKillSwitchRequest {
-                subject,
-                engaged: on,
-                reason: reason(),
-                request_id,
-                ..Default::default()
-            };
-            client.set_kill_switch(request).await?.into_inner().header
+            let action = if on { KillSwitch::Engage } else { KillSwitch::Release };
+            commands::set_kill_switch(subject, action, id)(channel).await?.into_inner().header
         }
-        SwitchKind::Breaker => {
-            let venue = VENUE.into();
-            let request = v1::SetBreakerRequest { venue, forced_open: on, reason: reason(), request_id };
-            client.set_breaker(request).await?.into_inner().header
-        }
+        SwitchKind::Breaker => commands::set_breaker(on, id)(channel).await?.into_inner().header,
         SwitchKind::ReduceOnly | SwitchKind::CancelOnly | SwitchKind::Halted => {
             let mode = match what {
                 _ if !on => v1::TradingMode::Normal,
@@ -191,10 +172,7 @@ async fn set(
                 SwitchKind::CancelOnly => v1::TradingMode::CancelOnly,
                 _ => v1::TradingMode::Halted,
             };
-            let subject = Some(to_wire(subject));
-            let mode = mode.into();
-            let request = v1::SetModeRequest { subject, mode, reason: reason(), request_id };
-            client.set_mode(request).await?.into_inner().header
+            commands::set_mode(subject, mode, id)(channel).await?.into_inner().header
         }
     };
     Ok(tonic::Response::new(header.unwrap_or_default().serial))
@@ -216,11 +194,11 @@ pub(super) fn switched(response: v1::SwitchesResponse) -> ActiveSwitches {
 }
 
 /// Records a difference between the shown configuration and the applied one.
-pub(super) fn compare(desk: &SharedDesk, node: u64, shown: v1::ShowResponse) {
-    let applied = configuration(&desk.plan);
+pub(super) fn compare(load: &SpotLoad, node: u64, shown: v1::ShowResponse) {
+    let applied = configuration(&load.plan);
     if shown.configuration.as_ref() != Some(&applied) {
         let found = format!("node {node} shows {:?}, but {applied:?} was applied", shown.configuration);
-        desk.record.lock().configured_otherwise.push(found);
+        load.record.lock().configured_otherwise.push(found);
     }
 }
 
@@ -245,10 +223,6 @@ fn from_wire(subject: v1::Subject) -> Subject {
         v1::Scope::Symbol => Subject::Symbol(subject.name),
         v1::Scope::All | v1::Scope::Unspecified => Subject::All,
     }
-}
-
-pub(super) fn reason() -> Option<v1::Reason> {
-    Some(v1::Reason { actor: "operator".into(), text: "simulation".into() })
 }
 
 const OCO: &str = "/api/v3/orderList/oco";
@@ -302,14 +276,14 @@ fn faults_of_node(place: Place) -> Vec<serde_json::Value> {
 }
 
 /// Fills resting orders at random, as other participants of the market would.
-async fn fill_at_random(desk: Arc<SharedDesk>, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
+async fn fill_at_random(load: Arc<SpotLoad>, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
     while is_on(&mut phases).await {
         sleep(Duration::from_millis(random.random_range(FILL_MS))).await;
         // `sent` has the orders that the elected node sends, and `alive` those that traders have sent
         // themselves.
-        let (orders, account) = match desk.plan.has_gateway && random.random() {
-            true => (&desk.sent, gateway(&desk.plan)),
-            false => (&desk.alive, ACCOUNT),
+        let (orders, account) = match load.plan.has_gateway && random.random() {
+            true => (&load.sent, gateway(&load.plan)),
+            false => (&load.alive, ACCOUNT),
         };
         let Some(alive) = orders.lock().choose(&mut random).cloned() else { continue };
 

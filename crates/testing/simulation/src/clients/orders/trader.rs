@@ -21,7 +21,7 @@ use tokio::time::sleep;
 use super::caller::Caller;
 use super::configuration::GUARDED_STRATEGY;
 use super::convert::ACCOUNT;
-use super::{SharedDesk, is_on};
+use super::{SpotLoad, is_on};
 use crate::clients::lease::Leases;
 use crate::clients::redis::Redis;
 use crate::clients::{Client, Phase};
@@ -98,7 +98,7 @@ const MARKETS: [Market; 5] = [
 ];
 
 pub(super) struct Trader {
-    desk: Arc<SharedDesk>,
+    load: Arc<SpotLoad>,
     name: String,
     strategy: String,
     lease: String,
@@ -128,12 +128,12 @@ struct Held {
 
 impl Trader {
     /// Returns a trader; `id` is its client id, and `at` counts traders from 0.
-    pub(super) fn new(desk: Arc<SharedDesk>, id: u32, at: u32, mut random: StdRng) -> Self {
+    pub(super) fn new(load: Arc<SpotLoad>, id: u32, at: u32, mut random: StdRng) -> Self {
         // There is one strategy fewer than traders, so two traders compete for the first lease.
-        let strategies = desk.plan.traders - 1;
+        let strategies = load.plan.traders - 1;
         let strategy = at % strategies + 1;
-        let caller = desk.caller(StdRng::seed_from_u64(random.random()));
-        let client = Client::new(desk.shared.clone(), id, StdRng::seed_from_u64(random.random()));
+        let caller = load.caller(StdRng::seed_from_u64(random.random()));
+        let client = Client::new(load.shared.clone(), id, StdRng::seed_from_u64(random.random()));
         Self {
             name: format!("trader{}", at + 1),
             strategy: format!("s{strategy}"),
@@ -149,16 +149,16 @@ impl Trader {
             number: 0,
             wanted: Vec::new(),
             doubtful: Vec::new(),
-            desk,
+            load,
         }
     }
 
     pub(super) async fn work(mut self, mut phases: watch::Receiver<Phase>) {
-        let mut configured = self.desk.configured.subscribe();
+        let mut configured = self.load.configured.subscribe();
         let _ = configured.wait_for(|configured| *configured).await;
         while is_on(&mut phases).await {
             self.turn().await;
-            let mean_pause_us = self.desk.plan.pause.as_micros() as u64;
+            let mean_pause_us = self.load.plan.pause.as_micros() as u64;
             sleep(Duration::from_micros(self.random.random_range(0..=2 * mean_pause_us))).await;
         }
     }
@@ -174,7 +174,7 @@ impl Trader {
         }
 
         let Some(held) = self.held() else { return self.acquire().await };
-        if self.desk.plan.has_gateway && self.random.random() {
+        if self.load.plan.has_gateway && self.random.random() {
             return self.use_gateway(held.token).await;
         }
 
@@ -196,7 +196,7 @@ impl Trader {
 
     /// Whether the guarded strategy is in its periodic outage, which makes the cluster cancel its orders.
     fn is_down(&self) -> bool {
-        let is_guarded = self.desk.plan.cancels_after_lease_loss && self.strategy == GUARDED_STRATEGY;
+        let is_guarded = self.load.plan.cancels_after_lease_loss && self.strategy == GUARDED_STRATEGY;
         if !is_guarded {
             return false;
         }
@@ -256,7 +256,7 @@ impl Trader {
     fn new_key(&mut self) -> String {
         self.number += 1;
         let key = format!("{}-{}", self.name, self.number);
-        if self.desk.plan.evicts_keys { format!("{}-{key}", true_ms() - KEY_AGE_MS) } else { key }
+        if self.load.plan.evicts_keys { format!("{}-{key}", true_ms() - KEY_AGE_MS) } else { key }
     }
 
     /// Returns a new random order.

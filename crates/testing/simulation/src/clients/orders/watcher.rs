@@ -14,7 +14,7 @@ use tonic::Status;
 use wire::v1;
 use wire::v1::order_service_client::OrderServiceClient;
 
-use super::{SharedDesk, is_on};
+use super::{SpotLoad, is_on};
 use crate::clients::{PAUSE, Phase, grpc};
 use crate::judge::orders::record::Watched;
 
@@ -26,7 +26,7 @@ const AT_A_NODE_MS: std::ops::Range<u64> = 500..8000;
 const LAST_STREAMS_MAX: usize = 5;
 
 pub(super) struct Watcher {
-    desk: Arc<SharedDesk>,
+    load: Arc<SpotLoad>,
     random: StdRng,
     resume_after: u64,
     watched: Watched,
@@ -35,9 +35,9 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    pub(super) fn new(desk: Arc<SharedDesk>, random: StdRng) -> Self {
+    pub(super) fn new(load: Arc<SpotLoad>, random: StdRng) -> Self {
         // The serial 0 would mean "from now on".
-        Self { desk, random, resume_after: 1, watched: Watched::default(), is_left_behind: false }
+        Self { load, random, resume_after: 1, watched: Watched::default(), is_left_behind: false }
     }
 
     pub(super) async fn work(&mut self, mut phases: watch::Receiver<Phase>) {
@@ -50,7 +50,7 @@ impl Watcher {
     /// Reads on until it has every change that the final reads have shown, and records all that it has seen.
     pub(super) async fn finish(mut self) {
         let listed =
-            self.desk.record.lock().ends.first().map(|(_, listing)| listing.clone()).unwrap_or_default();
+            self.load.record.lock().ends.first().map(|(_, listing)| listing.clone()).unwrap_or_default();
         for _ in 0..LAST_STREAMS_MAX {
             if self.is_left_behind || listed.values().all(|order| self.watched.has_seen(order)) {
                 break;
@@ -58,7 +58,7 @@ impl Watcher {
             self.watch_for(Duration::from_millis(AT_A_NODE_MS.start)).await;
         }
 
-        self.desk.record.lock().watched = (!self.is_left_behind).then_some(self.watched);
+        self.load.record.lock().watched = (!self.is_left_behind).then_some(self.watched);
     }
 
     /// Reads the stream of one node for at most `length`. Pauses if the stream fails.
@@ -71,7 +71,7 @@ impl Watcher {
 
     async fn read_stream(&mut self) -> Result<(), Status> {
         let (_, host) =
-            self.desk.shared.hosts.lock().choose(&mut self.random).expect("a run has nodes").clone();
+            self.load.shared.hosts.lock().choose(&mut self.random).expect("a run has nodes").clone();
         let request =
             v1::WatchOrdersRequest { after_serial: self.resume_after, progress: true, ..Default::default() };
         let mut stream = OrderServiceClient::new(grpc::connect(&host)).watch(request).await?.into_inner();

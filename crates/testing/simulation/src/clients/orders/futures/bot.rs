@@ -15,7 +15,7 @@ use wire::v1;
 use wire::v1::order_service_client::OrderServiceClient;
 
 use super::configuration::Contract;
-use super::{FuturesDesk, Placed};
+use super::{FuturesLoad, Placed};
 use crate::clients::lease::Leases;
 use crate::clients::orders::caller::Caller;
 use crate::clients::orders::is_on;
@@ -40,7 +40,7 @@ const AMENDED_LOTS: [i64; 6] = [5, -3, 8, -6, 2, -1];
 const STOP_BPS: Range<i64> = 20..150;
 
 pub(super) struct Bot {
-    desk: Arc<FuturesDesk>,
+    load: Arc<FuturesLoad>,
     contract: &'static Contract,
     caller: Caller,
     client: Client,
@@ -54,14 +54,14 @@ pub(super) struct Bot {
 
 impl Bot {
     pub(super) fn new(
-        desk: Arc<FuturesDesk>,
+        load: Arc<FuturesLoad>,
         id: u32,
         contract: &'static Contract,
         mut random: StdRng,
     ) -> Self {
-        let caller = desk.caller(StdRng::seed_from_u64(random.random()));
-        let client = Client::new(desk.shared.clone(), id, StdRng::seed_from_u64(random.random()));
-        Self { desk, contract, caller, client, leases: Leases::default(), random, held: None, number: 0 }
+        let caller = load.caller(StdRng::seed_from_u64(random.random()));
+        let client = Client::new(load.shared.clone(), id, StdRng::seed_from_u64(random.random()));
+        Self { load, contract, caller, client, leases: Leases::default(), random, held: None, number: 0 }
     }
 
     pub(super) async fn work(mut self, mut phases: watch::Receiver<Phase>) {
@@ -71,7 +71,7 @@ impl Bot {
                 None => self.acquire().await,
             }
 
-            let mean_pause_us = self.desk.plan.pause.as_micros() as u64;
+            let mean_pause_us = self.load.plan.pause.as_micros() as u64;
             sleep(Duration::from_micros(self.random.random_range(0..=2 * mean_pause_us))).await;
         }
     }
@@ -122,7 +122,7 @@ impl Bot {
 
         // A limit must not keep a bot from reducing its position. The judge gets each such refusal.
         if is_reducing && got.is_refused_for("LIMIT") {
-            self.desk.record.lock().trapped.push(order.key.clone());
+            self.load.record.lock().trapped.push(order.key.clone());
         }
 
         // Only an order that can rest is worth a later cancel, amendment or fill.
@@ -130,7 +130,7 @@ impl Bot {
         if let Some(authorized) = authorized.filter(|_| order.r#type() != v1::OrderType::Market) {
             let symbol = self.contract.symbol;
             let client_order_id = authorized.client_order_id.clone();
-            self.desk.remember(is_stop, Placed { symbol, client_order_id, is_buy, quantity, amendments: 0 });
+            self.load.remember(is_stop, Placed { symbol, client_order_id, is_buy, quantity, amendments: 0 });
         }
     }
 
@@ -143,7 +143,7 @@ impl Bot {
     ) -> v1::NewOrder {
         // In hedge mode the position side shows whether an order reduces: a purchase reduces the short
         // position, a sale the long one.
-        let is_hedge = self.desk.plan.is_hedge;
+        let is_hedge = self.load.plan.is_hedge;
         let position_side = match is_hedge {
             false => v1::PositionSide::Both,
             true if is_buy == is_reducing => v1::PositionSide::Short,
@@ -216,13 +216,13 @@ impl Bot {
         tracing::debug!(?request, ?got, "amended");
         // The judge accepts at the exchange only the amendments that may have been authorised.
         if matches!(got, CallOutcome::Answer { .. } | CallOutcome::Unknown) {
-            self.desk.record.lock().amendments.insert((order.client_order_id, quantity));
+            self.load.record.lock().amendments.insert((order.client_order_id, quantity));
         }
     }
 
     /// Chooses a limit order, and uses up one of its amendments.
     fn next_amendment(&mut self) -> Option<(Placed, i64)> {
-        let mut orders = self.desk.limit_orders.lock();
+        let mut orders = self.load.limit_orders.lock();
         let own = orders.iter_mut().filter(|order| order.symbol == self.contract.symbol);
         let order = own.choose(&mut self.random)?;
 
@@ -247,7 +247,7 @@ impl Bot {
     /// Returns the oldest stop or limit order that the bot remembers. The market may still trigger or fill it
     /// during its cancel.
     fn oldest_order(&mut self) -> Option<Placed> {
-        let orders = self.desk.placed(self.random.random()).lock();
+        let orders = self.load.placed(self.random.random()).lock();
         orders.iter().rev().find(|order| order.symbol == self.contract.symbol).cloned()
     }
 }

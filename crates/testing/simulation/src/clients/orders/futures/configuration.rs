@@ -4,15 +4,13 @@ use rust_decimal::Decimal;
 use venue_sim::engine::Symbol;
 use wire::v1;
 
+use crate::clients::orders::desk::configuration::{LEASE_LOSS_MS, account, with_take_profit};
 use crate::exchange::LEVERAGE;
 use crate::gateway::{IDENTITY, VENUE};
 use crate::plan::Futures;
 
 /// Limit of each position: 0.06, which three or four entries reach.
 pub(super) const POSITION_MAX: Decimal = Decimal::from_parts(6, 0, 0, false, 2);
-
-/// The shortest delay that a desk can set, so that the pauses of its bots exceed it.
-const LEASE_LOSS_MS: u64 = 1_000;
 
 /// Symbol, with the strategy that owns it.
 pub(super) struct Contract {
@@ -38,17 +36,13 @@ pub(super) fn configuration(plan: &Futures) -> v1::Configuration {
     let position_mode = if plan.is_hedge { v1::PositionMode::Hedge } else { v1::PositionMode::OneWay };
     let margin_type = if plan.is_isolated { v1::MarginType::Isolated } else { v1::MarginType::Cross };
     let account = v1::Account {
-        id: IDENTITY.account.into(),
-        venue: VENUE.into(),
-        mode: v1::AccountMode::Gateway.into(),
-        window_ms: Some(2000),
         futures: Some(v1::FuturesSettings {
             position_mode: position_mode.into(),
             leverage: Some(LEVERAGE),
             margin_type: margin_type.into(),
             ..v1::FuturesSettings::default()
         }),
-        ..v1::Account::default()
+        ..account(IDENTITY.account, v1::AccountMode::Gateway)
     };
 
     let strategy = |contract: &Contract| v1::Strategy {
@@ -62,30 +56,11 @@ pub(super) fn configuration(plan: &Futures) -> v1::Configuration {
         ..v1::Strategy::default()
     };
 
-    let symbols = Symbol::futures().into_iter().map(instrument).collect();
+    let symbols = Symbol::futures().into_iter().map(with_take_profit).collect();
     v1::Configuration {
         venues: vec![v1::Venue { id: VENUE.into(), kind: "binance-usdm".into(), symbols }],
         accounts: vec![account],
         strategies: CONTRACTS.iter().map(strategy).collect(),
         day_offset_minutes: 0,
-    }
-}
-
-pub(in crate::clients::orders) fn instrument(symbol: Symbol) -> v1::Instrument {
-    use v1::OrderType::{Limit, Market, StopLoss, StopLossLimit, TakeProfit};
-
-    let order_types = [Limit, Market, StopLoss, StopLossLimit, TakeProfit];
-    v1::Instrument {
-        symbol: symbol.name,
-        base: symbol.base,
-        quote: symbol.quote,
-        tick: symbol.price.step.to_string(),
-        step: symbol.lot.step.to_string(),
-        quantity_min: symbol.lot.min.to_string(),
-        quantity_max: "100".into(),
-        notional_min: symbol.notional_min.to_string(),
-        order_types: order_types.map(Into::into).to_vec(),
-        reference_price: Some(symbol.opening_price.to_string()),
-        contract_size: None,
     }
 }

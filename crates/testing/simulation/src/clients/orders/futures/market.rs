@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::configuration::CONTRACTS;
-use super::{FuturesDesk, Placed};
+use super::{FuturesLoad, Placed};
 use crate::clients::orders::exchange::control;
 use crate::gateway::IDENTITY;
 
@@ -22,7 +22,7 @@ use crate::gateway::IDENTITY;
 const PAUSE_MS: Range<u64> = 100..900;
 
 /// Loses some requests and answers of each kind, and executes some orders after their answers.
-pub(super) async fn arm_faults(desk: &FuturesDesk) {
+pub(super) async fn arm_faults(load: &FuturesLoad) {
     let fault = |(method, path): (&str, &str), probability: &str, act: Value| json!({"on": "request", "match": {"method": method, "path": path}, "count": null, "chance": probability, "do": act});
     let [orders, stops] = ["/fapi/v1/order", "/fapi/v1/algoOrder"];
 
@@ -51,32 +51,32 @@ pub(super) async fn arm_faults(desk: &FuturesDesk) {
     }
     while post("/faults", json!({"faults": faults})).await.is_none() {}
 
-    let rules = json!({"fill_before_trigger_event": desk.plan.fills_before_trigger_event});
+    let rules = json!({"fill_before_trigger_event": load.plan.fills_before_trigger_event});
     while post("/settings", json!({"futures": rules})).await.is_none() {}
 }
 
 /// Acts until the cluster is healed, and again while all nodes are without power. Then it ends the faults.
-pub(super) async fn work(desk: &FuturesDesk, healed: Instant, mut random: StdRng) {
+pub(super) async fn work(load: &FuturesLoad, healed: Instant, mut random: StdRng) {
     while Instant::now() < healed {
         sleep(Duration::from_millis(random.random_range(PAUSE_MS))).await;
-        act(desk, &mut random).await;
+        act(load, &mut random).await;
     }
     while control("DELETE", "/faults", "").await.is_none() {}
 
     // Act while all nodes are down, so that nearly every run has a take-over with a trigger, a fill and
     // funding to find.
-    desk.power_cut.notified().await;
-    let [stop, order] = [true, false].map(|is_stop| any_order(desk, is_stop, &mut random));
+    load.power_cut.notified().await;
+    let [stop, order] = [true, false].map(|is_stop| any_order(load, is_stop, &mut random));
     tokio::join!(trigger(stop, false), fill(order, false), pay_funding(&mut random));
 }
 
-async fn act(desk: &FuturesDesk, random: &mut StdRng) {
+async fn act(load: &FuturesLoad, random: &mut StdRng) {
     match random.random_range(0..100) {
-        0..30 => fill(any_order(desk, false, random), random.random()).await,
-        30..36 => fill(any_order(desk, true, random), random.random()).await,
-        36..66 => trigger(any_order(desk, true, random), random.random_ratio(1, 6)).await,
+        0..30 => fill(any_order(load, false, random), random.random()).await,
+        30..36 => fill(any_order(load, true, random), random.random()).await,
+        36..66 => trigger(any_order(load, true, random), random.random_ratio(1, 6)).await,
         66..78 => pay_funding(random).await,
-        78..82 if desk.plan.has_liquidations => liquidate(desk, random).await,
+        78..82 if load.plan.has_liquidations => liquidate(load, random).await,
         82..85 => {
             let lose = json!({"on": "event", "count": random.random_range(1..10), "do": "lose"});
             post("/faults", json!({"faults": [lose]})).await;
@@ -110,17 +110,17 @@ async fn pay_funding(random: &mut StdRng) {
 }
 
 /// Closes a position by force, if the account has it.
-async fn liquidate(desk: &FuturesDesk, random: &mut StdRng) {
+async fn liquidate(load: &FuturesLoad, random: &mut StdRng) {
     let symbol = CONTRACTS.choose(random).expect("it is not empty").symbol;
-    let sides: &[&str] = if desk.plan.is_hedge { &["LONG", "SHORT"] } else { &["BOTH"] };
+    let sides: &[&str] = if load.plan.is_hedge { &["LONG", "SHORT"] } else { &["BOTH"] };
     let side = sides.choose(random);
     let kind = ["liquidation", "liquidation", "adl"].choose(random);
     let body = json!({"account": IDENTITY.account, "symbol": symbol, "position_side": side, "kind": kind});
     post("/futures/liquidate", body).await;
 }
 
-fn any_order(desk: &FuturesDesk, is_stop: bool, random: &mut StdRng) -> Option<Placed> {
-    desk.placed(is_stop).lock().iter().choose(random).cloned()
+fn any_order(load: &FuturesLoad, is_stop: bool, random: &mut StdRng) -> Option<Placed> {
+    load.placed(is_stop).lock().iter().choose(random).cloned()
 }
 
 /// Sends a request to the control API. Returns `None` if it is refused.

@@ -2,11 +2,11 @@
 //! fills and triggers their orders, pays funding and liquidates, and the [`operator`] accepts findings and
 //! flattens.
 //!
-//! [`FuturesDesk`] is shared by all of them and keeps the record that `judge/futures` checks. [`reads`] fills
+//! [`FuturesLoad`] is shared by all of them and keeps the record that `judge/futures` checks. [`reads`] fills
 //! it at the end.
 
 mod bot;
-pub(super) mod configuration;
+mod configuration;
 mod market;
 mod operator;
 mod reads;
@@ -35,7 +35,7 @@ use crate::plan::Futures;
 /// Number of the latest orders of each kind that bots and market choose from. Most older ones are closed.
 const PLACED_MAX: usize = 8;
 
-pub(in crate::clients) struct FuturesDesk {
+pub(in crate::clients) struct FuturesLoad {
     plan: Futures,
     shared: Arc<Shared>,
     record: Mutex<Record>,
@@ -56,7 +56,7 @@ struct Placed {
     amendments: usize,
 }
 
-impl FuturesDesk {
+impl FuturesLoad {
     pub(in crate::clients) fn new(plan: Futures, shared: Arc<Shared>) -> Arc<Self> {
         let is_bounded = plan.is_hedge || plan.protects_positions;
         let record = Record { position_max: is_bounded.then_some(POSITION_MAX), ..Record::default() };

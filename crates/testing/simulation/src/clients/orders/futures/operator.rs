@@ -9,14 +9,14 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::time::{Instant, sleep};
 use wire::v1;
-use wire::v1::account_service_client::AccountServiceClient;
-use wire::v1::config_service_client::ConfigServiceClient;
 
-use super::FuturesDesk;
+use super::FuturesLoad;
 use super::configuration::configuration;
 use super::reads::{self, FLATTENED_WITHIN, is_of_forced_order};
 use crate::clients::orders::caller::Caller;
-use crate::clients::orders::operator::{reason, to_wire};
+use crate::clients::orders::desk;
+use crate::clients::orders::desk::commands::{self, KillSwitch};
+use crate::clients::orders::operator::to_wire;
 use crate::judge::orders::record::{CallOutcome, Subject};
 
 /// Pause between two actions in milliseconds.
@@ -32,25 +32,19 @@ const WATCH_TIMEOUT: Duration = Duration::from_secs(6);
 const POLL_PAUSE: Duration = Duration::from_millis(500);
 
 pub(super) struct Operator {
-    desk: Arc<FuturesDesk>,
+    load: Arc<FuturesLoad>,
     caller: Caller,
     random: StdRng,
 }
 
 impl Operator {
-    pub(super) fn new(desk: Arc<FuturesDesk>, mut random: StdRng) -> Self {
-        let caller = desk.caller(StdRng::seed_from_u64(random.random()));
-        Self { desk, caller, random }
+    pub(super) fn new(load: Arc<FuturesLoad>, mut random: StdRng) -> Self {
+        let caller = load.caller(StdRng::seed_from_u64(random.random()));
+        Self { load, caller, random }
     }
 
     pub(super) async fn configure(&mut self) {
-        let request = v1::ApplyRequest {
-            configuration: Some(configuration(&self.desk.plan)),
-            reason: reason(),
-            request_id: self.caller.request_id().into(),
-            ..v1::ApplyRequest::default()
-        };
-        let apply = async |channel| ConfigServiceClient::new(channel).apply(request.clone()).await;
+        let apply = commands::apply(configuration(&self.load.plan), self.caller.request_id());
         self.caller.call_until_answered(apply).await;
     }
 
@@ -61,7 +55,7 @@ impl Operator {
             sleep(Duration::from_millis(self.random.random_range(PAUSE_MS))).await;
             self.accept_forced_orders().await;
 
-            if self.desk.plan.has_flattens && self.random.random_ratio(1, FLATTEN_ONE_IN) {
+            if self.load.plan.has_flattens && self.random.random_ratio(1, FLATTEN_ONE_IN) {
                 self.switch(true).await;
                 let _ = self.watch_flatten(WATCH_TIMEOUT).await;
                 self.switch(false).await;
@@ -73,37 +67,27 @@ impl Operator {
     pub(super) async fn flatten_for_good(&mut self) {
         self.switch(true).await;
         if let Err(progress) = self.watch_flatten(FLATTENED_WITHIN).await {
-            self.desk.record.lock().unfinished_flatten = Some(format!("{progress:?}"));
+            self.load.record.lock().unfinished_flatten = Some(format!("{progress:?}"));
         }
     }
 
     /// Accepts the findings of liquidations. Any other finding stays for the checkers: the exchange of a run
     /// hides nothing.
     async fn accept_forced_orders(&mut self) {
-        let list =
-            async |channel| AccountServiceClient::new(channel).balances(v1::BalancesRequest::default()).await;
-        let (_, CallOutcome::Answer { value, .. }) = self.caller.call(list).await else { return };
+        let (_, CallOutcome::Answer { value, .. }) = self.caller.call(desk::reads::balances()).await else {
+            return;
+        };
 
         for finding in value.findings.into_iter().filter(is_of_forced_order) {
-            let request_id = self.caller.request_id().into();
-            let request = v1::AcceptFindingRequest { id: finding.id, reason: reason(), request_id };
-            let accept =
-                async |channel| AccountServiceClient::new(channel).accept_finding(request.clone()).await;
+            let accept = commands::accept_finding(finding.id, self.caller.request_id());
             self.caller.call(accept).await;
         }
     }
 
     /// Begins a flatten of everything, or releases its kill switch.
     async fn switch(&mut self, engaged: bool) {
-        let request = v1::SetKillSwitchRequest {
-            subject: Some(to_wire(&Subject::All)),
-            engaged,
-            flatten: engaged,
-            reason: reason(),
-            request_id: self.caller.request_id().into(),
-            ..v1::SetKillSwitchRequest::default()
-        };
-        let switch = async |channel| ConfigServiceClient::new(channel).set_kill_switch(request.clone()).await;
+        let action = if engaged { KillSwitch::Flatten } else { KillSwitch::Release };
+        let switch = commands::set_kill_switch(to_wire(&Subject::All), action, self.caller.request_id());
         self.caller.call_until_answered(switch).await;
         tracing::info!(engaged, "the operator has switched the flatten");
     }
@@ -128,15 +112,13 @@ impl Operator {
         // read.
         let ledger = reads::ledger().await;
         if self.progress().await.as_ref().is_some_and(has_closed_everything) {
-            self.desk.record.lock().flattens.push(ledger);
+            self.load.record.lock().flattens.push(ledger);
         }
         Ok(())
     }
 
     async fn progress(&mut self) -> Option<v1::MassCancel> {
-        let switches =
-            async |channel| ConfigServiceClient::new(channel).switches(v1::SwitchesRequest {}).await;
-        let (_, got) = self.caller.call(switches).await;
+        let (_, got) = self.caller.call(desk::reads::switches()).await;
         got.answer()?.kill_switches.first()?.mass_cancel.clone()
     }
 }

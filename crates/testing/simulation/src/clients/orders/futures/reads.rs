@@ -8,12 +8,11 @@ use rust_decimal::Decimal;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use wire::v1;
-use wire::v1::account_service_client::AccountServiceClient;
-use wire::v1::order_service_client::OrderServiceClient;
 
-use super::FuturesDesk;
+use super::FuturesLoad;
 use crate::clients::orders::caller::Caller;
 use crate::clients::orders::convert::{number, of_enum, text};
+use crate::clients::orders::desk::reads::{self, rows};
 use crate::clients::orders::exchange;
 use crate::gateway::IDENTITY;
 use crate::judge::futures::differences;
@@ -36,14 +35,14 @@ const PAUSE: Duration = Duration::from_secs(3);
 
 /// Waits until the log agrees with the exchange, or until the timeout, and records both. Returns whether they
 /// agree.
-pub(super) async fn compare(desk: &FuturesDesk, caller: &mut Caller) -> bool {
+pub(super) async fn compare(load: &FuturesLoad, caller: &mut Caller) -> bool {
     let deadline = Instant::now() + AGREES_WITHIN;
 
     loop {
-        let comparison = Comparison { books: books(desk, caller).await, ledger: ledger().await };
+        let comparison = Comparison { books: books(load, caller).await, ledger: ledger().await };
         let agrees = differences(&comparison).is_empty();
         if agrees || Instant::now() > deadline {
-            desk.record.lock().comparisons.push(comparison);
+            load.record.lock().comparisons.push(comparison);
             return agrees;
         }
         sleep(PAUSE).await;
@@ -55,31 +54,18 @@ pub(super) fn is_of_forced_order(finding: &v1::Finding) -> bool {
 }
 
 /// Returns the orders, positions, wallet and findings as the cluster shows them.
-async fn books(desk: &FuturesDesk, caller: &mut Caller) -> Books {
-    let mut orders = Vec::new();
-    let mut request = v1::ListOrdersRequest { limit: 1000, ..v1::ListOrdersRequest::default() };
-    loop {
-        let list = async |channel| OrderServiceClient::new(channel).list(request.clone()).await;
-        let page = caller.call_until_answered(list).await;
-        orders.extend(page.orders.into_iter().map(logged_order));
-        if page.next_before == 0 {
-            break;
-        }
-        request.before = page.next_before;
-    }
+async fn books(load: &FuturesLoad, caller: &mut Caller) -> Books {
+    let read = async |page| caller.call_until_answered(reads::orders(page)).await;
+    let orders = reads::all_pages(reads::every_order(), read).await.into_iter().map(logged_order).collect();
 
-    let list =
-        async |channel| AccountServiceClient::new(channel).positions(v1::PositionsRequest::default()).await;
-    let rows = caller.call_until_answered(list).await.positions;
+    let rows = caller.call_until_answered(reads::positions()).await.positions;
     let of_strategies = rows.iter().filter(|row| row.strategy.is_some() && !number(&row.quantity).is_zero());
     let name = |row: &v1::Position| {
         (row.symbol.clone(), of_enum(row.position_side().as_str_name(), "POSITION_SIDE_"))
     };
     let positions = of_strategies.map(|row| (name(row), number(&row.quantity))).collect();
 
-    let list =
-        async |channel| AccountServiceClient::new(channel).balances(v1::BalancesRequest::default()).await;
-    let v1::BalancesResponse { balances, findings, .. } = caller.call_until_answered(list).await;
+    let v1::BalancesResponse { balances, findings, .. } = caller.call_until_answered(reads::balances()).await;
     let wallet =
         balances.iter().find(|balance| balance.asset == "USDT").map(|balance| number(&balance.expected));
     let findings =
@@ -90,7 +76,7 @@ async fn books(desk: &FuturesDesk, caller: &mut Caller) -> Books {
         positions,
         wallet: wallet.unwrap_or_default(),
         findings: findings.collect(),
-        protects_positions: desk.plan.protects_positions,
+        protects_positions: load.plan.protects_positions,
     }
 }
 
@@ -234,11 +220,6 @@ fn venue_request(request: &Value, futures: &Value) -> Option<VenueRequest> {
         address: text(&request["address"]),
         arrived_ms: request["arrived_ms"].as_i64().unwrap_or_default(),
     })
-}
-
-/// Returns the rows of a list that are of the account.
-fn rows(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten().filter(|row| row["account"] == IDENTITY.account)
 }
 
 fn decimal(value: &Value) -> Decimal {

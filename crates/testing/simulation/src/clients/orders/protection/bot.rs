@@ -10,7 +10,7 @@ use rust_decimal::Decimal;
 use wire::v1;
 
 use super::session::Session;
-use super::{DUST, ProtectedDesk, QUOTER, by_hand, now_ms, pause};
+use super::{DUST, ProtectionLoad, QUOTER, by_hand, now_ms, pause};
 use crate::clock::true_ms;
 use crate::judge::protection::record::{Purpose, StopKind};
 use crate::plan::protection::{Disturbance, Habits, Protection};
@@ -41,7 +41,7 @@ const BID: &str = "97";
 
 /// Bot that holds one position at a time, and trails its stop.
 pub(super) struct Bot<'a> {
-    desk: &'a ProtectedDesk,
+    load: &'a ProtectionLoad,
     habits: Habits,
     session: Session<'a>,
     /// Quantity of the last entry.
@@ -59,9 +59,9 @@ enum Goal {
 }
 
 impl<'a> Bot<'a> {
-    pub(super) fn new(desk: &'a ProtectedDesk, habits: Habits, random: StdRng) -> Self {
-        let session = Session::new(desk, habits.strategy, habits.symbol, random);
-        Self { desk, habits, session, entered: Decimal::ZERO, goal: Goal::PlaceStop }
+    pub(super) fn new(load: &'a ProtectionLoad, habits: Habits, random: StdRng) -> Self {
+        let session = Session::new(load, habits.strategy, habits.symbol, random);
+        Self { load, habits, session, entered: Decimal::ZERO, goal: Goal::PlaceStop }
     }
 
     /// Opens the position and places the stop with which the bot moves in, if it does.
@@ -69,18 +69,18 @@ impl<'a> Bot<'a> {
         if self.habits.adopted_until_ms.is_some() {
             let quantity = self.entry_quantity(LOTS.start);
             let entry = self.session.market_order(Purpose::Entry, quantity);
-            by_hand::open_position(self.desk, &entry, &self.stop(quantity)).await;
+            by_hand::open_position(self.load, &entry, &self.stop(quantity)).await;
         }
     }
 
     pub(super) async fn work(mut self) {
-        if self.desk.plan.has_history {
+        if self.load.plan.has_history {
             self.make_history().await;
         }
 
-        let is_first = self.habits.strategy == self.desk.plan.bots[0].strategy;
+        let is_first = self.habits.strategy == self.load.plan.bots[0].strategy;
         loop {
-            let is_down = is_first && self.desk.has(Disturbance::BotDown, now_ms());
+            let is_down = is_first && self.load.has(Disturbance::BotDown, now_ms());
             if !is_down {
                 self.turn().await;
             }
@@ -159,7 +159,7 @@ impl<'a> Bot<'a> {
         let position = self.session.position().await?;
         // On Spot the fee is taken from the bought coins. The bot ignores that, and believes that it has all
         // of them.
-        let differs_by_fees = self.desk.is_spot() && (position - self.entered).abs() < DUST;
+        let differs_by_fees = self.load.is_spot() && (position - self.entered).abs() < DUST;
 
         let held = if differs_by_fees { self.entered } else { position.trunc_with_scale(3) };
         Some((held.abs() > DUST).then_some(held))
@@ -194,7 +194,7 @@ impl<'a> Bot<'a> {
 
     /// Returns a stop for the whole of `held`. Only an activation price is on the winning side of the market.
     fn stop(&self, held: Decimal) -> v1::NewOrder {
-        let market = *self.desk.price.lock();
+        let market = *self.load.price.lock();
         let direction = if held.is_sign_positive() { -1 } else { 1 };
         let price = |bps: i64| (market * Decimal::new(10_000 + direction * bps, 4)).round_dp(2).to_string();
 
@@ -237,10 +237,10 @@ fn expires_with_position(stop: &v1::Order) -> bool {
 }
 
 /// Keeps a bid in the book. While it runs away, it uses up the account's message rate and its open orders.
-pub(super) async fn quote(desk: &ProtectedDesk, random: StdRng) {
-    let mut session = Session::new(desk, QUOTER, Protection::SYMBOLS[2], random);
+pub(super) async fn quote(load: &ProtectionLoad, random: StdRng) {
+    let mut session = Session::new(load, QUOTER, Protection::SYMBOLS[2], random);
     loop {
-        let runs_away = desk.has(Disturbance::Runaway, now_ms());
+        let runs_away = load.has(Disturbance::Runaway, now_ms());
         requote(&mut session, runs_away).await;
         pause(&mut session.nodes.random, if runs_away { RUNAWAY_PAUSE_MS } else { TURN_PAUSE_MS }).await;
     }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use wire::v1;
 
-use super::ProtectedDesk;
+use super::ProtectionLoad;
 use crate::clients::orders::convert::of_enum;
 use crate::clients::orders::exchange::{control, ledger};
 
@@ -11,13 +11,13 @@ use crate::clients::orders::exchange::{control, ledger};
 pub(super) const PREFIX: &str = "hand-";
 
 /// Places an entry and its stop, with the terms that their bot would give them.
-pub(super) async fn open_position(desk: &ProtectedDesk, entry: &v1::NewOrder, stop: &v1::NewOrder) {
+pub(super) async fn open_position(load: &ProtectionLoad, entry: &v1::NewOrder, stop: &v1::NewOrder) {
     // This waits until the exchange has started.
     ledger().await;
 
     for (purpose, order) in [("entry", entry), ("stop", stop)] {
         let id = format!("{PREFIX}{}-{purpose}", order.strategy);
-        let body = if desk.is_spot() { on_spot(order, &id) } else { on_futures(order, &id) };
+        let body = if load.is_spot() { on_spot(order, &id) } else { on_futures(order, &id) };
         control("POST", "/orders", &body.to_string()).await.expect("the order is valid");
     }
 }

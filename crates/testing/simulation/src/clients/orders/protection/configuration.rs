@@ -3,19 +3,19 @@
 use domain::level;
 use wire::v1;
 
-use super::{ProtectedDesk, QUOTER};
-use crate::clients::orders::futures::configuration::instrument;
+use super::{ProtectionLoad, QUOTER};
+use crate::clients::orders::desk::configuration::with_take_profit;
 use crate::exchange::{LEVERAGE, protected_symbols};
 use crate::gateway::{IDENTITY, VENUE};
 use crate::plan::protection::Market;
 
-pub(super) fn configuration(desk: &ProtectedDesk) -> v1::Configuration {
-    let plan = &desk.plan;
-    let mut configuration = of_setup(desk);
+pub(super) fn configuration(load: &ProtectionLoad) -> v1::Configuration {
+    let plan = &load.plan;
+    let mut configuration = of_setup(load);
 
     // Each symbol of a futures account has one owner.
-    if !desk.is_spot() {
-        let symbols = &desk.record.lock().symbols;
+    if !load.is_spot() {
+        let symbols = &load.record.lock().symbols;
         configuration.strategies.retain(|strategy| symbols.contains_key(&strategy.id));
         for strategy in &mut configuration.strategies {
             strategy.symbols = vec![symbols[&strategy.id].clone()];
@@ -45,17 +45,17 @@ pub(super) fn symbol_limits(configuration: &mut v1::Configuration) -> impl Itera
     configuration.accounts[0].symbol_limits.iter_mut().filter_map(|symbol| symbol.limits.as_mut())
 }
 
-fn of_setup(desk: &ProtectedDesk) -> v1::Configuration {
+fn of_setup(load: &ProtectionLoad) -> v1::Configuration {
     let settings =
         |mode| format!("position_mode = \"{mode}\"\nleverage = {LEVERAGE}\nmargin_type = \"cross\"\n");
-    let futures = match desk.plan.market {
+    let futures = match load.plan.market {
         Market::Spot => None,
         Market::OneWay => Some(settings("one-way")),
         Market::Hedge => Some(settings("hedge")),
     };
 
-    let symbols = Vec::from_iter(protected_symbols(desk.plan.market).into_iter().map(instrument));
-    let bots = Vec::from_iter(desk.plan.bots.iter().map(|bot| bot.strategy).chain([QUOTER]));
+    let symbols = Vec::from_iter(protected_symbols(load.plan.market).into_iter().map(with_take_profit));
+    let bots = Vec::from_iter(load.plan.bots.iter().map(|bot| bot.strategy).chain([QUOTER]));
     setup::first_desk(VENUE, &symbols, IDENTITY.account, futures.as_deref(), &bots)
         .expect("the names are valid")
 }

@@ -12,10 +12,11 @@ use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Response, Status};
 use wire::v1;
-use wire::v1::config_service_client::ConfigServiceClient;
 
-use super::ProtectedDesk;
+use super::ProtectionLoad;
 use crate::clients::grpc;
+use crate::clients::orders::desk::Call;
+use crate::clients::orders::desk::reads;
 use crate::clock::true_ms;
 use crate::judge::protection::record::Answer;
 
@@ -24,7 +25,7 @@ const HEDGE_AFTER: Duration = Duration::from_millis(500);
 const CALL_TIMEOUT: Duration = Duration::from_secs(12);
 
 pub(super) struct Endpoints<'a> {
-    desk: &'a ProtectedDesk,
+    load: &'a ProtectionLoad,
     pub(super) random: StdRng,
     channels: Vec<(String, Channel)>,
     /// Index of the node that is asked first: the one that answered last.
@@ -32,8 +33,8 @@ pub(super) struct Endpoints<'a> {
 }
 
 impl<'a> Endpoints<'a> {
-    pub(super) fn new(desk: &'a ProtectedDesk, random: StdRng) -> Self {
-        Self { desk, random, channels: Vec::new(), first: 0 }
+    pub(super) fn new(load: &'a ProtectionLoad, random: StdRng) -> Self {
+        Self { load, random, channels: Vec::new(), first: 0 }
     }
 
     /// Returns a UUIDv7.
@@ -49,10 +50,7 @@ impl<'a> Endpoints<'a> {
 
     /// Sends a call to one more node every half second, and returns the first definite answer. Returns
     /// `Answer::Unknown` if no node gives one.
-    pub(super) async fn hedged<T>(
-        &mut self,
-        ask: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
-    ) -> Result<T, Answer> {
+    pub(super) async fn hedged<T>(&mut self, ask: impl Call<T>) -> Result<T, Answer> {
         self.follow_members();
 
         // Each attempt copies these references into its future.
@@ -76,21 +74,18 @@ impl<'a> Endpoints<'a> {
     }
 
     /// Sends a call whose late copy could undo a later change: only to a node that has just answered a probe.
-    pub(super) async fn probed<T>(
-        &mut self,
-        ask: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
-    ) -> Result<T, Answer> {
+    pub(super) async fn probed<T>(&mut self, ask: impl Call<T>) -> Result<T, Answer> {
         self.switches().await?;
         answer_of(ask(self.channels[self.first].1.clone())).await
     }
 
     pub(super) async fn switches(&mut self) -> Result<v1::SwitchesResponse, Answer> {
-        self.hedged(async |node| ConfigServiceClient::new(node).switches(v1::SwitchesRequest {}).await).await
+        self.hedged(reads::switches()).await
     }
 
     /// Connects to the new nodes after a restore.
     fn follow_members(&mut self) {
-        let hosts = self.desk.shared.hosts.lock();
+        let hosts = self.load.shared.hosts.lock();
         if !hosts.iter().map(|(_, host)| host).eq(self.channels.iter().map(|(host, _)| host)) {
             self.channels = hosts.iter().map(|(_, host)| (host.clone(), grpc::connect(host))).collect();
         }

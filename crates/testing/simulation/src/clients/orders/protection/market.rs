@@ -10,7 +10,7 @@ use rust_decimal::Decimal;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::{ProtectedDesk, now_ms, pause, reads};
+use super::{ProtectionLoad, now_ms, pause, reads};
 use crate::clients::orders::exchange::{control, ledger};
 use crate::exchange::protected_symbols;
 use crate::gateway::IDENTITY;
@@ -31,32 +31,32 @@ const GAP_BPS: i64 = 700;
 /// Lowest price of a run.
 const PRICE_MIN: i64 = 80;
 
-pub(super) async fn deposit_holdings(desk: &ProtectedDesk) {
-    for symbol in protected_symbols(desk.plan.market) {
+pub(super) async fn deposit_holdings(load: &ProtectionLoad) {
+    for symbol in protected_symbols(load.plan.market) {
         let deposit = json!({"account": IDENTITY.account, "asset": symbol.base, "amount": HOLDINGS});
-        while desk.is_spot() && post("/deposit", &deposit).await.is_none() {}
+        while load.is_spot() && post("/deposit", &deposit).await.is_none() {}
     }
 }
 
-pub(super) async fn work(desk: &ProtectedDesk, mut random: StdRng) {
-    let disturbances = desk.plan.disturbances.iter().map(async |(kind, time)| {
+pub(super) async fn work(load: &ProtectionLoad, mut random: StdRng) {
+    let disturbances = load.plan.disturbances.iter().map(async |(kind, time)| {
         sleep_until(time.start).await;
-        disturb(desk, *kind, time.end).await;
+        disturb(load, *kind, time.end).await;
     });
     let moves = async {
         loop {
             pause(&mut random, MOVE_PAUSE_MS).await;
-            move_price(desk, random.random_range(-MOVE_BPS..=MOVE_BPS)).await;
+            move_price(load, random.random_range(-MOVE_BPS..=MOVE_BPS)).await;
         }
     };
     tokio::join!(join_all(disturbances), moves);
 }
 
 /// Runs a disturbance to its end, if it is one of the exchange.
-async fn disturb(desk: &ProtectedDesk, disturbance: Disturbance, end_ms: u64) {
+async fn disturb(load: &ProtectionLoad, disturbance: Disturbance, end_ms: u64) {
     let firewall = |block| json!({"block": block});
     let status =
-        |status| json!({"product": product(desk), "symbol": Protection::SYMBOLS[0], "status": status});
+        |status| json!({"product": product(load), "symbol": Protection::SYMBOLS[0], "status": status});
     let streams = |is_silent: bool| {
         let silent_streams = if is_silent { "both" } else { "none" };
         json!({"silent_subscriptions": is_silent, "futures": {"silent_streams": silent_streams}})
@@ -67,9 +67,9 @@ async fn disturb(desk: &ProtectedDesk, disturbance: Disturbance, end_ms: u64) {
         Disturbance::EventsBlocked => ("/firewall", firewall("websockets"), firewall("nothing")),
         Disturbance::StreamSilent => ("/settings", streams(true), streams(false)),
         Disturbance::SymbolHalted => ("/halt", status("HALT"), status("TRADING")),
-        Disturbance::StopsExpire => return expire_stops(desk).await,
+        Disturbance::StopsExpire => return expire_stops(load).await,
         Disturbance::Gap => {
-            return move_price(desk, if desk.plan.bots[0].is_short { GAP_BPS } else { -GAP_BPS }).await;
+            return move_price(load, if load.plan.bots[0].is_short { GAP_BPS } else { -GAP_BPS }).await;
         }
         _ => return fail_requests(disturbance, end_ms).await,
     };
@@ -112,11 +112,11 @@ async fn fail_requests(disturbance: Disturbance, end_ms: u64) {
     control("DELETE", &format!("/faults?name={name}"), "").await.expect("the request is valid");
 }
 
-async fn expire_stops(desk: &ProtectedDesk) {
-    let orders = reads::orders(desk, &ledger().await);
+async fn expire_stops(load: &ProtectionLoad) {
+    let orders = reads::orders(load, &ledger().await);
     for (symbol, stop) in orders.iter().filter(|(_, order)| order.is_stop && order.closed_ms == NEVER) {
         let account = IDENTITY.account;
-        if desk.is_spot() {
+        if load.is_spot() {
             post("/expire", &json!({"account": account, "symbol": symbol, "client_order_id": stop.id})).await;
         } else {
             post("/futures/trigger", &json!({"account": account, "client_algo_id": stop.id, "fail": true}))
@@ -126,21 +126,21 @@ async fn expire_stops(desk: &ProtectedDesk) {
 }
 
 /// Moves the symbols with positions. They move together, so both stand still while one is halted.
-async fn move_price(desk: &ProtectedDesk, bps: i64) {
-    let price = (*desk.price.lock() * Decimal::new(10_000 + bps, 4)).round_dp(2).max(PRICE_MIN.into());
+async fn move_price(load: &ProtectionLoad, bps: i64) {
+    let price = (*load.price.lock() * Decimal::new(10_000 + bps, 4)).round_dp(2).max(PRICE_MIN.into());
     for symbol in &Protection::SYMBOLS[..2] {
-        let body = json!({"product": product(desk), "symbol": symbol, "price": price.to_string()});
+        let body = json!({"product": product(load), "symbol": symbol, "price": price.to_string()});
         if post("/price", &body).await.is_none() {
             return;
         }
-        *desk.price.lock() = price;
+        *load.price.lock() = price;
     }
-    desk.moves.lock().push((now_ms(), price));
+    load.moves.lock().push((now_ms(), price));
     tracing::info!("{} price {price}", now_ms());
 }
 
-fn product(desk: &ProtectedDesk) -> &'static str {
-    if desk.is_spot() { "spot" } else { "futures" }
+fn product(load: &ProtectionLoad) -> &'static str {
+    if load.is_spot() { "spot" } else { "futures" }
 }
 
 async fn sleep_until(at_ms: u64) {

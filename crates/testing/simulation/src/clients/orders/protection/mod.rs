@@ -3,7 +3,7 @@
 //! the [`runbook`], and [`reads`] asks for `status` and the ledger. All reach the cluster through
 //! [`endpoints`]. A bot can begin with orders that were placed [`by_hand`].
 //!
-//! [`ProtectedDesk`] is shared by all of them and keeps the record that `judge/protection` checks.
+//! [`ProtectionLoad`] is shared by all of them and keeps the record that `judge/protection` checks.
 
 mod bot;
 mod by_hand;
@@ -45,7 +45,7 @@ const DUST: Decimal = Decimal::from_parts(7, 0, 0, false, 2);
 /// Time between two backups.
 const BACKUP_PAUSE_MS: Range<u64> = 1_000..40_000;
 
-pub(crate) struct ProtectedDesk {
+pub(crate) struct ProtectionLoad {
     pub(crate) plan: Protection,
     pub(crate) founded: Notify,
     pub(crate) backup: Errand,
@@ -65,7 +65,7 @@ pub(crate) struct ProtectedDesk {
 #[derive(Default)]
 pub(crate) struct Errand(watch::Sender<bool>);
 
-impl ProtectedDesk {
+impl ProtectionLoad {
     pub(in crate::clients) fn new(plan: Protection, shared: Arc<Shared>) -> Arc<Self> {
         let symbols =
             plan.bots.iter().map(|bot| (bot.strategy, bot.symbol)).chain([(QUOTER, Protection::SYMBOLS[2])]);
@@ -118,7 +118,7 @@ impl ProtectedDesk {
         operator.move_in().await;
 
         // These run for ever; the timeout ends them.
-        let load = async {
+        let work = async {
             tokio::join!(
                 join_all(bots.into_iter().map(Bot::work)),
                 bot::quote(self, fork()),
@@ -128,7 +128,7 @@ impl ProtectedDesk {
                 reads::watch_status(self, fork()),
             )
         };
-        let _ = timeout(Duration::from_millis(self.plan.end_ms.saturating_sub(now_ms())), load).await;
+        let _ = timeout(Duration::from_millis(self.plan.end_ms.saturating_sub(now_ms())), work).await;
 
         reads::record_ledger(self, fork()).await;
         self.shared.working.store(0, Ordering::Relaxed);

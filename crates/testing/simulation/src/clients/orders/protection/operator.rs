@@ -10,14 +10,14 @@ use rand::seq::IndexedRandom;
 use wire::switch::{Scope, scope_of};
 use wire::v1;
 use wire::v1::TradingMode;
-use wire::v1::config_service_client::ConfigServiceClient;
 use wire::v1::order_service_client::OrderServiceClient;
 
 use super::configuration::{configuration, symbol_limits};
 use super::endpoints::Endpoints;
-use super::{ProtectedDesk, now_ms, pause, reads};
+use super::{ProtectionLoad, now_ms, pause, reads};
 use crate::clients::orders::convert::number;
-use crate::clients::orders::operator::reason;
+use crate::clients::orders::desk::Call;
+use crate::clients::orders::desk::commands::{self, KillSwitch, reason};
 use crate::gateway::{IDENTITY, VENUE};
 use crate::judge::protection::record::{Act, Answer, Command, Completion, Control, NEVER};
 
@@ -68,7 +68,7 @@ impl Intervention {
 }
 
 pub(super) struct Operator<'a> {
-    pub(super) desk: &'a ProtectedDesk,
+    pub(super) load: &'a ProtectionLoad,
     pub(super) nodes: Endpoints<'a>,
     /// The controls to take back, with their scopes.
     standing: Vec<(Control, String)>,
@@ -76,13 +76,13 @@ pub(super) struct Operator<'a> {
 }
 
 impl<'a> Operator<'a> {
-    pub(super) fn new(desk: &'a ProtectedDesk, random: StdRng) -> Self {
-        Self { desk, nodes: Endpoints::new(desk, random), standing: Vec::new(), has_edited_desk: false }
+    pub(super) fn new(load: &'a ProtectionLoad, random: StdRng) -> Self {
+        Self { load, nodes: Endpoints::new(load, random), standing: Vec::new(), has_edited_desk: false }
     }
 
     /// Applies the desk, and waits until the account takes orders.
     pub(super) async fn configure(&mut self) {
-        self.apply(configuration(self.desk)).await.expect("the desk is valid, and there is no fault yet");
+        self.apply(configuration(self.load)).await.expect("the desk is valid, and there is no fault yet");
         self.reconcile().await;
     }
 
@@ -102,7 +102,7 @@ impl<'a> Operator<'a> {
 
     async fn intervene_at_random(&mut self) {
         let weight = |intervention: &Intervention| match intervention {
-            Intervention::Restore if !self.desk.can_restore() => 0,
+            Intervention::Restore if !self.load.can_restore() => 0,
             Intervention::Flatten | Intervention::Restore => 4,
             Intervention::KeepStops => 2,
             _ => 1,
@@ -114,7 +114,7 @@ impl<'a> Operator<'a> {
 
     async fn intervene(&mut self, intervention: Intervention) {
         tracing::info!("{} {intervention:?}", now_ms());
-        self.desk.interventions.lock().push((intervention, now_ms()));
+        self.load.interventions.lock().push((intervention, now_ms()));
         let scope = self.any_scope(intervention);
 
         match intervention {
@@ -134,7 +134,7 @@ impl<'a> Operator<'a> {
     }
 
     fn any_scope(&mut self, intervention: Intervention) -> String {
-        let bot = self.desk.plan.bots.choose(&mut self.nodes.random).expect("there are bots");
+        let bot = self.load.plan.bots.choose(&mut self.nodes.random).expect("there are bots");
         match self.nodes.random.random_range(0..7) {
             0 => format!("venue:{VENUE}"),
             1 => format!("account:{}", IDENTITY.account),
@@ -148,7 +148,7 @@ impl<'a> Operator<'a> {
 
     /// Restores the desk file, releases every control, and follows the hints of `tenure status`.
     async fn take_back(&mut self) {
-        while self.has_edited_desk && self.apply(configuration(self.desk)).await == Err(Answer::Unknown) {
+        while self.has_edited_desk && self.apply(configuration(self.load)).await == Err(Answer::Unknown) {
             pause(&mut self.nodes.random, POLL_PAUSE_MS).await;
         }
         self.has_edited_desk = false;
@@ -202,42 +202,31 @@ impl<'a> Operator<'a> {
     }
 
     async fn switch(&mut self, act: Act, scope: &str) -> Result<Option<v1::MassCancel>, Answer> {
-        let request = v1::SetKillSwitchRequest {
-            subject: subject(scope),
-            // Each act of a kill switch except a release puts a control in force.
-            engaged: act.control().is_some(),
-            cancel: act == Act::MassCancel { keeps_stops: false },
-            cancel_except_stops: act == Act::MassCancel { keeps_stops: true },
-            flatten: act == Act::Flatten,
-            reason: reason(),
-            request_id: self.nodes.request_id().into(),
+        let action = match act {
+            Act::MassCancel { keeps_stops: false } => KillSwitch::Cancel,
+            Act::MassCancel { keeps_stops: true } => KillSwitch::CancelExceptStops,
+            Act::Flatten => KillSwitch::Flatten,
+            Act::Release(_) => KillSwitch::Release,
+            _ => KillSwitch::Engage,
         };
-        let ask = async |node| ConfigServiceClient::new(node).set_kill_switch(request.clone()).await;
+        let ask = commands::set_kill_switch(subject(scope), action, self.nodes.request_id());
         Ok(self.command(act, scope, ask).await?.mass_cancel)
     }
 
     async fn set_mode(&mut self, mode: TradingMode, scope: &str) -> Result<(), Answer> {
-        let request_id = self.nodes.request_id().into();
-        let request =
-            v1::SetModeRequest { subject: subject(scope), mode: mode.into(), reason: reason(), request_id };
-
         let act = if mode == TradingMode::Normal { Act::Release } else { Act::Restrict };
-        let ask = async |node| ConfigServiceClient::new(node).set_mode(request.clone()).await;
+        let ask = commands::set_mode(subject(scope), mode, self.nodes.request_id());
         self.command(act(Control::Mode), scope, ask).await.map(drop)
     }
 
     async fn set_breaker(&mut self, forced_open: bool) -> Result<(), Answer> {
-        let request_id = self.nodes.request_id().into();
-        let request =
-            v1::SetBreakerRequest { venue: VENUE.into(), forced_open, reason: reason(), request_id };
-
         let act = if forced_open { Act::Restrict } else { Act::Release };
-        let ask = async |node| ConfigServiceClient::new(node).set_breaker(request.clone()).await;
+        let ask = commands::set_breaker(forced_open, self.nodes.request_id());
         self.command(act(Control::Breaker), &format!("venue:{VENUE}"), ask).await.map(drop)
     }
 
     async fn force_cancel(&mut self) -> Option<()> {
-        let order = reads::open_orders(&mut self.nodes, self.desk.plan.bots[0].symbol).await?.pop()?;
+        let order = reads::open_orders(&mut self.nodes, self.load.plan.bots[0].symbol).await?.pop()?;
         let request_id = self.nodes.request_id().into();
         let request = v1::ForceCancelRequest { order_id: order.order_id, reason: reason(), request_id };
 
@@ -246,9 +235,9 @@ impl<'a> Operator<'a> {
     }
 
     async fn edit_desk(&mut self, edit: Intervention) {
-        let mut edited = configuration(self.desk);
+        let mut edited = configuration(self.load);
         if edit == Intervention::RemoveStrategy {
-            edited.strategies.retain(|strategy| strategy.id != self.desk.plan.bots[0].strategy);
+            edited.strategies.retain(|strategy| strategy.id != self.load.plan.bots[0].strategy);
         } else {
             // Less than the fee and the notional of any entry.
             for limits in symbol_limits(&mut edited) {
@@ -262,30 +251,19 @@ impl<'a> Operator<'a> {
     }
 
     pub(super) async fn apply(&mut self, configuration: v1::Configuration) -> Result<(), Answer> {
-        let request = v1::ApplyRequest {
-            configuration: Some(configuration),
-            reason: reason(),
-            request_id: self.nodes.request_id().into(),
-            ..Default::default()
-        };
-        let ask = async |node| ConfigServiceClient::new(node).apply(request.clone()).await;
+        let ask = commands::apply(configuration, self.nodes.request_id());
         self.command(Act::ChangeDesk, "all", ask).await.map(drop)
     }
 
     /// Sends a command, and records it unless it is refused. A command that restricts trading is hedged over
     /// all nodes. Any other goes only to a node that has just answered, because its late copy could undo a
     /// later restriction.
-    pub(super) async fn command<T>(
-        &mut self,
-        act: Act,
-        scope: &str,
-        ask: impl AsyncFn(tonic::transport::Channel) -> Result<tonic::Response<T>, tonic::Status>,
-    ) -> Result<T, Answer> {
+    pub(super) async fn command<T>(&mut self, act: Act, scope: &str, ask: impl Call<T>) -> Result<T, Answer> {
         let control = act.control();
         self.standing.extend(control.map(|control| (control, scope.to_owned())));
         let command =
             Command { act, scope: scope.into(), sent_ms: now_ms(), confirmed_ms: NEVER, completion: None };
-        self.desk.record.lock().commands.push(command.clone());
+        self.load.record.lock().commands.push(command.clone());
 
         // Each command is a new process, which begins at the first endpoint.
         self.nodes.first = 0;
@@ -295,19 +273,19 @@ impl<'a> Operator<'a> {
 
         match &answer {
             Ok(_) => self.amend_last(|command| command.confirmed_ms = now_ms()),
-            Err(Answer::Refused(..)) => _ = self.desk.record.lock().commands.pop(),
+            Err(Answer::Refused(..)) => _ = self.load.record.lock().commands.pop(),
             Err(_) => {}
         }
         answer
     }
 
     fn amend_last(&self, amend: impl FnOnce(&mut Command)) {
-        amend(self.desk.record.lock().commands.last_mut().expect("a command was sent"));
+        amend(self.load.record.lock().commands.last_mut().expect("a command was sent"));
     }
 }
 
-fn subject(scope: &str) -> Option<v1::Subject> {
-    Some(scope.parse::<Scope>().expect("the scope is valid").0)
+fn subject(scope: &str) -> v1::Subject {
+    scope.parse::<Scope>().expect("the scope is valid").0
 }
 
 /// Returns the report of a mass cancel or a flatten, once it has finished.

@@ -9,22 +9,21 @@ use serde_json::Value;
 use wire::switch::scope_of;
 use wire::v1;
 use wire::v1::cluster_service_client::ClusterServiceClient;
-use wire::v1::order_service_client::OrderServiceClient;
 
 use super::endpoints::Endpoints;
-use super::{ProtectedDesk, by_hand, now_ms, pause};
+use super::{ProtectionLoad, by_hand, now_ms, pause};
 use crate::clients::orders::convert::{number, text};
+use crate::clients::orders::desk::reads::{self, rows};
 use crate::clients::orders::exchange::ledger;
 use crate::clock::EPOCH_MS;
-use crate::gateway::IDENTITY;
 use crate::judge::protection::record::{Control, NEVER, Order, Status, StopKind, Trade, WHOLE_POSITION};
 use crate::plan::protection::Disturbance;
 
 /// Pause between two requests for the status.
 const STATUS_PAUSE_MS: Range<u64> = 1_000..2_500;
 
-pub(super) async fn watch_status(desk: &ProtectedDesk, random: StdRng) {
-    let mut nodes = Endpoints::new(desk, random);
+pub(super) async fn watch_status(load: &ProtectionLoad, random: StdRng) {
+    let mut nodes = Endpoints::new(load, random);
     loop {
         pause(&mut nodes.random, STATUS_PAUSE_MS).await;
         let asked_ms = now_ms();
@@ -44,7 +43,7 @@ pub(super) async fn watch_status(desk: &ProtectedDesk, random: StdRng) {
             problems: diagnosis.problems.into_iter().map(|problem| (problem.code, problem.what)).collect(),
         };
 
-        let statuses = &mut desk.record.lock().statuses;
+        let statuses = &mut load.record.lock().statuses;
         if statuses.last().is_none_or(|last| last.problems != status.problems) {
             tracing::info!("{asked_ms} status {:?}", status.problems);
         }
@@ -71,7 +70,7 @@ pub(super) async fn open_orders(nodes: &mut Endpoints<'_>, symbol: &str) -> Opti
     let statuses =
         [Intent, Submitting, SubmitUnknown, Open, PartiallyFilled, PendingCancel].map(Into::into).to_vec();
     let request = v1::ListOrdersRequest { symbol: symbol.into(), statuses, ..Default::default() };
-    Some(list(nodes, &request).await?.orders)
+    Some(nodes.hedged(reads::orders(request)).await.ok()?.orders)
 }
 
 /// Returns the client order id that an order has at the exchange, also if it was placed by hand.
@@ -79,50 +78,43 @@ pub(super) fn id_in_ledger(order: &v1::Order) -> String {
     order.external_client_order_id.as_ref().unwrap_or(&order.client_order_id).clone()
 }
 
-async fn list(nodes: &mut Endpoints<'_>, request: &v1::ListOrdersRequest) -> Option<v1::ListOrdersResponse> {
-    nodes.hedged(async |node| OrderServiceClient::new(node).list(request.clone()).await).await.ok()
-}
-
 /// Reads every page of a list, and asks for each until a node answers.
-async fn list_all(nodes: &mut Endpoints<'_>, mut request: v1::ListOrdersRequest) -> Vec<v1::Order> {
-    let mut orders = Vec::new();
-    loop {
-        let Some(page) = list(nodes, &request).await else { continue };
-        orders.extend(page.orders);
-        if page.next_before == 0 {
-            return orders;
+async fn list_all(nodes: &mut Endpoints<'_>, request: v1::ListOrdersRequest) -> Vec<v1::Order> {
+    let read = async |page: v1::ListOrdersRequest| loop {
+        if let Ok(answer) = nodes.hedged(reads::orders(page.clone())).await {
+            return answer;
         }
-        request.before = page.next_before;
-    }
+    };
+    reads::all_pages(request, read).await
 }
 
-pub(super) async fn record_ledger(desk: &ProtectedDesk, random: StdRng) {
+pub(super) async fn record_ledger(load: &ProtectionLoad, random: StdRng) {
     let ledger = ledger().await;
-    let mut nodes = Endpoints::new(desk, random);
-    let listed = strategies_in_shared_symbol(desk, &mut nodes).await;
-    let rejected_ms = rejected_ms(desk, &mut nodes).await;
+    let mut nodes = Endpoints::new(load, random);
+    let listed = strategies_in_shared_symbol(load, &mut nodes).await;
+    let rejected_ms = rejected_ms(load, &mut nodes).await;
 
-    let mut record = desk.record.lock();
+    let mut record = load.record.lock();
     record.rejected_ms = rejected_ms;
 
-    for (symbol, mut order) in orders(desk, &ledger) {
+    for (symbol, mut order) in orders(load, &ledger) {
         let owner = record.symbols.iter().find(|(_, owned)| **owned == symbol).map(|(strategy, _)| strategy);
         order.strategy = listed.get(&order.id).or(owner).expect("each traded symbol has a bot").clone();
         order.is_by_hand = order.id.starts_with(by_hand::PREFIX);
 
         tracing::info!("{} {order:?}", order.placed_ms);
-        record.trades.extend(trades(market(desk, &ledger), &order));
+        record.trades.extend(trades(market(load, &ledger), &order));
         record.orders.push(order);
     }
 }
 
 /// Returns the strategy of each order in a symbol with two bots, which the exchange cannot tell apart.
 async fn strategies_in_shared_symbol(
-    desk: &ProtectedDesk,
+    load: &ProtectionLoad,
     nodes: &mut Endpoints<'_>,
 ) -> BTreeMap<String, String> {
-    let symbol = desk.plan.bots[0].symbol;
-    if desk.plan.bots[1].symbol != symbol {
+    let symbol = load.plan.bots[0].symbol;
+    if load.plan.bots[1].symbol != symbol {
         return BTreeMap::new();
     }
 
@@ -132,8 +124,8 @@ async fn strategies_in_shared_symbol(
 }
 
 /// Returns when each rejected order was authorised, if the run has paused the account for its order count.
-async fn rejected_ms(desk: &ProtectedDesk, nodes: &mut Endpoints<'_>) -> Vec<u64> {
-    if desk.plan.disturbances.iter().all(|(kind, _)| *kind != Disturbance::Throttled) {
+async fn rejected_ms(load: &ProtectionLoad, nodes: &mut Endpoints<'_>) -> Vec<u64> {
+    if load.plan.disturbances.iter().all(|(kind, _)| *kind != Disturbance::Throttled) {
         return Vec::new();
     }
 
@@ -143,8 +135,8 @@ async fn rejected_ms(desk: &ProtectedDesk, nodes: &mut Endpoints<'_>) -> Vec<u64
 }
 
 /// Returns the account's orders with their symbols, and without their strategies.
-pub(super) fn orders(desk: &ProtectedDesk, ledger: &Value) -> Vec<(String, Order)> {
-    let market = market(desk, ledger);
+pub(super) fn orders(load: &ProtectionLoad, ledger: &Value) -> Vec<(String, Order)> {
+    let market = market(load, ledger);
     let mut orders = Vec::new();
 
     for row in rows(&market["orders"]) {
@@ -163,14 +155,14 @@ pub(super) fn orders(desk: &ProtectedDesk, ledger: &Value) -> Vec<(String, Order
     }
 
     for row in rows(&market["algo_orders"]) {
-        let stop_kind = stop_kind(desk, row);
+        let stop_kind = stop_kind(load, row);
         let stop = Order {
             id: text(&row["clientAlgoId"]),
             quantity: signed(row, "quantity"),
             is_stop: true,
             stop_kind,
             placed_ms: time(&row["createTime"]),
-            activated_ms: if stop_kind == StopKind::TrailingAfterGain { activated_ms(desk, row) } else { 0 },
+            activated_ms: if stop_kind == StopKind::TrailingAfterGain { activated_ms(load, row) } else { 0 },
             triggered_ms: NEVER,
             closed_ms: closed_ms(row, "algoStatus"),
             is_canceled: row["algoStatus"] == "CANCELED",
@@ -189,9 +181,9 @@ pub(super) fn orders(desk: &ProtectedDesk, ledger: &Value) -> Vec<(String, Order
     orders
 }
 
-fn stop_kind(desk: &ProtectedDesk, stop: &Value) -> StopKind {
+fn stop_kind(load: &ProtectionLoad, stop: &Value) -> StopKind {
     // The exchange shows an activation price for every trailing stop, also if its bot has given none.
-    let mut bots = desk.plan.bots.iter();
+    let mut bots = load.plan.bots.iter();
     let waits = bots.any(|bot| stop["symbol"] == bot.symbol && bot.stop_kind == StopKind::TrailingAfterGain);
     let trails = stop["orderType"] == "TRAILING_STOP_MARKET";
 
@@ -207,13 +199,13 @@ fn stop_kind(desk: &ProtectedDesk, stop: &Value) -> StopKind {
 }
 
 /// Returns the time of the first move of the market that has reached the activation price of a stop.
-fn activated_ms(desk: &ProtectedDesk, stop: &Value) -> u64 {
+fn activated_ms(load: &ProtectionLoad, stop: &Value) -> u64 {
     let placed_ms = time(&stop["createTime"]);
     let activation = number(&text(&stop["activatePrice"]));
     let reaches =
         |price: Decimal| if stop["side"] == "SELL" { price >= activation } else { price <= activation };
 
-    let moves = desk.moves.lock();
+    let moves = load.moves.lock();
     let first = moves.iter().find(|(at_ms, price)| *at_ms >= placed_ms && reaches(*price));
     first.map_or(NEVER, |(at_ms, _)| *at_ms)
 }
@@ -238,12 +230,8 @@ fn trades(market: &Value, order: &Order) -> Vec<Trade> {
     trades.map(trade).collect()
 }
 
-fn market<'a>(desk: &ProtectedDesk, ledger: &'a Value) -> &'a Value {
-    if desk.is_spot() { ledger } else { &ledger["futures"] }
-}
-
-fn rows(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten().filter(|row| row["account"] == IDENTITY.account)
+fn market<'a>(load: &ProtectionLoad, ledger: &'a Value) -> &'a Value {
+    if load.is_spot() { ledger } else { &ledger["futures"] }
 }
 
 fn signed(row: &Value, field: &str) -> Decimal {

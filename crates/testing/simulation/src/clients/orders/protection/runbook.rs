@@ -11,7 +11,7 @@ use wire::v1::order_service_client::OrderServiceClient;
 use super::configuration::configuration;
 use super::operator::{Operator, POLL_PAUSE_MS};
 use super::{now_ms, pause, reads};
-use crate::clients::orders::operator::reason;
+use crate::clients::orders::desk::commands::{self, reason};
 use crate::gateway::{IDENTITY, VENUE};
 use crate::judge::protection::record::{Act, Control};
 
@@ -21,8 +21,8 @@ const UNFINISHED: [&str; 3] = ["closed", "unresolved", "restored_position"];
 impl Operator<'_> {
     /// Gives the bots that move in their positions and stops. No disturbance has begun yet.
     pub(super) async fn move_in(&mut self) {
-        let desk = self.desk;
-        for bot in desk.plan.bots.iter().filter(|bot| bot.adopted_until_ms.is_some()) {
+        let load = self.load;
+        for bot in load.plan.bots.iter().filter(|bot| bot.adopted_until_ms.is_some()) {
             let plan =
                 self.plan_adoption(bot.strategy, bot.symbol).await.expect("the dry run lists the stop");
 
@@ -40,23 +40,23 @@ impl Operator<'_> {
     /// Stops the bots, restores the last backup on new nodes, and brings the account into agreement with its
     /// exchange. The kill switch stays engaged.
     pub(super) async fn restore(&mut self) {
-        self.desk.are_bots_stopped.store(true, Ordering::Relaxed);
-        self.desk.record.lock().restored_ms = Some(now_ms());
-        self.desk.restore.ask().await;
+        self.load.are_bots_stopped.store(true, Ordering::Relaxed);
+        self.load.record.lock().restored_ms = Some(now_ms());
+        self.load.restore.ask().await;
 
         // The backup can be from a time with another desk file. If this fails, the flag makes the operator
         // apply the file again later.
-        self.has_edited_desk = self.apply(configuration(self.desk)).await.is_err();
+        self.has_edited_desk = self.apply(configuration(self.load)).await.is_err();
         self.reconcile().await;
-        if self.desk.plan.adopts_after_restore {
+        if self.load.plan.adopts_after_restore {
             self.adopt_restored_orders().await;
         }
-        self.desk.are_bots_stopped.store(false, Ordering::Relaxed);
+        self.load.are_bots_stopped.store(false, Ordering::Relaxed);
     }
 
     /// Tries once to give each strategy the orders in its symbol. After a failure they stay restored.
     async fn adopt_restored_orders(&mut self) {
-        let symbols = self.desk.record.lock().symbols.clone();
+        let symbols = self.load.record.lock().symbols.clone();
         for (strategy, symbol) in &symbols {
             if let Some(plan) = self.plan_adoption(strategy, symbol).await {
                 self.adopt(strategy, &plan.orders).await;
@@ -177,12 +177,8 @@ impl Operator<'_> {
     }
 
     async fn accept_finding(&mut self, id: u64) {
-        let request =
-            v1::AcceptFindingRequest { id, reason: reason(), request_id: self.nodes.request_id().into() };
-        let _ = self
-            .nodes
-            .probed(async |node| AccountServiceClient::new(node).accept_finding(request.clone()).await)
-            .await;
+        let accept = commands::accept_finding(id, self.nodes.request_id());
+        let _ = self.nodes.probed(accept).await;
     }
 
     /// Assigns a quantity to the bot of its symbol.
@@ -194,7 +190,7 @@ impl Operator<'_> {
         from: v1::PositionSource,
     ) {
         let bot =
-            self.desk.plan.bots.iter().find(|bot| bot.symbol == symbol).expect("only bots with stops trade");
+            self.load.plan.bots.iter().find(|bot| bot.symbol == symbol).expect("only bots with stops trade");
         let request = v1::AdjustPositionRequest {
             account: IDENTITY.account.into(),
             strategy: bot.strategy.into(),

@@ -13,7 +13,7 @@ use wire::v1::lease_service_client::LeaseServiceClient;
 use wire::v1::order_service_client::OrderServiceClient;
 
 use super::endpoints::Endpoints;
-use super::{ProtectedDesk, now_ms, reads};
+use super::{ProtectionLoad, now_ms, reads};
 use crate::clients::orders::convert::number;
 use crate::clock::true_ms;
 use crate::gateway::IDENTITY;
@@ -28,7 +28,7 @@ const CANCEL_POLLS: u32 = 4;
 const POLL_PAUSE: Duration = Duration::from_millis(250);
 
 pub(super) struct Session<'a> {
-    desk: &'a ProtectedDesk,
+    load: &'a ProtectionLoad,
     pub(super) nodes: Endpoints<'a>,
     strategy: &'static str,
     symbol: &'static str,
@@ -38,17 +38,17 @@ pub(super) struct Session<'a> {
 
 impl<'a> Session<'a> {
     pub(super) fn new(
-        desk: &'a ProtectedDesk,
+        load: &'a ProtectionLoad,
         strategy: &'static str,
         symbol: &'static str,
         random: StdRng,
     ) -> Self {
-        Self { desk, nodes: Endpoints::new(desk, random), strategy, symbol, token: 0, renew_ms: 0 }
+        Self { load, nodes: Endpoints::new(load, random), strategy, symbol, token: 0, renew_ms: 0 }
     }
 
     /// Acquires or renews the lease. Returns `None` if the bot must not trade.
     pub(super) async fn hold_lease(&mut self) -> Option<()> {
-        if self.desk.are_bots_stopped.load(Ordering::Relaxed) {
+        if self.load.are_bots_stopped.load(Ordering::Relaxed) {
             return None;
         }
         if now_ms() < self.renew_ms {
@@ -63,7 +63,7 @@ impl<'a> Session<'a> {
             Err(_) => self.token = self.acquire().await?,
         }
         self.renew_ms = now_ms() + RENEW_AFTER_MS;
-        self.desk.record.lock().leases.push((self.strategy.into(), now_ms()..now_ms() + TTL_MS));
+        self.load.record.lock().leases.push((self.strategy.into(), now_ms()..now_ms() + TTL_MS));
         Some(())
     }
 
@@ -123,7 +123,7 @@ impl<'a> Session<'a> {
         let is_buy = quantity.is_sign_positive();
         let is_entry = purpose == Purpose::Entry;
         // In hedge mode, a buying entry and a selling exit belong to the long position.
-        let position_side = match self.desk.plan.market {
+        let position_side = match self.load.plan.market {
             Market::Spot | Market::OneWay => v1::PositionSide::Unspecified,
             Market::Hedge if is_buy == is_entry => v1::PositionSide::Long,
             Market::Hedge => v1::PositionSide::Short,
@@ -140,7 +140,7 @@ impl<'a> Session<'a> {
             position_side: position_side.into(),
             r#type: v1::OrderType::Market.into(),
             quantity: quantity.abs().to_string(),
-            reduce_only: !is_entry && self.desk.plan.market == Market::OneWay,
+            reduce_only: !is_entry && self.load.plan.market == Market::OneWay,
             lease: self.strategy.into(),
             token: self.token,
             ..Default::default()
@@ -212,7 +212,7 @@ impl<'a> Session<'a> {
             if order.side() == v1::Side::Buy { quantity } else { -quantity }
         };
 
-        let requests = &mut self.desk.record.lock().requests;
+        let requests = &mut self.load.record.lock().requests;
         requests.push(Request {
             strategy: self.strategy.into(),
             cancels: cancels.map(reads::id_in_ledger),
@@ -236,7 +236,7 @@ impl<'a> Session<'a> {
     }
 
     fn record_answer(&self, index: usize, answer: Answer) {
-        let request = &mut self.desk.record.lock().requests[index];
+        let request = &mut self.load.record.lock().requests[index];
         request.answer = answer;
         request.answered_ms = now_ms();
         tracing::info!("{} {request:?}", now_ms());

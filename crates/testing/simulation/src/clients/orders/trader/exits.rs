@@ -19,7 +19,7 @@ use super::requests::answered;
 use crate::clients::Phase;
 use crate::clients::orders::configuration::{EXIT_LEASE, EXIT_STRATEGY};
 use crate::clients::orders::convert::{self, gateway, new_order};
-use crate::clients::orders::{SharedDesk, is_on};
+use crate::clients::orders::{SpotLoad, is_on};
 use crate::clock::now_ns;
 use crate::judge::orders::FEE_RATE;
 use crate::judge::orders::record::{CallOutcome, OrderRequest, OrderTerms};
@@ -40,21 +40,21 @@ const REST: i64 = 20;
 const SMALL_EXIT: i64 = 2;
 
 impl Trader {
-    pub(in crate::clients::orders) fn for_exits(desk: Arc<SharedDesk>, id: u32, random: StdRng) -> Self {
+    pub(in crate::clients::orders) fn for_exits(load: Arc<SpotLoad>, id: u32, random: StdRng) -> Self {
         Self {
             name: "closer".into(),
             strategy: EXIT_STRATEGY.into(),
             lease: EXIT_LEASE.into(),
-            ..Self::new(desk, id, 0, random)
+            ..Self::new(load, id, 0, random)
         }
     }
 
     pub(in crate::clients::orders) async fn trade_exits(mut self, mut phases: watch::Receiver<Phase>) {
-        let mut configured = self.desk.configured.subscribe();
+        let mut configured = self.load.configured.subscribe();
         let _ = configured.wait_for(|configured| *configured).await;
 
         let mut position = Decimal::ZERO;
-        while self.desk.plan.has_gateway && is_on(&mut phases).await {
+        while self.load.plan.has_gateway && is_on(&mut phases).await {
             self.pause().await;
             let Some(held) = self.held() else {
                 self.acquire().await;
@@ -86,7 +86,7 @@ impl Trader {
         OrderTerms {
             strategy: self.strategy.clone(),
             key: self.new_key(),
-            account: gateway(&self.desk.plan).into(),
+            account: gateway(&self.load.plan).into(),
             trader: self.name.clone(),
             symbol: "BTCUSDT".into(),
             is_buy,

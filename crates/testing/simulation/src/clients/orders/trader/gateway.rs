@@ -25,7 +25,7 @@ impl Trader {
         match self.random.random_range(0..20) {
             0..=1 => self.submit_oco(token).await,
             2..=8 => {
-                let wanted = self.want(gateway(&self.desk.plan), token);
+                let wanted = self.want(gateway(&self.load.plan), token);
                 self.submit(wanted).await;
             }
             9..=10 => self.submit_again(token).await,
@@ -36,7 +36,7 @@ impl Trader {
             }
             14..=15 => {
                 if let Some(sent) = self.an_order_sent() {
-                    let (wanted, got) = self.ask_to_replace(&sent, gateway(&self.desk.plan), token).await;
+                    let (wanted, got) = self.ask_to_replace(&sent, gateway(&self.load.plan), token).await;
                     self.remember(&wanted, &got);
                 }
             }
@@ -46,7 +46,7 @@ impl Trader {
 
     /// Repeats an earlier request by its key, under the current token.
     async fn submit_again(&mut self, token: u64) {
-        let account = gateway(&self.desk.plan);
+        let account = gateway(&self.load.plan);
         let wanted: Vec<&OrderTerms> =
             self.wanted.iter().filter(|wanted| wanted.account == account).collect();
         if let Some(wanted) = wanted.choose(&mut self.random).map(|wanted| (*wanted).clone()) {
@@ -73,7 +73,7 @@ impl Trader {
     }
 
     fn an_order_sent(&mut self) -> Option<Alive> {
-        let sent = self.desk.sent.lock();
+        let sent = self.load.sent.lock();
         let own: Vec<&Alive> = sent.iter().filter(|sent| sent.strategy == self.strategy).collect();
         own.choose(&mut self.random).map(|sent| (*sent).clone())
     }
@@ -86,8 +86,8 @@ impl Trader {
         else {
             return;
         };
-        if wanted.account == gateway(&self.desk.plan) {
-            let mut sent = self.desk.sent.lock();
+        if wanted.account == gateway(&self.load.plan) {
+            let mut sent = self.load.sent.lock();
             sent.push(Alive { strategy, symbol, client_order_id });
             if sent.len() > SENT_MAX {
                 sent.remove(0);

@@ -33,7 +33,7 @@ impl Trader {
             list_name: String::new(),
             request_id: self.caller.request_id().into(),
         };
-        self.desk.record.lock().lists.push([stop.key.clone(), target.key.clone()]);
+        self.load.record.lock().lists.push([stop.key.clone(), target.key.clone()]);
 
         let invoked_ns = now_ns();
         let submit = async |channel| OrderServiceClient::new(channel).submit_oco(request.clone()).await;
@@ -52,7 +52,7 @@ impl Trader {
 
     /// Returns the stop leg of a random list, its stop price, and the target leg.
     fn want_oco(&mut self, token: u64) -> (OrderTerms, Decimal, OrderTerms) {
-        let order = self.want(gateway(&self.desk.plan), token);
+        let order = self.want(gateway(&self.load.plan), token);
         // A leg is never requested again by itself.
         self.wanted.pop();
 

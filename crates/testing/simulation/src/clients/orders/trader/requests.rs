@@ -109,14 +109,14 @@ impl Trader {
                 self.held = None;
             }
         }
-        self.desk.record.lock().asked.push(asked);
+        self.load.record.lock().asked.push(asked);
     }
 
     /// Submits several orders at once, for the account whose orders traders do not send.
     pub(super) async fn batch(&mut self, token: u64) {
         let count = self.random.random_range(2..=4);
         let wanted: Vec<OrderTerms> =
-            (0..count).map(|_| self.want(gateway(&self.desk.plan), token)).collect();
+            (0..count).map(|_| self.want(gateway(&self.load.plan), token)).collect();
         let orders = wanted.iter().map(|wanted| new_order(wanted, 0)).collect();
         let request = v1::SubmitBatchRequest { orders, request_id: self.caller.request_id().into() };
 
@@ -178,7 +178,7 @@ impl Trader {
         let lease = self.lease.clone();
         let asked = CancelCall { node, invoked_ns, client_order_id, lease, token, got };
         tracing::debug!(?asked, "cancel");
-        self.desk.record.lock().cancels.push(asked);
+        self.load.record.lock().cancels.push(asked);
         signing
     }
 

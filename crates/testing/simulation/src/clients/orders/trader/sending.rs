@@ -28,7 +28,7 @@ const ALIVE_MAX: usize = 60;
 
 impl Trader {
     pub(super) fn an_order_alive(&mut self) -> Option<Alive> {
-        let alive = self.desk.alive.lock();
+        let alive = self.load.alive.lock();
         let own: Vec<&Alive> = alive.iter().filter(|alive| alive.strategy == self.strategy).collect();
         own.choose(&mut self.random).map(|alive| (*alive).clone())
     }
@@ -155,7 +155,7 @@ impl Trader {
     async fn learn(&mut self, strategy: &str, symbol: &str, id: &str, order: &Value, trades: &[Value]) {
         let is_alive = matches!(order["status"].as_str(), Some("NEW" | "PARTIALLY_FILLED"));
         {
-            let mut all = self.desk.alive.lock();
+            let mut all = self.load.alive.lock();
             all.retain(|alive| alive.client_order_id != id);
             if is_alive && all.len() < ALIVE_MAX {
                 let (strategy, symbol) = (strategy.to_owned(), symbol.to_owned());
@@ -169,12 +169,12 @@ impl Trader {
     /// duplicate.
     pub(super) async fn tell(&mut self, report: v1::OrderReport) {
         if self.random.random_ratio(1, 6) {
-            self.desk.outbox.lock().push(report.clone());
+            self.load.outbox.lock().push(report.clone());
         }
         if self.random.random_ratio(3, 4) {
             self.report(vec![report]).await;
         } else {
-            self.desk.outbox.lock().push(report);
+            self.load.outbox.lock().push(report);
         }
     }
 
@@ -182,7 +182,7 @@ impl Trader {
     pub(super) async fn tell_some(&mut self) {
         let mut reports = Vec::new();
         {
-            let mut outbox = self.desk.outbox.lock();
+            let mut outbox = self.load.outbox.lock();
             while !outbox.is_empty() && reports.len() < REPORTS_AT_ONCE {
                 let at = self.random.random_range(0..outbox.len());
                 reports.push(outbox.swap_remove(at));
@@ -219,13 +219,13 @@ impl Trader {
 
             // A report that may not have reached the log is sent again later.
             if matches!(got, CallOutcome::NotRun | CallOutcome::Unknown) {
-                self.desk.outbox.lock().push(report.clone());
+                self.load.outbox.lock().push(report.clone());
             }
 
             let client_order_id = name(&report).unwrap_or_default().to_owned();
             let told = ReportCall { client_order_id, invoked_ns, got, said: convert::said(&report) };
             tracing::debug!(?told, "told");
-            self.desk.record.lock().told.push(told);
+            self.load.record.lock().told.push(told);
         }
     }
 }

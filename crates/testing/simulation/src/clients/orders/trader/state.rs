@@ -23,7 +23,7 @@ impl Trader {
         let (_, got) = self.caller.call(write).await;
         if let Some(header) = got.answer().and_then(|response| response.header.as_ref()) {
             let write = StateWrite { lease: self.lease.clone(), token, serial: header.serial };
-            self.desk.record.lock().state_writes.push(write);
+            self.load.record.lock().state_writes.push(write);
         }
     }
 }
