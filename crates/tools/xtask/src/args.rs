@@ -180,9 +180,6 @@ pub(crate) enum Task {
     /// Measure a build in the profile `dist`, or the program in TENURE_BIN, on this machine
     #[command(subcommand)]
     Bench(Bench),
-    /// Show a fault and its effect
-    #[command(subcommand)]
-    Demo(Demo),
     /// Write docs/console.png, the picture of the console in the README (15 minutes)
     Screenshot,
     /// Upgrade nodes of the last release one by one under load, and back, and finish the upgrade (10 minutes)
@@ -384,17 +381,6 @@ pub(crate) enum Bench {
     Console,
     /// Run the end-to-end tests that measure times, and fail if a time misses its goal; writes target/figures
     Goals,
-}
-
-#[derive(Subcommand)]
-pub(crate) enum Demo {
-    /// Redis with Sentinel and Tenure under the same partition; writes docs/partition.svg; needs namespaces
-    /// (2 minutes)
-    Partition {
-        /// Set by the command itself once it has entered its namespaces
-        #[arg(long, hide = true)]
-        inside: bool,
-    },
 }
 
 #[cfg(test)]

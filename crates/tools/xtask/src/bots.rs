@@ -8,9 +8,8 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::demo::network;
-use crate::libraries;
 use crate::run::{quietly, root, succeeds, target};
+use crate::{libraries, namespaces};
 
 /// The files with the tests, below `tests/port`.
 const MODULES: [&str; 7] = [
@@ -26,7 +25,7 @@ const MODULES: [&str; 7] = [
 /// Installs the bots and runs their tests with `program`: all, or those whose name contains `only`. Returns
 /// whether they passed.
 pub(crate) fn test(program: &Path, only: Option<&str>) -> Result<bool> {
-    network::check()?;
+    namespaces::check()?;
     let tests = root().join("tests/port");
     let install = |venv: &str, wanted: &str| {
         libraries::environment_of("python3.12", &target().join("tools").join(venv), &tests.join(wanted))
@@ -38,7 +37,7 @@ pub(crate) fn test(program: &Path, only: Option<&str>) -> Result<bool> {
     let hummingbot = install_hummingbot(&libraries_python, &tests.join("bots/hummingbot-requirements.txt"))?;
 
     // A new network namespace has its loopback interface down.
-    let mut run = network::in_new_namespaces(Path::new("sh"));
+    let mut run = namespaces::in_new_namespaces(Path::new("sh"));
     run.args(["-c", "ip link set lo up && \"$0\" \"$@\""]).arg(python);
     run.args(["-B", "-m", "unittest", "--verbose"]).args(MODULES);
     run.args(only.into_iter().flat_map(|text| ["-k", text]));

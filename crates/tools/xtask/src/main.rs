@@ -11,12 +11,12 @@ mod check;
 mod compatibility;
 mod console;
 mod cycles;
-mod demo;
 mod dist;
 mod documents;
 mod fuzz;
 mod libraries;
 mod linters;
+mod namespaces;
 mod on_request;
 mod openapi;
 mod pin;
@@ -42,7 +42,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::Parser;
 
-use args::{Bench, Demo, Sim, Soak, Suite, Task};
+use args::{Bench, Sim, Soak, Suite, Task};
 use profile::Profile;
 use test::Extent;
 
@@ -116,8 +116,6 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Screenshot => console::screenshot(&Profile::Ci.program()?),
         Task::Bench(Bench::Standby) => bench::standby(),
         Task::Bench(Bench::Goals) => bench::goals(),
-        Task::Demo(Demo::Partition { inside: false }) => demo::partition(),
-        Task::Demo(Demo::Partition { inside: true }) => demo::inside(),
         Task::Upgrade { released } => on_request::upgrade(released.as_deref()),
         Task::Dist { test: true, only, .. } => dist::test(&only),
         Task::Dist { machines: true, .. } => dist::machines(),
