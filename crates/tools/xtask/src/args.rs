@@ -36,8 +36,8 @@ pub(crate) enum Task {
     Fix,
     /// Run all kinds of tests, with the real program and foreign clients
     Test {
-        /// Run only the tests whose name contains this text; `scripts`, `power`, `simulation` and `risk` name
-        /// whole parts
+        /// Run only the tests whose name contains this text; `scripts`, `power`, `simulation`, `risk` and
+        /// `fuzz` name whole parts
         filter: Option<String>,
         /// Run the tests of the crates and a few end-to-end tests: no simulation, risk checker or power cuts
         #[arg(long, conflicts_with = "whole")]

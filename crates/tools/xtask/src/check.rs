@@ -4,12 +4,16 @@
 
 use anyhow::Result;
 
-use crate::profile::{self, cargo_ci};
-use crate::run::{cargo, succeeds};
-use crate::{compatibility, cycles, documents, fuzz, linters, reference, rules, tidy};
+use crate::profile::{self, Profile, cargo_ci};
+use crate::run::{cargo, root, succeeds};
+use crate::{compatibility, documents, linters, reference, rules, structure, tidy};
 
-/// `cargo fmt --all` does not reach the fuzz targets.
-const FORMAT_FUZZ: [&str; 3] = ["fmt", "--manifest-path", fuzz::MANIFEST];
+/// Flags of rustdoc. The module list in a crate's header also links to private modules.
+const RUSTDOC_FLAGS: &str =
+    "--document-private-items --deny warnings --allow rustdoc::private-intra-doc-links";
+
+/// Script that documents a library in place of running its examples.
+const RUSTDOC_WRAPPER: &str = "crates/tools/xtask/rustdoc-wrapper.sh";
 
 /// The name of a check, and whether it has passed.
 type Outcome = (&'static str, bool);
@@ -17,36 +21,47 @@ type Outcome = (&'static str, bool);
 /// Runs every check. Returns false if any of them failed.
 pub(crate) fn check() -> Result<bool> {
     let lints = ["--quiet", "--all-targets", "--", "--deny", "warnings"];
-    let documents = ["--quiet", "--no-deps", "--document-private-items"];
-    // The module list in a crate's header also links to private modules.
-    let flags = "--deny warnings --allow rustdoc::private-intra-doc-links";
 
     let mut outcomes = vec![
         ("lints", succeeds(cargo_ci("clippy").args(lints))?),
-        ("documents", succeeds(cargo_ci("doc").args(documents).env("RUSTDOCFLAGS", flags))?),
+        (
+            "documents",
+            succeeds(cargo_ci("doc").args(["--quiet", "--no-deps"]).env("RUSTDOCFLAGS", RUSTDOC_FLAGS))?,
+        ),
     ];
     outcomes.extend(check_files()?);
     Ok(sum_up(&outcomes))
 }
 
-/// Runs the checks beside a test run, whose build of `targets` has run clippy already. It leaves out rustdoc,
-/// for which cargo would check every dependency once more.
+/// Runs the checks beside a test run, whose build of `targets` has run clippy already.
 pub(crate) fn check_after_build(targets: &[&str]) -> Result<bool> {
-    let mut outcomes = vec![("lints", print_findings(profile::warnings(targets)?))];
+    let mut outcomes = vec![
+        ("lints", print_findings(profile::warnings(targets)?)),
+        ("documents", document_built_libraries()?),
+    ];
     outcomes.extend(check_files()?);
     Ok(sum_up(&outcomes))
+}
+
+/// Runs rustdoc on each library. `cargo doc` would check every dependency once more, but for examples cargo
+/// gives rustdoc the dependencies that are built already.
+fn document_built_libraries() -> Result<bool> {
+    let mut cargo = cargo_ci("test");
+    cargo.args(["--quiet", "--doc", "--no-fail-fast"]);
+    cargo.env("RUSTDOC", root().join(RUSTDOC_WRAPPER)).env("RUSTDOCFLAGS", RUSTDOC_FLAGS);
+    succeeds(cargo.env("DOCUMENTS", Profile::Ci.directory().join("doc")))
 }
 
 /// Runs the checks that compile no Rust.
 fn check_files() -> Result<Vec<Outcome>> {
     Ok(vec![
         ("format", succeeds(cargo().args(["fmt", "--all", "--check"]))?),
-        ("format of the fuzz targets", succeeds(cargo().args(FORMAT_FUZZ).arg("--check"))?),
         ("Python", linters::python()?),
         ("JavaScript", linters::javascript()?),
         ("shell", linters::shell()?),
         ("dependency rules", print_findings(rules::broken()?)),
-        ("cycles of imports", print_findings(cycles::too_large()?)),
+        ("cycles", print_findings(structure::cycles::too_large()?)),
+        ("size of types", print_findings(structure::methods::too_many()?)),
         ("tidiness", print_findings(tidy::untidy()?)),
         ("completeness of the documents", print_findings(documents::incomplete()?)),
         ("reference tables", print_findings(reference::stale()?)),
@@ -77,8 +92,7 @@ pub(crate) fn fix() -> Result<bool> {
     Ok(compatibility::fix()?
         & reference::fix()?
         & succeeds(cargo_ci("clippy").args(lints))?
-        & succeeds(cargo().args(["fmt", "--all"]))?
-        & succeeds(cargo().args(FORMAT_FUZZ))?)
+        & succeeds(cargo().args(["fmt", "--all"]))?)
 }
 
 #[cfg(test)]

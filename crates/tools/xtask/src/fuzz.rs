@@ -8,12 +8,10 @@ use std::process::Command;
 
 use anyhow::Result;
 
+use crate::profile::Profile;
 use crate::run::{cargo, succeeds, target};
 
-/// Manifest of the targets. They are a workspace of their own, so no other command compiles them.
-pub(crate) const MANIFEST: &str = "tests/fuzz/Cargo.toml";
-
-/// The programs in `tests/fuzz/src/bin`.
+/// The files in `tests/fuzz/src/bin`. The program of each is `fuzz-NAME`.
 pub(crate) const TARGETS: [&str; 5] = ["redis", "log", "snapshot", "backup", "exchange"];
 
 /// Compiler flags for the coverage counters and the traced comparisons that guide libFuzzer.
@@ -45,6 +43,13 @@ pub(crate) fn fuzz(only: Option<&str>, seconds: u32) -> Result<bool> {
     Ok(failed.is_empty())
 }
 
+/// Runs the part of `cargo xtask test`, which has built the targets without libFuzzer. Returns for each whether
+/// its parser accepts its seeds.
+pub(crate) fn try_seeds() -> Result<Vec<bool>> {
+    let program = |name| Command::new(Profile::Ci.directory().join(format!("fuzz-{name}")));
+    TARGETS.into_iter().map(|name| succeeds(&mut program(name))).collect()
+}
+
 /// Returns the command that builds one target and runs it for `seconds`. Creates the directories of its
 /// corpus and its findings.
 fn command(name: &str, seconds: u32) -> Result<Command> {
@@ -56,8 +61,9 @@ fn command(name: &str, seconds: u32) -> Result<Command> {
 
     let mut command = cargo();
     // With `--target`, build scripts and macros are compiled without the flags, and need no libFuzzer.
-    command.args(["run", "--target", "host-tuple", "--bin", name]).env("RUSTFLAGS", COVERAGE.join(" "));
-    command.args(["--manifest-path", MANIFEST]).arg("--target-dir").arg(&directory);
+    command.args(["run", "--target", "host-tuple", "--profile", "fuzz"]).env("RUSTFLAGS", COVERAGE.join(" "));
+    command.args(["--package", "fuzz", "--features", "libfuzzer", "--bin", &format!("fuzz-{name}")]);
+    command.arg("--target-dir").arg(&directory);
 
     // The remaining arguments are for libFuzzer.
     command.arg("--").arg(&corpus).env("FUZZ_CORPUS", &corpus).args(LIMITS);

@@ -25,7 +25,7 @@ const FOLDERS: [&str; 11] = [
 ];
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 41] = [
+const OURS: [(&str, &[&str]); 43] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -170,6 +170,8 @@ const OURS: [(&str, &[&str]); 41] = [
     ("xtask", &["planted"]),
     // The test harness is a client: it knows only what clients see.
     ("tests", &["tenure-client", "tls", "wire"]),
+    ("generated", &["domain", "wire"]),
+    ("fuzz", &["backup", "domain", "generated", "store", "venue", "wire"]),
     ("bench", &["backup", "domain", "store", "tests", "wire"]),
 ];
 
@@ -179,7 +181,7 @@ const THEIRS: [(&str, &[&str]); 13] = [
     ("sled", &["store"]),
     ("zstd", &["store", "pinned-logs"]),
     // Used on disk, and on every stream between peers.
-    ("crc32c", &["store", "consensus"]),
+    ("crc32c", &["store", "consensus", "fuzz"]),
     // Runs code of strangers: it must not leave the crate that sandboxes it.
     ("mlua", &["lua", "luau-sys"]),
     ("axum", &["tenure-http", "venue-sim"]),
@@ -190,7 +192,7 @@ const THEIRS: [(&str, &[&str]); 13] = [
     ),
     ("opentelemetry", &["observe", "tenure-node"]),
     ("tracing-subscriber", &["tenure-node", "simulation"]),
-    ("prost", &["tenure-proto", "wire", "consensus", "tenure-node", "bench", "pinned-logs"]),
+    ("prost", &["tenure-proto", "wire", "consensus", "tenure-node", "bench", "pinned-logs", "fuzz"]),
     (
         "tonic",
         &[
@@ -259,14 +261,17 @@ fn pointing_up(crates: &BTreeMap<String, Vec<String>>, folders: &BTreeMap<&str, 
     let mut broken = Vec::new();
     for (name, folder) in folders {
         if height(folder).is_none() {
-            broken.push(format!("crates/{folder} has no place in FOLDERS of crates/tools/xtask/src/rules.rs"));
+            broken
+                .push(format!("crates/{folder} has no place in FOLDERS of crates/tools/xtask/src/rules.rs"));
             continue;
         }
 
         for dependency in &crates[*name] {
             let Some(other) = folders.get(dependency.as_str()) else { continue };
             if height(other) > height(folder) {
-                broken.push(format!("{name} in crates/{folder} must not depend on {dependency} in crates/{other}"));
+                broken.push(format!(
+                    "{name} in crates/{folder} must not depend on {dependency} in crates/{other}"
+                ));
             }
         }
     }

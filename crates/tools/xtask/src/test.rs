@@ -17,7 +17,7 @@ use crate::run::{root, succeeds, target};
 use crate::runner::{END_TO_END, Environment, Runner, Selection};
 use crate::test_tools::{self, Installed, Tool};
 use crate::timing::Timing;
-use crate::{check, on_request, planted, risk, sim, tools};
+use crate::{check, fuzz, on_request, planted, risk, sim, tools};
 
 /// Extent of a test run.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -85,6 +85,9 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result
         }
         if is_wanted("risk") {
             background.push(in_background(scope, "risk checker", risk::test));
+        }
+        if is_wanted("fuzz") {
+            background.push(in_background(scope, "seeds of the fuzz targets", fuzz::try_seeds));
         }
         if checks {
             background.push(in_background(scope, "checks", || Ok(vec![check::check_after_build(&TARGETS)?])));

@@ -10,9 +10,10 @@ use proptest::test_runner::TestRunner;
 #[path = "../../../../crates/core/wire/tests/wire"]
 mod wire_tests {
     pub(super) mod any;
+    pub(super) mod desk;
 }
 
-use wire_tests::any;
+use wire_tests::{any, desk};
 
 /// Returns images with their digests. They have few keys, because short inputs run faster.
 pub fn images(count: usize) -> Vec<(Image, Digest)> {

@@ -5,7 +5,7 @@
 //! the content. The target adds the checksums of each file, and replaces `@N@` in a document by the checksum
 //! of file N. The content of a block file begins with its term, its index and eight bytes of metadata.
 
-#![no_main]
+#![cfg_attr(feature = "libfuzzer", no_main)]
 
 #[allow(dead_code)]
 #[path = "../../../../crates/core/backup/tests/repository/node.rs"]
@@ -31,10 +31,9 @@ const CHECKSUM: &str = ",\n  \"checksum\"";
 /// Short blocks make entries span several of them.
 const LOG_BLOCK_BYTES: usize = 512;
 
-libfuzzer_sys::fuzz_target!(init: fuzz::write_seeds(seeds, run), |input: &[u8]| {
-    run(input);
-});
+fuzz::target!(seeds, run);
 
+#[cfg(feature = "libfuzzer")]
 libfuzzer_sys::fuzz_mutator!(|data: &mut [u8], size: usize, size_max: usize, seed: u32| {
     fuzz::mutator::mutate(data, size, size_max, seed)
 });

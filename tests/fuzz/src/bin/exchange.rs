@@ -4,7 +4,7 @@
 //! longest ban. A [`CALL`] part names a call of the adapter. The other parts are the answers of an exchange
 //! in memory, in their order.
 
-#![no_main]
+#![cfg_attr(feature = "libfuzzer", no_main)]
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -47,10 +47,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);
 const NOW_MS: i64 = 1_700_000_000_000;
 const CLIENT_ID: &str = "qtag001000000010";
 
-libfuzzer_sys::fuzz_target!(init: fuzz::write_seeds(seeds, run), |input: &[u8]| {
-    run(input);
-});
+fuzz::target!(seeds, run);
 
+#[cfg(feature = "libfuzzer")]
 libfuzzer_sys::fuzz_mutator!(|data: &mut [u8], size: usize, size_max: usize, seed: u32| {
     fuzz::mutator::mutate(data, size, size_max, seed)
 });

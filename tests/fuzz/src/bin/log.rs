@@ -5,7 +5,7 @@
 //! record, whose kind is that on disk, or one of the steps below. The target adds sector tags, record headers
 //! and checksums (`store/src/log/record.rs`).
 
-#![no_main]
+#![cfg_attr(feature = "libfuzzer", no_main)]
 
 use std::sync::Arc;
 
@@ -36,9 +36,7 @@ const SEGMENT_BYTES: usize = SEGMENT_BYTES_MIN as usize;
 /// Four segments have every role: oldest, sealed, active and next. More only slow the target down.
 const SEGMENTS_MAX: usize = 4;
 
-libfuzzer_sys::fuzz_target!(init: fuzz::write_seeds(seeds, run), |input: &[u8]| {
-    run(input);
-});
+fuzz::target!(seeds, run);
 
 /// Returns whether the log opens.
 fn run(input: &[u8]) -> bool {

@@ -3,7 +3,7 @@
 //! The result must not depend on how the bytes are split, and a decoded request must decode to itself when it
 //! is sent again. Input: one byte of flags, [`CUTS`] lengths of pieces, then the bytes of the client.
 
-#![no_main]
+#![cfg_attr(feature = "libfuzzer", no_main)]
 
 // The decoder is private, and its crate links openraft and Luau. So its source files are compiled into this
 // program.
@@ -28,9 +28,7 @@ const AUTHENTICATED: u8 = 1;
 /// Flag: the first `~` is repeated up to the limit of a line, which short inputs cannot reach.
 const LONG_LINE: u8 = 0xf0;
 
-libfuzzer_sys::fuzz_target!(init: fuzz::write_seeds(seeds, run), |input: &[u8]| {
-    run(input);
-});
+fuzz::target!(seeds, run);
 
 /// Returns whether the bytes follow the protocol.
 fn run(input: &[u8]) -> bool {

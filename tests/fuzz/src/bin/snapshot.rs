@@ -4,7 +4,7 @@
 //! first part is a [`FILE`], and otherwise the rows of one block. The target computes the checksums of the
 //! file and the digest of the state.
 
-#![no_main]
+#![cfg_attr(feature = "libfuzzer", no_main)]
 
 use crc32c::{crc32c, crc32c_append};
 use domain::{Digest, Image, State};
@@ -26,10 +26,9 @@ const HEAD_BYTES: usize = 32;
 const BLOCK_HEAD_BYTES: usize = 12;
 const TRAILER_BYTES: usize = 40;
 
-libfuzzer_sys::fuzz_target!(init: fuzz::write_seeds(seeds, run), |input: &[u8]| {
-    run(input);
-});
+fuzz::target!(seeds, run);
 
+#[cfg(feature = "libfuzzer")]
 libfuzzer_sys::fuzz_mutator!(|data: &mut [u8], size: usize, size_max: usize, seed: u32| {
     fuzz::mutator::mutate(data, size, size_max, seed)
 });

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use anyhow::Result;
 
-use super::{CONCLUSIVE_MIN, Run, run_all, sums, unreached};
+use super::{CONCLUSIVE_MIN, Run, of_the_code, run_all, sums, unreached};
 use crate::run::succeeds;
 
 /// Flag of the simulation for such a run.
@@ -16,17 +16,21 @@ pub(crate) const FLAG: &str = "--protection";
 
 /// Number of seeds in a test run and in a whole one.
 pub(crate) const SEEDS: u64 = 12;
-pub(crate) const SEEDS_WHOLE: u64 = 300;
+pub(crate) const SEEDS_WHOLE: u64 = SEEDS_LONG;
 
-/// Default of the first seed. It is fixed, so that two levels are compared on the same plans.
-const FIRST_SEED: u64 = 1;
+/// Number of seeds from which a run must reach every situation of `judge/protection/reach.rs`.
+const SEEDS_LONG: u64 = 500;
+
+/// Prefix of the count of seeds that have reached a situation.
+const SITUATION: &str = "seeds_with_";
 
 /// Maximum number of failed seeds whose violations are shown. At level 6 most seeds fail.
 const SHOWN_MAX: usize = 20;
 
-/// Runs `count` seeds, and the first one again. Returns whether none has found harm.
+/// Runs `count` seeds, and the first one again. Returns whether none has found harm, and whether a long run has
+/// reached every situation. Without `first` the seeds follow the committed code.
 pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option<u32>) -> Result<bool> {
-    let first = first.unwrap_or(FIRST_SEED);
+    let first = first.map_or_else(of_the_code, Ok)?;
     let flags = flags(level);
     let started = Instant::now();
     let runs = run_all(program, &flags, &Vec::from_iter(first..first + count))?;
@@ -47,6 +51,12 @@ pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option
     }
     print_findings(&runs);
 
+    // Some situations need the newest feature level.
+    let missed = if level.is_none() { missed_situations(&runs) } else { Vec::new() };
+    for situation in &missed {
+        println!("no seed has reached the situation {situation}, so the run proves nothing about it");
+    }
+
     // The simulation exits with 3 if too little happened for a verdict.
     let conclusive = runs.iter().filter(|run| run.code != Some(3)).count();
     let seconds = started.elapsed().as_secs();
@@ -54,7 +64,20 @@ pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option
         "{count} seeds of protection from {first} in {seconds} s: {} failed, {conclusive} conclusive",
         failed.len()
     );
-    Ok(failed.is_empty() && is_deterministic && conclusive * 100 >= CONCLUSIVE_MIN * runs.len())
+    Ok(failed.is_empty()
+        && missed.is_empty()
+        && is_deterministic
+        && conclusive * 100 >= CONCLUSIVE_MIN * runs.len())
+}
+
+/// Returns the situations that none of the runs has reached. A short run is excused: it cannot reach them all.
+fn missed_situations(runs: &[Run]) -> Vec<String> {
+    if (runs.len() as u64) < SEEDS_LONG {
+        return Vec::new();
+    }
+
+    let missed = sums(runs, "counts").into_iter().filter(|(_, seeds)| *seeds == 0);
+    missed.filter_map(|(name, _)| Some(name.strip_prefix(SITUATION)?.to_owned())).collect()
 }
 
 /// Runs one seed and shows its output.
@@ -83,5 +106,25 @@ fn print_findings(runs: &[Run]) {
     for (harm, count) in harms {
         let seeds = runs.iter().filter(|run| run.summary["harms"].get(&harm).is_some()).map(|run| run.seed);
         println!("{count:>6}  {harm}; first in seed {}", seeds.min().unwrap_or_default());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns runs of which only the first reaches `rare`, and none reaches `never`.
+    fn runs(count: u64) -> Vec<Run> {
+        let run = |seed| {
+            let counts = serde_json::json!({"restores": 0, "seeds_with_never": 0, "seeds_with_rare": u64::from(seed == 0)});
+            Run { seed, code: Some(0), summary: serde_json::json!({ "counts": counts }), said: String::new() }
+        };
+        (0..count).map(run).collect()
+    }
+
+    #[test]
+    fn long_run_must_reach_every_situation() {
+        assert_eq!(missed_situations(&runs(SEEDS_LONG)), ["never"]);
+        assert!(missed_situations(&runs(SEEDS_LONG - 1)).is_empty());
     }
 }
