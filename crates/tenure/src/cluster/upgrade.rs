@@ -5,6 +5,7 @@
 
 mod plan;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -123,6 +124,7 @@ fn table(upgrade: &Upgrade) -> Table {
         members.row([member.id.to_string(), member.name.clone(), version, or_dash(member.newest_level)]);
     }
 
+    let versions = BTreeSet::from_iter(upgrade.members.iter().filter_map(|member| member.version.as_ref()));
     let mut text = format!("cluster: feature level {}\n\n{members}\n", upgrade.level);
     // `blocked` is the reason why the level cannot be raised yet. Without a next step the cluster is at the
     // newest level of its nodes, which can be older than that of this program.
@@ -133,6 +135,9 @@ fn table(upgrade: &Upgrade) -> Table {
         }
         (_, None) if upgrade.newest_level < FeatureLevel::NEWEST.0 => {
             format!("no member runs version {} yet\nnext: tenure upgrade plan\n", env!("CARGO_PKG_VERSION"))
+        }
+        (_, None) if versions.len() > 1 => {
+            "not all members run the same version\nnext: tenure upgrade plan\n".into()
         }
         (_, None) => "the upgrade is finished\n".into(),
     };

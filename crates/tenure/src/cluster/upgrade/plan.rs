@@ -6,6 +6,7 @@
 
 use cli_common::hint::for_target;
 use cli_common::output::Table;
+use domain::FeatureLevel;
 use serde::Serialize;
 use tenure_json::diagnosis::{Diagnosis, Node};
 use tenure_json::upgrade::Upgrade;
@@ -52,12 +53,22 @@ impl Plan {
 
         let (next, why) = next(cluster, &nodes, to, all_new && is_finished);
 
-        // The old version can open the data until the feature level is raised.
-        let undo = (upgrade.level < upgrade.newest_level || !all_new).then(|| {
-            "install the old version on a node and restart it; both versions write the same data".into()
-        });
+        let undo = way_back(upgrade, to, all_new);
         Self { to: to.into(), steps, next, why, undo, effects: Vec::new() }
     }
+}
+
+/// Returns how to go back. The old version can open the data until the feature level is raised.
+fn way_back(upgrade: &Upgrade, to: &str, all_new: bool) -> Option<String> {
+    if upgrade.level < upgrade.newest_level || !all_new {
+        return Some(
+            "install the old version on a node and restart it; both versions write the same data".into(),
+        );
+    }
+
+    // Not every version has a level of its own.
+    let oldest = FeatureLevel(upgrade.level).first_version().filter(|oldest| *oldest != to)?;
+    Some(format!("install {oldest} or later on a node and restart it; earlier versions refuse the data"))
 }
 
 /// Returns the next step and its reason.
@@ -133,9 +144,16 @@ mod tests {
 
     use super::*;
 
-    /// Builds the plan for an upgrade to version "2", whose feature level is 4. `versions` are those of nodes
-    /// 1 to 3; an empty one stands for a node that does not answer.
+    const OLD: &str = "0.1.0";
+    const NEW: &str = "0.2.0";
+
     fn plan(versions: [&str; 3], leader: u64, level: u32) -> Plan {
+        plan_to(NEW, versions, leader, level)
+    }
+
+    /// Builds the plan for an upgrade to a version whose feature level is 4. `versions` are those of nodes 1
+    /// to 3; an empty one stands for a node that does not answer.
+    fn plan_to(to: &str, versions: [&str; 3], leader: u64, level: u32) -> Plan {
         let member =
             |id: u64| v1::Member { id, name: format!("node{id}"), voter: true, ..v1::Member::default() };
         let answer = |(id, version): (u64, &&str)| v1::StatusResponse {
@@ -153,7 +171,7 @@ mod tests {
         };
         let answers: Vec<_> =
             (1..).zip(&versions).filter(|(_, version)| !version.is_empty()).map(answer).collect();
-        let all_new = versions == ["2"; 3];
+        let all_new = versions == [to; 3];
         let upgrade = Upgrade {
             level,
             newest_level: 4,
@@ -161,30 +179,37 @@ mod tests {
             next: (level < 4).then(|| "tenure upgrade finish".into()),
             members: Vec::new(),
         };
-        Plan::new(&diagnosis::diagnose(answers.into(), 0).into(), &upgrade, "2")
+        Plan::new(&diagnosis::diagnose(answers.into(), 0).into(), &upgrade, to)
     }
 
     #[test]
     fn leader_comes_last() {
         let order = |plan: &Plan| plan.steps.iter().filter_map(|step| step.node.clone()).collect::<Vec<_>>();
-        let begun = plan(["1", "1", "1"], 1, 3);
+        let begun = plan([OLD, OLD, OLD], 1, 3);
         assert_eq!(order(&begun), ["node2", "node3", "node1"]);
         assert!(begun.next.unwrap().starts_with("on node2"));
-        let half = plan(["1", "2", "2"], 1, 3);
+        let half = plan([OLD, NEW, NEW], 1, 3);
         assert!(half.next.unwrap().starts_with("on node1") && half.why.contains("leads"));
     }
 
     #[test]
     fn missing_node_must_return_first() {
-        assert_eq!(plan(["2", "", "1"], 1, 3).next.unwrap(), "start node2");
+        assert_eq!(plan([NEW, "", OLD], 1, 3).next.unwrap(), "start node2");
     }
 
     #[test]
     fn finished_upgrade_has_no_way_back() {
-        let replaced = plan(["2"; 3], 1, 3);
+        let replaced = plan([NEW; 3], 1, 3);
         assert!(replaced.next.unwrap().contains("tenure upgrade finish") && replaced.undo.is_some());
-        let finished = plan(["2"; 3], 1, 4);
+        let finished = plan([NEW; 3], 1, 4);
         assert_eq!((finished.next, finished.undo), (None, None));
         assert!(finished.steps.iter().all(|step| step.done));
+    }
+
+    #[test]
+    fn unchanged_level_keeps_the_way_back() {
+        let replaced = plan_to("0.2.1", ["0.2.1"; 3], 1, 4);
+        assert_eq!(replaced.next, None);
+        assert!(replaced.undo.unwrap().starts_with("install 0.2.0 or later"));
     }
 }
