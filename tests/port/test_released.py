@@ -43,19 +43,17 @@ class ReleasedFuturesNodes(DeskTest):
     def setUpClass(cls) -> None:
         cls.desk = FuturesDesk(cls, os.environ["TENURE_RELEASED"])
 
-    def test_new_requests_name_their_level(self) -> None:
-        """The nodes would skip the new fields, and place another order."""
+    def test_newest_orders_reach_the_exchange(self) -> None:
         port = Port(self, self.desk, strategy="hedge")
         stop = MARKET | {"algoType": "CONDITIONAL", "type": "STOP_MARKET", "triggerPrice": 61000}
-        for name, route, params in (
-            ("TRAILING_STOP_MARKET", "algoOrder", MARKET | {"algoType": "CONDITIONAL", "type": "TRAILING_STOP_MARKET", "callbackRate": 1}),
-            ("priceProtect", "algoOrder", stop | {"priceProtect": "true"}),
-            ("GTE_GTC", "algoOrder", stop | {"timeInForce": "GTE_GTC"}),
-            ("GTD", "order", RESTING | {"timeInForce": "GTD", "goodTillDate": now_ms() + 3_600_000}),
-            ("positionMargin", "positionMargin", {"symbol": "BTCUSDT", "amount": 10, "type": 1}),
-        ):
-            self.assert_refused(port.send(f"POST /fapi/v1/{route}", params, positionSide="LONG"), -1020, f"{name} needs feature level 7")
-        self.assertEqual(self.desk.logged(), [])
+        requests = (
+            ("algoOrder", MARKET | {"algoType": "CONDITIONAL", "type": "TRAILING_STOP_MARKET", "callbackRate": 1}),
+            ("algoOrder", stop | {"priceProtect": "true"}),
+            ("order", RESTING | {"timeInForce": "GTD", "goodTillDate": now_ms() + 3_600_000}),
+        )
+        for route, params in requests:
+            port.ok(f"POST /fapi/v1/{route}", params, positionSide="LONG")
+        self.assertEqual(len(self.desk.logged()), len(requests))
 
 
 if __name__ == "__main__":

@@ -36,7 +36,7 @@ pub struct Trader {
     /// The `trader` of its orders.
     pub person: &'static str,
     /// Fencing token of the strategy's lease.
-    token: u64,
+    pub token: u64,
 }
 
 impl Trader {

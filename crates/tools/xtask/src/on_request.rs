@@ -20,7 +20,7 @@ const UPGRADE_TESTS: [&str; 7] = [
     "port::port_works_with_released_nodes",
     "setup::setup_extends_cluster_of_last_release",
     "clients::programs_of_last_release_still_run",
-    "protection::protection_waits_for_its_level",
+    "protection::both_builds_protect_alike",
     "nodes_upgrade_one_by_one_under_load",
 ];
 

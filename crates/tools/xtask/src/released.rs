@@ -12,10 +12,11 @@ use crate::run::{cargo, quietly, root, succeeds, target};
 use crate::runner::Environment;
 
 /// Commit of the last release, whose nodes must agree with those of this build.
-const COMMIT: &str = "149cade0";
+const COMMIT: &str = "de10970c";
 
-/// A program for the Rust client of that release, beside the release's own example.
-const RUST_PROGRAM: &str = "tests/fixtures/clients/0.4.0/desk.rs";
+/// Programs for the Rust clients of the releases, beside the last release's own example.
+const DESK_PROGRAM: &str = "tests/fixtures/clients/0.4.0/desk.rs";
+const STANDBY_PROGRAM: &str = "tests/fixtures/clients/0.5.0/standby.rs";
 
 /// Builds the program `tenure` of the release, and returns its path.
 pub(crate) fn program() -> Result<PathBuf> {
@@ -33,8 +34,11 @@ pub(crate) fn program() -> Result<PathBuf> {
 /// name them, and both Python libraries.
 pub(crate) fn clients() -> Result<Environment> {
     let sources = sources()?;
-    let programs =
-        [("bot", sources.join("crates/tenure-client/examples/bot.rs")), ("desk", root().join(RUST_PROGRAM))];
+    let programs = [
+        ("bot", sources.join("crates/tenure-client/examples/bot.rs")),
+        ("desk", root().join(DESK_PROGRAM)),
+        ("standby", root().join(STANDBY_PROGRAM)),
+    ];
 
     let mut built = build_with(&sources, "released", &programs)?;
     built.extend(build_with(&root(), "present", &programs)?);

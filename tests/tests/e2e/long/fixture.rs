@@ -14,7 +14,7 @@ use tests::trading::{LogClock, TEST_STOPWATCH};
 use tests::{grpc, suite, wait};
 use wire::v1::StatusRequest;
 
-use super::{fixture_books, fixture_desk, fixture_futures, fixture_gateway, fixture_users};
+use super::{fixture_books, fixture_desk, fixture_futures, fixture_gateway, fixture_standby, fixture_users};
 use crate::parallel::interfaces::formats::{
     self, Counter, DATA, EXPECTED, Expected, Key, Lease, RecordedReply,
 };
@@ -177,6 +177,7 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     closed.extend(fixture_gateway::trade(&trader).await?);
     fixture_gateway::trade_lists(&trader).await?;
     fixture_futures::trade(&hedge, &first).await?;
+    fixture_standby::keep(&trader, &first, "first").await?;
     fixture_futures::flatten(&first).await?;
     fixture_books::rest_as(&mut trader, "bob").await?;
     fixture_books::cancel_all(&trader, node.file.http_port(), "bob", "canceled").await?;
@@ -228,6 +229,7 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     fixture_gateway::trade(&trader).await?;
     fixture_gateway::trade_lists(&trader).await?;
     fixture_futures::trade(&hedge, &second).await?;
+    fixture_standby::keep(&trader, &second, "second").await?;
     fixture_books::rest_as(&mut trader, "carol").await?;
     fixture_books::keep(&trader, node.file.http_port(), "ETH").await?;
     expected.logins.extend(fixture_users::add(&cli, node.file.http_port(), "second").await?);

@@ -50,7 +50,7 @@ const REPORTS: [(&str, &str, &str); 11] = [
 const CLOSED: [&str; 5] = ["filled", "canceled", "expired", "rejected", "never-sent"];
 
 /// Commands whose output is recorded.
-const QUESTIONS: [&str; 14] = [
+const QUESTIONS: [&str; 16] = [
     "config show",
     "kill-switch show",
     "mode show",
@@ -65,6 +65,8 @@ const QUESTIONS: [&str; 14] = [
     "balance margin",
     "balance transfers",
     "reconcile findings",
+    "lease state list account3",
+    "lease state list account4",
 ];
 
 /// Trader whose orders are held by a kill switch.
@@ -80,6 +82,7 @@ pub(crate) async fn desk_file() -> Result<String> {
     let example = example_of(&suite::binary())
         .await?
         .replace("# keep_stops", "keep_stops")
+        .replace("# standbys_min", "standbys_min")
         .replace("# daily_loss_max", "daily_loss_max")
         .replace("# cancel_after_lease_loss_ms", "cancel_after_lease_loss_ms");
     Ok(example + LIMITS)

@@ -10,6 +10,7 @@ mod fixture_desk;
 mod fixture_futures;
 mod fixture_gateway;
 mod fixture_setup;
+mod fixture_standby;
 mod fixture_users;
 mod gateway;
 mod holders;

@@ -1,11 +1,12 @@
 //! Records the replies of a released build, which later builds must give, too: `cargo xtask replies VERSION`.
 //!
-//! The requests are in `http.rs`, `futures.rs`, `administration.rs` and `redis.txt`. A new route or command
-//! belongs there before its release.
+//! The requests are in the other files of this directory. A new route or command belongs there before its
+//! release.
 
 mod administration;
 mod futures;
 mod http;
+mod standby;
 
 use std::path::Path;
 
@@ -33,7 +34,7 @@ fn replies_of_released_build_are_recorded() {
         let requests = Recording {
             before_init: Conversation { http: http::before_init(), redis: parse(REDIS_BEFORE_INIT)? },
             active: Conversation {
-                http: [http::all(), futures::all(), administration::all()].concat(),
+                http: [http::all(), futures::all(), standby::all(), administration::all()].concat(),
                 redis: parse(REDIS)?,
             },
         };

@@ -12,12 +12,17 @@ use tokio::process::Command;
 
 use crate::long::fixture_desk::example_of;
 
-/// Every build of the tests proves that the program still compiles.
+/// Every build of the tests proves that the programs still compile.
 #[allow(dead_code, clippy::needless_update, reason = "a user's program, whose messages can get new fields")]
 #[path = "../../../../fixtures/clients/0.4.0/desk.rs"]
 mod written_for_0_4_0;
 
-const PYTHON_PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/clients/0.4.0/desk.py");
+#[allow(dead_code, clippy::needless_update, reason = "as above")]
+#[path = "../../../../fixtures/clients/0.5.0/standby.rs"]
+mod written_for_0_5_0;
+
+const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/clients");
+const PYTHON_PROGRAMS: [&str; 2] = ["0.4.0/desk.py", "0.5.0/standby.py"];
 
 #[test]
 fn programs_of_last_release_still_run() {
@@ -41,9 +46,11 @@ fn programs_of_last_release_still_run() {
 async fn run_all(desk: &Desk) -> Result<()> {
     let mut commands = Vec::from_iter(paths("TENURE_RUST_PROGRAMS")?.into_iter().map(Command::new));
     for library in paths("TENURE_PYTHON_LIBRARIES")? {
-        let mut python = Command::new(env::var_os("TENURE_PYTHON").context("TENURE_PYTHON is not set")?);
-        python.args(["-B", PYTHON_PROGRAM]).env("PYTHONPATH", library);
-        commands.push(python);
+        for program in PYTHON_PROGRAMS {
+            let mut python = Command::new(env::var_os("TENURE_PYTHON").context("TENURE_PYTHON is not set")?);
+            python.arg("-B").arg(Path::new(PROGRAMS).join(program)).env("PYTHONPATH", &library);
+            commands.push(python);
+        }
     }
 
     desk.wait_open().await?;

@@ -14,7 +14,7 @@ const MANUAL: &str = include_str!("../../../../../docs/upgrading.md");
 fn manual_shows_real_output() {
     suite::long("TENURE_RELEASED", |released| async move {
         let released = PathBuf::from(released);
-        let builds = BTreeMap::from([("tenure-0.4.0", released.clone()), ("tenure-0.5.0", suite::binary())]);
+        let builds = BTreeMap::from([("tenure-0.5.0", released.clone()), ("tenure-0.6.0", suite::binary())]);
         let steps: Vec<_> = sections(MANUAL).into_iter().flat_map(|(_, steps)| steps).collect();
         ensure!(steps.len() > 15, "the manual has too few commands");
         // One cluster goes through the whole document, back and forward again.

@@ -82,6 +82,13 @@ const SECOND_LOAD: u64 = 1_000_000;
 /// Symbols of the exchange: two for the desk, and one more for each round of changes.
 const SYMBOLS: usize = 6;
 
+/// Version of the last release, and its newest feature level.
+const RELEASED_VERSION: &str = "0.5.0";
+const RELEASED_LEVEL: u32 = 7;
+
+/// Whether finishing the upgrade raises the feature level. Otherwise the way back stays open.
+const RAISES_LEVEL: bool = wire::FORMAT_VERSION > RELEASED_LEVEL;
+
 /// Word in the error of an old build that opens data of a newer one.
 const REFUSES: &str = "newer";
 
@@ -116,9 +123,12 @@ fn nodes_upgrade_one_by_one_under_load() {
         order_options::authorize_all(&group.desk.nodes[0], group.accounts.token).await?;
 
         // The feature level cannot rise while a member runs the old build.
-        let refused = group.cli.run_json(&["upgrade", "finish", "--reason", "too early", "--yes"]).await?;
-        let why = refused.expect(6, "REFUSED")?.stderr;
-        ensure!(why.contains("node 2") && why.contains("runs 0.4.0"), "{why}");
+        if RAISES_LEVEL {
+            let refused =
+                group.cli.run_json(&["upgrade", "finish", "--reason", "too early", "--yes"]).await?;
+            let why = refused.expect(6, "REFUSED")?.stderr;
+            ensure!(why.contains("node 2") && why.contains(&format!("runs {RELEASED_VERSION}")), "{why}");
+        }
         let diagnosis = tests::http::get(group.desk.nodes[0].file.http_port(), "/api/v1/cluster").await?.body;
         ensure!(
             diagnosis.contains("versions_differ") && !diagnosis.contains("node_unreachable"),
@@ -147,10 +157,8 @@ fn nodes_upgrade_one_by_one_under_load() {
             group.replace(node, &present).await?;
         }
         let status = group.wait_equal_digests().await?;
-        ensure!(
-            status.problems.iter().any(|problem| problem["next"] == "tenure upgrade finish"),
-            "{status:?}"
-        );
+        let asks_to_finish = status.problems.iter().any(|problem| problem["next"] == "tenure upgrade finish");
+        ensure!(asks_to_finish == RAISES_LEVEL, "{status:?}");
         refusals::remove_gateway_account(group.desk.nodes[0].file.first_port).await?;
         let finished = group.cli.json(&["upgrade", "finish", "--reason", "all is well", "--yes"]).await?;
         ensure!(finished == json!({ "level": wire::FORMAT_VERSION }), "{finished}");
@@ -159,8 +167,15 @@ fn nodes_upgrade_one_by_one_under_load() {
         group.run_released_commands().await?;
         let gateway = group.accounts.judge().await?;
 
+        if !RAISES_LEVEL {
+            group.replace(1, &released).await?;
+            group.wait_equal_digests().await.context("back after the upgrade")?;
+            group.replace(1, &present).await?;
+        }
         let upgraded = group.load.finish().await?;
-        group.refuse_old_release().await?;
+        if RAISES_LEVEL {
+            group.refuse_old_release().await?;
+        }
 
         group.load = Load::start(ports_of(&group.desk.nodes), group.accounts.token, SECOND_LOAD);
         let directory = group.desk.directory.clone();

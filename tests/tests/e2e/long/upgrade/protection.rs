@@ -1,7 +1,6 @@
-//! Causes what the newest feature level treats differently (`docs/protection.md`), on Spot and on futures.
+//! Causes the cases of `docs/protection.md`, on Spot and on futures, in a group of two builds.
 //!
-//! Below the level each case must end as in the last release, whichever build leads, and both builds must
-//! have the same digest.
+//! Each must end as in the last release, whichever build leads, and both builds must have the same digest.
 
 use std::path::Path;
 
@@ -14,10 +13,10 @@ use tests::trader::Trader;
 use super::{SETTINGS, equal_digests};
 use crate::long::fixture_desk::example_of;
 use crate::long::fixture_futures::{self, STOP};
-use crate::long::fixture_gateway;
+use crate::long::{fixture_gateway, fixture_standby};
 
 #[test]
-fn protection_waits_for_its_level() {
+fn both_builds_protect_alike() {
     suite::long("TENURE_RELEASED", |released| async move {
         let example = example_of(Path::new(&released)).await?;
         let setup = Setup {
@@ -36,7 +35,7 @@ fn protection_waits_for_its_level() {
 
         for leader in [1, 2] {
             round.spot.run(&format!("leader transfer --to {leader} --reason test --yes")).await?;
-            round.run(false).await.with_context(|| format!("under node {leader}"))?;
+            round.run().await.with_context(|| format!("under node {leader}"))?;
         }
 
         let mut files = desk.stop().await?;
@@ -50,7 +49,7 @@ fn protection_waits_for_its_level() {
                 finished["level"] == wire::FORMAT_VERSION
             })
             .await?;
-        round.run(true).await.context("at the newest feature level")
+        round.run().await.context("at the newest feature level")
     });
 }
 
@@ -61,16 +60,15 @@ struct Round {
 }
 
 impl Round {
-    /// Runs every case, and compares the digests of the nodes. `is_raised` is whether the cluster has the
-    /// newest feature level.
-    async fn run(&self, is_raised: bool) -> Result<()> {
+    /// Runs every case, and compares the digests of the nodes.
+    async fn run(&self) -> Result<()> {
         let Self { spot, hedge, one_way } = self;
 
-        cancel_kept_stop(spot, STOP, is_raised).await.context("a kept stop on Spot")?;
-        cancel_kept_stop(one_way, &format!("{STOP} --reduce-only"), is_raised)
+        cancel_kept_stop(spot, STOP).await.context("a kept stop on Spot")?;
+        cancel_kept_stop(one_way, &format!("{STOP} --reduce-only"))
             .await
             .context("a kept stop on futures")?;
-        self.lose_stop().await.context("an expired stop")?;
+        fixture_standby::lose_stop(spot).await.context("an expired stop")?;
         self.place_stop_by_hand().await.context("a stop by hand")?;
 
         fixture_gateway::trade_lists(spot).await.context("OCO lists")?;
@@ -90,20 +88,7 @@ impl Round {
         Ok(())
     }
 
-    /// The exchange lets a stop expire.
-    async fn lose_stop(&self) -> Result<()> {
-        let spot = &self.spot;
-        let stop = spot.place(STOP, "OPEN").await?;
-        let name = spot.get(stop).await?["client_order_id"].take();
-        spot.control(
-            "/expire",
-            &json!({"account": spot.account, "symbol": "BTCUSDT", "client_order_id": name}),
-        )
-        .await?;
-        spot.wait_status(stop, "EXPIRED").await.map(drop)
-    }
-
-    /// Only the newest level logs the terms of an external order.
+    /// The log keeps the terms of an external order.
     async fn place_stop_by_hand(&self) -> Result<()> {
         let stop = json!({
             "account": self.spot.account, "symbol": "BTCUSDT", "side": "SELL", "type": "STOP_LOSS", "quantity": "0.001", "stopPrice": "50000",
@@ -112,9 +97,8 @@ impl Round {
     }
 }
 
-/// The bot cancels a stop that a mass cancel has kept. The newest feature level refuses that until the kill
-/// switch is released.
-async fn cancel_kept_stop(trader: &Trader, terms: &str, is_raised: bool) -> Result<()> {
+/// The bot cancels a stop that a mass cancel has kept. That is refused until the kill switch is released.
+async fn cancel_kept_stop(trader: &Trader, terms: &str) -> Result<()> {
     // The fee of this quantity is a whole lot, so a flatten on Spot leaves no dust.
     trader.place("--symbol BTCUSDT --side buy --type market --quantity 0.01", "FILLED").await?;
     let stop = trader.place(terms, "OPEN").await?;
@@ -122,7 +106,7 @@ async fn cancel_kept_stop(trader: &Trader, terms: &str, is_raised: bool) -> Resu
     let scope = format!("--scope account:{} --reason test", trader.account);
     trader.run(&format!("kill-switch engage {scope} --cancel --keep-stops --yes")).await?;
     let canceled = trader.cancel(stop).await?;
-    ensure!((canceled.code != 0) == is_raised, "{canceled:?}");
+    ensure!(canceled.code != 0, "{canceled:?}");
 
     trader.run(&format!("kill-switch release {scope}")).await?;
     trader.cancel(stop).await?;

@@ -14,22 +14,12 @@ fn setup_extends_cluster_of_last_release() {
         folder.create().await?;
         folder.program = suite::binary();
 
-        let bot = folder.setup("bot HOME/desk trend --account main -- /bin/true").await?;
-        let account = folder.add_futures_account("sim").await?;
-        for added in [bot, account] {
-            ensure!(added["notes"].to_string().contains("protect_positions"), "{added}");
-        }
+        folder.setup("bot HOME/desk trend --account main -- /bin/true").await?;
+        folder.add_futures_account("sim").await?;
         folder.apply().await?;
 
-        // These nodes would skip the key, and the operator would rely on it.
-        let file = folder.home.join("desk/desk.toml");
-        std::fs::write(
-            &file,
-            std::fs::read_to_string(&file)?.replace("# protect_positions", "protect_positions"),
-        )?;
-        let apply = ["desk", "apply", &file.to_string_lossy(), "--reason", "test"];
-        let refused = folder.login("operator/admin.token")?.run_json(&apply).await?.expect(6, "REFUSED")?;
-        ensure!(refused.stderr.contains("protect_positions: needs feature level 7"), "{refused:?}");
+        let desk = folder.login("operator/admin.token")?.json(&["config", "show"]).await?;
+        ensure!(desk["configuration"]["strategies"]["trend"]["protect_positions"] == true, "{desk}");
         Ok(())
     });
 }
