@@ -9,8 +9,8 @@ pub mod parts;
 
 use std::path::PathBuf;
 
-/// Makes a program a fuzz target. `$seeds` returns valid inputs, and `$run` whether the parser accepts an input.
-/// Without libFuzzer the program only tries its seeds, which every test run does.
+/// Makes a program a fuzz target. `$seeds` returns valid inputs, and `$run` whether the parser accepts an
+/// input. Without libFuzzer the program only tries its seeds, which every test run does.
 #[macro_export]
 macro_rules! target {
     ($seeds:ident, $run:ident) => {

@@ -52,8 +52,8 @@ pub enum Activity {
 }
 
 impl Activity {
-    /// Returns the activity to record if this action is refused, still without the reasons. `None` if refusals
-    /// of its kind are not logged.
+    /// Returns the activity to record if this action is refused, still without the reasons. `None` if
+    /// refusals of its kind are not logged.
     pub(crate) fn refusal_of(action: &Action) -> Option<Self> {
         let reasons = Vec::new();
         match action {

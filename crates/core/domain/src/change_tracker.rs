@@ -1,7 +1,8 @@
 //! Change tracking for the state store: [`ChangeTracker`] for a table, and [`Tracked`] for a single row.
 //!
-//! Each part of the state has one of them, and [`Changes`](crate::Changes) collects them for the copy on disk.
-//! Beyond [`TOUCHED_ROWS_MAX`] rows the tracker forgets the names, and the whole table is copied instead.
+//! Each part of the state has one of them, and [`Changes`](crate::Changes) collects them for the copy on
+//! disk. Beyond [`TOUCHED_ROWS_MAX`] rows the tracker forgets the names, and the whole table is copied
+//! instead.
 
 use std::collections::BTreeSet;
 use std::mem::replace;

@@ -7,7 +7,7 @@
 //!
 //! To add a feature to the newest level:
 //! * A change of what a command does: name it here as a constant, for example
-//!   `pub const TRADE_FEES: FeatureLevel = FeatureLevel(4);`, and ask `self.level() >= level::TRADE_FEES` in
+//!   `pub const TRADE_FEES: FeatureLevel = FeatureLevel(4);`, and compare the level with it in
 //!   [`State::apply`](crate::State::apply).
 //! * A new part of the state: it is empty below its level. Feed it into the digest, and write it to images
 //!   and rows, only if it is not empty.

@@ -8,11 +8,14 @@
 //!
 //! Modules, in reading order:
 //! * Commands: [`time`] (log time), [`token`] (serials, epochs, fencing tokens), [`command`], [`outcome`].
-//! * State: [`state`] (records and `apply`), [`keyspace`] (keys and leases), [`transaction`] (guards),
-//!   [`scratch`] (dry runs), [`deduplication`] (a command sent twice runs once), `slab` (copy-on-write),
-//!   [`scripts`] (loaded Redis scripts), [`membership`], [`tenures`] (history of leaders), [`orders`],
-//!   [`trading`] (limits, switches, configuration), [`access`] (users and their rights), [`reliability`]
-//!   (outages, backups, drills), [`lease_state`] and [`bot`] (for a standby that takes over).
+//! * State: [`state`] (`apply`), [`deduplication`] (a command sent twice runs once), [`transaction`]
+//!   (guards), [`scratch`] (dry runs), [`membership`], [`tenures`] (history of leaders), `slab`
+//!   (copy-on-write).
+//! * Keys: [`keyspace`], with [`key`] and [`lease`]; [`scripts`] (loaded Redis scripts).
+//! * Trading: [`names`] and [`decimal`] are the vocabulary, [`orders`] and [`trading`] the records, and
+//!   [`desk`] has the rules that join them. [`lease_state`] and [`bot`] serve a standby that takes over.
+//! * Operation: [`access`] (users and their rights), [`reliability`] (outages, backups, drills), and
+//!   [`monitoring`], which keeps those records.
 //! * Output: [`events`] (for subscribers), [`history`] (audit trail), [`image`] (snapshots), [`changes`]
 //!   (incremental copies), [`activity`] (for log lines).
 //! * Consistency: [`digest`], [`checkpoint`] (comparison of the nodes), [`level`] (features that need all

@@ -6,7 +6,8 @@
 //! command; edges only read.
 //!
 //! `State` has no rule about keys or orders. This file deduplicates commands and keeps time, [`dispatch`]
-//! passes each action to the part that executes it, and [`parts`] lends each part what it needs of the others.
+//! passes each action to the part that executes it, and [`parts`] lends each part what it needs of the
+//! others.
 
 mod dispatch;
 mod parts;

@@ -8,9 +8,9 @@
 //! In reading order: [`v1`] (the API for clients and operators), [`method`] (all of its methods),
 //! [`fingerprint`] (the identity of its writes), [`switch`] (its words for switches), [`peer`] (the protocol
 //! between nodes), [`log`] (the storage format); then the conversions: `stored` (how they are declared),
-//! [`command`], [`outcome`] and their parts ([`key`], `value`, [`request_id`], [`record`], [`access`]); and the
-//! encodings of a log entry ([`payload`]), of the feature level that it needs ([`level`]), and of the state in
-//! a snapshot ([`image`]) and row by row ([`rows`]).
+//! [`command`], [`outcome`] and their parts ([`key`], `value`, [`request_id`], [`record`], [`access`]); and
+//! the encodings of a log entry ([`payload`]), of the feature level that it needs ([`level`]), and of the
+//! state in a snapshot ([`image`]) and row by row ([`rows`]).
 
 pub mod access;
 pub mod bot;

@@ -2,8 +2,8 @@
 //!
 //! Most messages of the log have the fields of a struct, each in another form: a name as text, an enum as a
 //! number. [`Stored`] converts one field, and the two types decide how. So [`stored!`] and [`stored_map!`]
-//! need only the names of the fields. They name every field of both sides, so a new one does not compile until
-//! it is stored.
+//! need only the names of the fields. They name every field of both sides, so a new one does not compile
+//! until it is stored.
 //!
 //! A conversion with a choice or a check of its own is written by hand, as `From` and `TryFrom`.
 
@@ -48,7 +48,8 @@ macro_rules! stored {
     )+};
 }
 
-/// The part of [`stored!`] that implements `From` and `TryFrom`, for a type that is a field in a way of its own.
+/// The part of [`stored!`] that implements `From` and `TryFrom`, for a type that is a field in a way of its
+/// own.
 macro_rules! stored_message {
     ($type:ident as $module:ident::$message:ident { $($field:ident $(: $renamed:ident)?),+ }) => {
         impl From<&$type> for $module::$message {
@@ -135,8 +136,8 @@ macro_rules! fields {
     };
 }
 
-/// Lets a type with `From` and `TryFrom` be a field. Protobuf makes every message optional, so a missing one is
-/// an error, unless the field is an `Option` on both sides.
+/// Lets a type with `From` and `TryFrom` be a field. Protobuf makes every message optional, so a missing one
+/// is an error, unless the field is an `Option` on both sides.
 macro_rules! converted {
     ($($type:ty as $message:ty),+) => {$(
         impl crate::stored::Stored<$message> for $type {

@@ -37,8 +37,8 @@ record! {
         /// `no_strategy` if the account has none. Absent otherwise.
         #[serde(skip_serializing_if = "Option::is_none")]
         cause_code: Option<String> = non_empty(cause_code),
-        /// The scope of a switch, the venue of a circuit breaker, empty for the order store, and otherwise the
-        /// account.
+        /// The scope of a switch, the venue of a circuit breaker, empty for the order store, and otherwise
+        /// the account.
         subject: Option<String>,
     }
 }

@@ -690,6 +690,8 @@ class Obstacle(google.protobuf.message.Message):
     PLANNED_FIELD_NUMBER: builtins.int
     WHAT_FIELD_NUMBER: builtins.int
     NEXT_FIELD_NUMBER: builtins.int
+    CAUSE_CODE_FIELD_NUMBER: builtins.int
+    SUBJECT_FIELD_NUMBER: builtins.int
     code: builtins.str
     """The code of its problem. docs/problems.md lists the codes."""
     strategy: builtins.str
@@ -701,6 +703,12 @@ class Obstacle(google.protobuf.message.Message):
     what: builtins.str
     """The cause and the operator's next step, for people."""
     next: builtins.str
+    cause_code: builtins.str
+    """`no_strategy` if the account has none. Empty otherwise. This and the rest since 0.6.0."""
+    subject: builtins.str
+    """The scope of a switch, the venue of a circuit breaker, empty for the order store, and otherwise the account. A Problem with
+    the same code and subject reports this obstacle.
+    """
     @property
     def symbols(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]: ...
     def __init__(
@@ -714,11 +722,15 @@ class Obstacle(google.protobuf.message.Message):
         planned: builtins.bool = ...,
         what: builtins.str = ...,
         next: builtins.str = ...,
+        cause_code: builtins.str = ...,
+        subject: builtins.str | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_strategy", b"_strategy", "_trader", b"_trader", "strategy", b"strategy", "trader", b"trader"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_strategy", b"_strategy", "_trader", b"_trader", "code", b"code", "next", b"next", "planned", b"planned", "stops", b"stops", "strategy", b"strategy", "symbols", b"symbols", "trader", b"trader", "what", b"what"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_strategy", b"_strategy", "_subject", b"_subject", "_trader", b"_trader", "strategy", b"strategy", "subject", b"subject", "trader", b"trader"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_strategy", b"_strategy", "_subject", b"_subject", "_trader", b"_trader", "cause_code", b"cause_code", "code", b"code", "next", b"next", "planned", b"planned", "stops", b"stops", "strategy", b"strategy", "subject", b"subject", "symbols", b"symbols", "trader", b"trader", "what", b"what"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_strategy", b"_strategy"]) -> typing.Literal["strategy"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_subject", b"_subject"]) -> typing.Literal["subject"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_trader", b"_trader"]) -> typing.Literal["trader"] | None: ...
 
@@ -1172,6 +1184,7 @@ class Problem(google.protobuf.message.Message):
     NEXT_FIELD_NUMBER: builtins.int
     CAUSED_BY_FIELD_NUMBER: builtins.int
     SUBJECT_FIELD_NUMBER: builtins.int
+    MODE_FIELD_NUMBER: builtins.int
     code: builtins.str
     """The kind of problem, for programs. It does not change between versions. docs/problems.md lists the codes."""
     severity: global___Severity.ValueType
@@ -1187,6 +1200,8 @@ class Problem(google.protobuf.message.Message):
     """Tells problems with one code apart while their texts change: the name of a node, venue, account, strategy or scope. Can be
     empty. Since 0.4.0.
     """
+    mode: tenure.v1.common_pb2.TradingMode.ValueType
+    """The mode of a problem `mode_restricted`. Since 0.6.0."""
     def __init__(
         self,
         *,
@@ -1197,9 +1212,10 @@ class Problem(google.protobuf.message.Message):
         next: builtins.str = ...,
         caused_by: builtins.str | None = ...,
         subject: builtins.str = ...,
+        mode: tenure.v1.common_pb2.TradingMode.ValueType = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_caused_by", b"_caused_by", "_since_unix_ms", b"_since_unix_ms", "caused_by", b"caused_by", "since_unix_ms", b"since_unix_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_caused_by", b"_caused_by", "_since_unix_ms", b"_since_unix_ms", "caused_by", b"caused_by", "code", b"code", "next", b"next", "severity", b"severity", "since_unix_ms", b"since_unix_ms", "subject", b"subject", "what", b"what"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_caused_by", b"_caused_by", "_since_unix_ms", b"_since_unix_ms", "caused_by", b"caused_by", "code", b"code", "mode", b"mode", "next", b"next", "severity", b"severity", "since_unix_ms", b"since_unix_ms", "subject", b"subject", "what", b"what"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_caused_by", b"_caused_by"]) -> typing.Literal["caused_by"] | None: ...
     @typing.overload

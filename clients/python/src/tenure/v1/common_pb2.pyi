@@ -42,6 +42,9 @@ A refused call carries a google.rpc.ErrorInfo with the domain "tenure" and one o
 | FAILED_PRECONDITION | NODES_DIFFER       | the states of the nodes differ, and no majority agrees                        |
 | FAILED_PRECONDITION | REFUSED            | the change is not possible at present: see the message                        |
 
+Since 0.6.0 the metadata of the ErrorInfo can have "order", the id of the refused order, and "causes". That has one entry for each
+reason, separated by commas: state_unsaved, level_too_low, backup_role, not_yet, or nothing.
+
 If the refused call is worth a retry later, a google.rpc.RetryInfo says when. DEADLINE_EXCEEDED comes without a reason: a write
 may have been executed, so repeat it under the same request_id.
 
@@ -437,6 +440,7 @@ class LeftPosition(google.protobuf.message.Message):
     POSITION_SIDE_FIELD_NUMBER: builtins.int
     QUANTITY_FIELD_NUMBER: builtins.int
     CAUSE_FIELD_NUMBER: builtins.int
+    CAUSE_CODE_FIELD_NUMBER: builtins.int
     account: builtins.str
     symbol: builtins.str
     position_side: global___PositionSide.ValueType
@@ -444,6 +448,8 @@ class LeftPosition(google.protobuf.message.Message):
     """Negative if it is short."""
     cause: builtins.str
     """The cause, for people."""
+    cause_code: builtins.str
+    """The cause, for programs: `dust`, `no_strategy`, or empty for any other. Since 0.6.0."""
     def __init__(
         self,
         *,
@@ -452,8 +458,9 @@ class LeftPosition(google.protobuf.message.Message):
         position_side: global___PositionSide.ValueType = ...,
         quantity: builtins.str = ...,
         cause: builtins.str = ...,
+        cause_code: builtins.str = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["account", b"account", "cause", b"cause", "position_side", b"position_side", "quantity", b"quantity", "symbol", b"symbol"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "cause", b"cause", "cause_code", b"cause_code", "position_side", b"position_side", "quantity", b"quantity", "symbol", b"symbol"]) -> None: ...
 
 global___LeftPosition = LeftPosition
 

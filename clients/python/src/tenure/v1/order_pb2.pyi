@@ -1046,6 +1046,7 @@ class Denial(google.protobuf.message.Message):
     MESSAGE_FIELD_NUMBER: builtins.int
     LIMIT_FIELD_NUMBER: builtins.int
     FIELD_FIELD_NUMBER: builtins.int
+    CAUSE_CODE_FIELD_NUMBER: builtins.int
     reason: builtins.str
     """One of the reasons listed in common.proto."""
     message: builtins.str
@@ -1054,6 +1055,8 @@ class Denial(google.protobuf.message.Message):
     """The setting whose limit refuses the order, such as `message_rate`. Empty for other reasons. Since 0.4.0."""
     field: builtins.str
     """The field that is invalid, unknown or not permitted, such as `price`. Empty for other reasons. Since 0.4.0."""
+    cause_code: builtins.str
+    """`state_unsaved` for a MODE that ends when the bot's state files are saved. Empty otherwise. Since 0.6.0."""
     def __init__(
         self,
         *,
@@ -1061,8 +1064,9 @@ class Denial(google.protobuf.message.Message):
         message: builtins.str = ...,
         limit: builtins.str = ...,
         field: builtins.str = ...,
+        cause_code: builtins.str = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["field", b"field", "limit", b"limit", "message", b"message", "reason", b"reason"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["cause_code", b"cause_code", "field", b"field", "limit", b"limit", "message", b"message", "reason", b"reason"]) -> None: ...
 
 global___Denial = Denial
 

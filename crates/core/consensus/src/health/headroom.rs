@@ -1,10 +1,10 @@
 //! The room for exits while the memory is full, and its division among the desk's bots, each known by its
 //! lease.
 //!
-//! A bot can take as much as it leaves free. So a runaway bot gets half of the headroom, and the others always
-//! find room, however many the desk has. Its state can take more, so that it can record a stop. Its stops can
-//! take the most, so that a bot that has canceled its stop can place the next one, even after it has saved
-//! until it was refused.
+//! A bot can take as much as it leaves free. So a runaway bot gets half of the headroom, and the others
+//! always find room, however many the desk has. Its state can take more, so that it can record a stop. Its
+//! stops can take the most, so that a bot that has canceled its stop can place the next one, even after it
+//! has saved until it was refused.
 
 use std::collections::BTreeMap;
 
@@ -22,8 +22,8 @@ pub(super) enum Room {
     None,
 }
 
-/// The *headroom* is the memory that exits, stops and the bots' state may use beyond the capacity. This is its
-/// use: the growth of the state since this node found it full.
+/// The *headroom* is the memory that exits, stops and the bots' state may use beyond the capacity. This is
+/// its use: the growth of the state since this node found it full.
 pub(super) struct Headroom {
     /// The size of the state at that time. It can be far beyond the capacity, if a limit was lowered.
     full_at: usize,

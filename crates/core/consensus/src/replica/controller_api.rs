@@ -26,9 +26,9 @@ impl Replica {
         self.shared.as_leader.orders.register(exchange_time)
     }
 
-    /// Proposes like [`Replica::propose`], but an [idempotent](domain::State::is_idempotent) report gets no
-    /// id. It can then run more than once, and at any later time. That suits a caller that repeats its
-    /// reports until the log has them.
+    /// Proposes like [`Replica::propose`], but an [idempotent](domain::desk::books::is_idempotent) report
+    /// gets no id. It can then run more than once, and at any later time. That suits a caller that repeats
+    /// its reports until the log has them.
     pub async fn propose_reports(&self, actions: Vec<Action>) -> Vec<Result<Outcome, ProposeError>> {
         // A trace travels under the id of its command.
         let is_traced = Trace::current().is_some();

@@ -91,8 +91,8 @@ impl Monitor<'_> {
         halts
     }
 
-    /// Returns the symbol of each ongoing halt that explains why the orders of an account fail, and `None` for
-    /// one of the whole account.
+    /// Returns the symbol of each ongoing halt that explains why the orders of an account fail, and `None`
+    /// for one of the whole account.
     pub(crate) fn explained_halts(self, account: &AccountId) -> Vec<Option<Symbol>> {
         let ongoing =
             self.reliability.halts.0.get(account).into_iter().flat_map(|halts| halts.ongoing.keys());

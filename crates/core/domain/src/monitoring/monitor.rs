@@ -1,4 +1,5 @@
-//! [`Monitor`] and [`Recorder`]: the records of reliability, beside the parts of the state that they describe.
+//! [`Monitor`] and [`Recorder`]: the records of reliability, beside the parts of the state that they
+//! describe.
 
 use std::sync::Arc;
 

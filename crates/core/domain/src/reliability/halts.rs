@@ -35,8 +35,8 @@ pub struct HaltKey {
     pub cause: HaltCause,
 }
 
-/// A *halt* of trading is a period in which an account, or a symbol that it uses, takes no orders although the
-/// log works. A *stop* is always an order.
+/// A *halt* of trading is a period in which an account, or a symbol that it uses, takes no orders although
+/// the log works. A *stop* is always an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Halt {
     pub key: HaltKey,

@@ -207,8 +207,8 @@ impl State {
         Ok(Answer::Access(answer))
     }
 
-    /// Records a tenure, which ends the outage of leases and begins the halts of the accounts. Returns whether
-    /// it is new.
+    /// Records a tenure, which ends the outage of leases and begins the halts of the accounts. Returns
+    /// whether it is new.
     fn record_tenure(&mut self, at: Position, tenure: Tenure) -> bool {
         // The record of a former leader says nothing about this term, or its wall clock.
         let Tenure { term, wall_ms, .. } = tenure;

@@ -109,8 +109,9 @@ pub enum Effect {
     ByOnlyExit,
     /// The control applies unless the order has [`Waivers::allowance`].
     ByAllowance,
-    /// The control applies unless the order has both that and [`Waivers::successor`]. Other strategies can use
-    /// up a rate at any time after the cancel of a stop, so this is the one waiver that an entry can have.
+    /// The control applies unless the order has both that and [`Waivers::successor`]. Other strategies can
+    /// use up a rate at any time after the cancel of a stop, so this is the one waiver that an entry can
+    /// have.
     BySuccessor,
     /// The control applies unless the order has [`Waivers::protected`].
     ByProtection,

@@ -3,7 +3,7 @@
 //!
 //! * Configuration: [`venue`], [`account`], [`strategy`] and [`limits`] are its records, [`configuration`]
 //!   validates them as a whole, [`diff`] compares two configurations.
-//! * Stops: [`switch`] has kill switches, trading modes and breakers that people force open; [`breaker`]
+//! * Halts: [`switch`] has kill switches, trading modes and breakers that people force open; [`breaker`]
 //!   opens by itself; [`mass_cancel`] follows the cancels of a kill switch, and [`flatten`] its closing
 //!   orders; [`obstacle`] names all that stops an account.
 //! * State at the venue: [`ledger`] has account numbers and complete trade lists, [`reconciled`] the accounts

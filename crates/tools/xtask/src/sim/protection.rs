@@ -27,8 +27,8 @@ const SITUATION: &str = "seeds_with_";
 /// Maximum number of failed seeds whose violations are shown. At level 6 most seeds fail.
 const SHOWN_MAX: usize = 20;
 
-/// Runs `count` seeds, and the first one again. Returns whether none has found harm, and whether a long run has
-/// reached every situation. Without `first` the seeds follow the committed code.
+/// Runs `count` seeds, and the first one again. Returns whether none has found harm, and whether a long run
+/// has reached every situation. Without `first` the seeds follow the committed code.
 pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option<u32>) -> Result<bool> {
     let first = first.map_or_else(of_the_code, Ok)?;
     let flags = flags(level);
@@ -70,7 +70,8 @@ pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option
         && conclusive * 100 >= CONCLUSIVE_MIN * runs.len())
 }
 
-/// Returns the situations that none of the runs has reached. A short run is excused: it cannot reach them all.
+/// Returns the situations that none of the runs has reached. A short run is excused: it cannot reach them
+/// all.
 fn missed_situations(runs: &[Run]) -> Vec<String> {
     if (runs.len() as u64) < SEEDS_LONG {
         return Vec::new();

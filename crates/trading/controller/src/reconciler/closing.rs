@@ -109,8 +109,8 @@ impl Pass<'_> {
         for name in names {
             let (symbol, side) = &name;
             let shown = self.holdings.positions.get(&name).map_or(Total::ZERO, |shown| shown.quantity.into());
-            // Without a key, no strategy in the scope has the position. It is then a residual if the scope covers
-            // its symbol.
+            // Without a key, no strategy in the scope has the position. It is then a residual if the scope
+            // covers its symbol.
             match kill_switch::position_to_flatten(
                 self.state.desk(),
                 self.subject,
@@ -228,8 +228,8 @@ impl Pass<'_> {
         self.rules.get(symbol).and_then(|rules| rules.as_ref()?.instrument.as_ref()).unwrap_or(desk)
     }
 
-    /// Returns the orders of a position's next round. Without a round left, the position is a residual of this
-    /// kind.
+    /// Returns the orders of a position's next round. Without a round left, the position is a residual of
+    /// this kind.
     pub(super) fn next_round(
         &self,
         key: &PositionKey,

@@ -2,8 +2,8 @@
 //!
 //! Each *pass* reads the account at the exchange, and proposes the market orders of its
 //! [plan](super::closing). The flatten ends when a pass finds nothing to close and nothing to wait for, and
-//! then logs the residuals: the positions that it had to leave. Until then `tenure status` shows why it waits. On
-//! futures the passes go on afterwards, for as long as a residual can still be closed.
+//! then logs the residuals: the positions that it had to leave. Until then `tenure status` shows why it
+//! waits. On futures the passes go on afterwards, for as long as a residual can still be closed.
 //!
 //! The log has the orders and the rounds, so the next leader continues. Only timers begin anew.
 //!

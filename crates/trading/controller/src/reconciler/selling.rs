@@ -3,7 +3,8 @@
 //! A stop locks its coins, so it is lifted one pass before their sale. That must never happen unless the sale
 //! has passed every other check. A position that remains gets its stop back before the flatten ends.
 //!
-//! A check that returns `wait` leaves the position to a later pass, and one that returns `residual` gives it up.
+//! A check that returns `wait` leaves the position to a later pass, and one that returns `residual` gives it
+//! up.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +44,8 @@ impl Pass<'_> {
             plan.add(&key.symbol, key.position_side, trading.held(&key), orders);
         }
 
-        // A position of no strategy, as from trades by hand, is never sold. It is only reported as a residual.
+        // A position of no strategy, as from trades by hand, is never sold. It is only reported as a
+        // residual.
         for key in trading.counters.positions.keys() {
             let is_unowned = key.account == *self.account && key.holder.strategy().is_none();
             let quantity = trading.quantity(key);

@@ -1,7 +1,7 @@
 //! Follows each [`Residual`] that a flatten has reported.
 //!
-//! A residual shrinks with each trade against it, and never grows. So a retry never closes a position that was
-//! opened later.
+//! A residual shrinks with each trade against it, and never grows. So a retry never closes a position that
+//! was opened later.
 
 use super::sale;
 use crate::desk::{DeskMut, DeskView};

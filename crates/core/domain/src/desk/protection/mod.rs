@@ -9,7 +9,7 @@
 //! | Which stops cover a position, are needed, or are kept? | [`position_stops`] |
 //! | May a bot cancel this stop? | [`stop_cancels`] |
 //! | Which controls does this exit pass? | [`exits`], [`allowance`] |
-//! | Has a position lost its stop? | [`lost_stops`], from [`watches`] and [`incidents`] |
+//! | Has a position lost its stop? | [`lost_stops`](mod@lost_stops), from [`watches`] and [`incidents`] |
 //! | Does a trailing stop trail yet? | [`activation`] |
 
 mod activation;

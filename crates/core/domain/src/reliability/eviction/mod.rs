@@ -1,5 +1,5 @@
 //! Drops the oldest records beyond their limits. From feature level 7 on, their time is *folded* first: it is
-//! added to the [totals](super::totals) of its days.
+//! added to the [`totals`] of its days.
 //!
 //! A fold sums all records that touch a span of time, and moves the start of the single records to the end of
 //! that span. So overlapping records count once, also if they are dropped at different times. An outage halts

@@ -7,7 +7,7 @@ use wire::v1::config_service_client::ConfigServiceClient;
 use super::Call;
 use crate::gateway::VENUE;
 
-/// What a command does with a kill switch.
+/// A change of a kill switch.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum KillSwitch {
     Release,

@@ -8,8 +8,8 @@ use crate::gateway::VENUE;
 /// The shortest `cancel_after_lease_loss_ms` that a desk can set, so that the pauses of its bots exceed it.
 pub(crate) const LEASE_LOSS_MS: u64 = 1_000;
 
-/// Returns the rules of a symbol at the exchange, as a node shows them. `further_type` is allowed beside limit
-/// orders, market orders and stops.
+/// Returns the rules of a symbol at the exchange, as a node shows them. `further_type` is allowed beside
+/// limit orders, market orders and stops.
 pub(crate) fn instrument(symbol: Symbol, further_type: v1::OrderType, quantity_max: u32) -> v1::Instrument {
     use v1::OrderType::{Limit, Market, StopLoss, StopLossLimit};
 
