@@ -137,7 +137,7 @@ fn mass_cancel_against(
         let Some(running) = desk.trading.switches.mass_cancels.get(&subject) else { continue };
 
         for stop in open.iter().filter(is_at_stake) {
-            let cause = if kill_switch::cancels_stop(stop, running.keeps_stops) {
+            let cause = if kill_switch::is_canceled_though_protective(stop, running.keeps_stops) {
                 "it keeps no stops; release the switch first"
             } else if protective.contains(&stop.id) {
                 continue;

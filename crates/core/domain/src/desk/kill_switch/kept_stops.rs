@@ -1,4 +1,5 @@
-//! The stops that the cluster's own cancels leave in place, for as long as they fit their positions.
+//! Spares the protective stops when the cluster cancels orders, for a kill switch or a lost lease.
+//! [`PositionStops::kept`] chooses them, and this file asks it again whenever a position may have changed.
 //!
 //! To *give up* a kept stop is to add it to the orders to cancel. The venue cancels both legs of a list for
 //! either, so a target must stay and go with its stop.
@@ -55,7 +56,8 @@ pub fn is_abandoned(desk: DeskView<'_>, order: &Order) -> bool {
     // protect one.
     !order.is_closing
         && !desk.is_spared_by_recovery(order)
-        && (cancels_stop(order, strategy.keep_stops) || !protection::is_protective_stop(desk, order))
+        && (is_canceled_though_protective(order, strategy.keep_stops)
+            || !protection::is_protective_stop(desk, order))
 }
 
 /// Gives up the kept stops in a symbol of an account that no longer fit their positions.
@@ -71,10 +73,10 @@ pub(crate) fn judge_kept_stops(desk: &mut DeskMut<'_>, account: &AccountId, symb
 
         // A reducing futures stop always fits, but goes once a flatten has ended and its position is
         // closed.
-        let is_needed = |stop: &Order| {
+        let stays = |stop: &Order| {
             fitting.contains(&stop.id) && !residuals::has_outlived_residual(desk.view(), mass_cancel, stop)
         };
-        surplus.extend(kept.iter().filter(|stop| !is_needed(stop)).map(|stop| (subject.clone(), stop.id)));
+        surplus.extend(kept.iter().filter(|stop| !stays(stop)).map(|stop| (subject.clone(), stop.id)));
     }
 
     for (subject, stop) in surplus {
@@ -118,9 +120,9 @@ pub(super) fn keep_restored_lists_whole(desk: &mut DeskMut<'_>, account: &Accoun
     }
 }
 
-/// Returns whether a mass cancel takes a protective stop. It never takes one of futures: a leveraged position
-/// would be unprotected.
-pub(crate) fn cancels_stop(stop: &Order, keep_stops: bool) -> bool {
+/// Returns whether the cluster cancels a stop although it is protective. On futures it does not, even without
+/// `keep_stops`: a leveraged position would be unprotected.
+pub(crate) fn is_canceled_though_protective(stop: &Order, keep_stops: bool) -> bool {
     let circumstances =
         Circumstances { keep_stops: keep_stops || stop.market == Market::Linear, ..Circumstances::default() };
     Control::MassCancel.applies_to(Class::ProtectiveStop, circumstances)

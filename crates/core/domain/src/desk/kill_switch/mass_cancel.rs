@@ -46,8 +46,9 @@ fn list_orders_to_cancel(desk: &mut DeskMut<'_>, subject: Subject, keep_stops: b
         switches.lifted_stops.retain(|stop, _| !is_in_scope(*stop));
     }
 
-    let is_canceled =
-        |stop: &OrderId| orders.get(*stop).is_some_and(|stop| kept_stops::cancels_stop(stop, keep_stops));
+    let is_canceled = |stop: &OrderId| {
+        orders.get(*stop).is_some_and(|stop| kept_stops::is_canceled_though_protective(stop, keep_stops))
+    };
 
     // A running mass cancel has its orders already.
     let mass_cancels = &mut desk.trading.switches.mass_cancels;
@@ -138,7 +139,10 @@ pub(crate) fn note_in_mass_cancels(desk: &mut DeskMut<'_>, order: &Order) {
 
         // A stop can appear later: it has passed the switch, or was found after a restore.
         // `judge_kept_stops` follows.
-        if is_added && is_open_stop && !kept_stops::cancels_stop(order, mass_cancel.keeps_stops) {
+        if is_added
+            && is_open_stop
+            && !kept_stops::is_canceled_though_protective(order, mass_cancel.keeps_stops)
+        {
             mass_cancel.kept_stops.insert(order.id);
         } else if is_listed || is_added {
             kept_stops::note(mass_cancel, desk.orders, order);

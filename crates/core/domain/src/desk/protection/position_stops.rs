@@ -9,17 +9,23 @@
 //! | [`needs`](PositionStops::needs) | a bot's cancel | counts, so that it is not given up |
 //! | [`kept`](PositionStops::kept) | the cluster's cancels | stays, unless it would sell too much |
 //!
-//! The functions below the type begin at a stop instead: they find its position, and say how far its cancel
-//! has come.
+//! The cover is the part of the position that confirmed stop-losses would close. A position of 1 BTC with two
+//! stops of 1 BTC has a cover of 1 BTC. It needs neither stop, until its bot has canceled the other. A mass
+//! cancel keeps only the older one.
+//!
+//! The functions at the end begin at a stop instead: they find its position, and say how far its cancel has
+//! come. A cancel is *firm* if it is repeated until the order is closed.
 
 mod cover;
-mod kept;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::desk::DeskView;
+use crate::level;
 use crate::orders::table::Row;
-use crate::orders::{Order, PositionSide, Side, StopKind};
+use crate::orders::{Order, OrderId, PositionSide, Side, StopKind};
 use crate::trading::protection::StopEnd;
-use crate::trading::{Holder, Market, PositionKey};
+use crate::trading::{Holder, Market, PositionKey, Total};
 
 pub(crate) use cover::Counted;
 pub use cover::Cover;
@@ -58,7 +64,7 @@ impl<'a> PositionStops<'a> {
     pub(crate) fn among(desk: DeskView<'a>, key: &'a PositionKey, open: Vec<&'a Row>) -> Self {
         let mut stops = Vec::new();
         for &order in &open {
-            let Some(kind) = order.stop_kind().filter(|_| is_staying(desk, order)) else { continue };
+            let Some(kind) = order.stop_kind().filter(|_| can_be_counted_on(desk, order)) else { continue };
             let closes = match order.market {
                 Market::Spot => Closes::Holder(current_holder(desk, order.position_key())),
                 Market::Linear => Closes::Account(order.position_side()),
@@ -68,7 +74,8 @@ impl<'a> PositionStops<'a> {
         Self { desk, key, open, stops }
     }
 
-    /// Returns whether the position would have less cover without a stop, once that is confirmed.
+    /// Returns whether this stop adds more than dust to the cover, or will once the venue confirms it. Dust
+    /// is less than the venue's minimum order.
     pub(super) fn needs(&self, stop: &Order) -> bool {
         let desk = self.desk;
 
@@ -81,13 +88,53 @@ impl<'a> PositionStops<'a> {
         let without = self.cover_by(Counted::ConfirmedExcept(stop.id));
 
         // A trailing stop that the log does not know to be activated may cover all that the others leave.
-        let may_trail = !stop.is_stop_loss() && stop.end_at_venue().is_none() && is_staying(desk, stop);
+        let may_trail =
+            !stop.is_stop_loss() && stop.end_at_venue().is_none() && can_be_counted_on(desk, stop);
         let added = if may_trail { without.uncovered } else { with.quantity.minus(without.quantity) };
         let gives_cover = !desk.is_dust(self.key, added);
 
         // A stop that its bot has tried to cancel is in neither cover, and is needed all the same. One in a
         // mass cancel goes anyway.
-        awaits_successor(desk, stop) || gives_cover && !desk.is_in_mass_cancel(stop)
+        awaits_successor(desk, stop) || (gives_cover && !desk.is_in_mass_cancel(stop))
+    }
+
+    /// Returns the *protective* stops: those that stay when the cluster cancels the position's other orders,
+    /// for a kill switch or a lost lease. An OCO list is among them with its stop leg.
+    ///
+    /// They must not sell much more than the position, so the choice is made again whenever it shrinks. On
+    /// futures the venue enforces that, so every reducing stop stays.
+    pub fn kept(&self) -> BTreeSet<OrderId> {
+        self.kept_among(|_| true)
+    }
+
+    /// Returns the same for a cancel whose scope has only some orders of the position. The others stay, and
+    /// use up the position first.
+    pub(crate) fn kept_among(&self, is_in_scope: impl Fn(&Order) -> bool) -> BTreeSet<OrderId> {
+        let Self { desk, key, .. } = *self;
+        let mut open = self.open.clone();
+        open.retain(|order| order.position_key() == *key && !is_leaving(desk, order));
+
+        // A stop stays until a query has shown its terms, and is judged then. At earlier levels the log never
+        // gets them.
+        let awaits_terms = |order: &&Row| {
+            desk.clock.level >= level::PROTECTION && order.stop_kind() == Some(StopKind::Unknown)
+        };
+        let (unknown, open): (Vec<_>, Vec<_>) = open.into_iter().partition(awaits_terms);
+
+        // Many futures bots omit `reduce_only`. With `protect_positions` such a stop stays as long as it
+        // fits, as on Spot.
+        let is_protected = desk.protects(key);
+        let must_fit = |order: &&Row| order.market == Market::Spot || is_protected && !order.is_reducing();
+        let (to_fit, futures): (Vec<_>, Vec<_>) = open.into_iter().partition(must_fit);
+        let reducing =
+            futures.into_iter().filter(|order| order.is_stop() && order.is_reducing() && is_in_scope(order));
+
+        // The position can have moved to another strategy, and left its stops behind.
+        let position = if is_protected { current_holder(desk, key.clone()) } else { key.clone() };
+        let mut stops = stops_within_position(desk, &position, to_fit, &is_in_scope);
+        stops.extend(reducing.map(|order| order.id));
+        stops.extend(unknown.into_iter().filter(|order| is_in_scope(order)).map(|order| order.id));
+        stops
     }
 
     /// Returns the position's stops of one kind, confirmed or not.
@@ -107,6 +154,70 @@ impl<'a> PositionStops<'a> {
         };
         self.stops.iter().filter(is_against).map(|stop| stop.order)
     }
+}
+
+/// Returns the stops in scope among the `open` orders of a position that fit it together. A take-profit
+/// limits no loss, so it gets only what the stop-losses leave. Among equals the oldest comes first.
+fn stops_within_position(
+    desk: DeskView<'_>,
+    key: &PositionKey,
+    mut open: Vec<&Row>,
+    is_in_scope: impl Fn(&Order) -> bool,
+) -> BTreeSet<OrderId> {
+    let side = desk.risk().closing_side(key);
+    // The quantity that the stops can have together: the position, with an allowance for its fees.
+    let protectable = desk.risk().protectable(key, side);
+    open.retain(|order| order.side() == Some(side));
+
+    // A list counts with its stop leg. That is the greater one until it trades, and then the venue ends
+    // the target.
+    let open_ids: BTreeSet<_> = open.iter().map(|order| order.id).collect();
+    open.retain(|order| {
+        let stop_leg = desk.orders.stop_leg_of(order);
+        stop_leg == order.id || !open_ids.contains(&stop_leg)
+    });
+
+    // `false` sorts first: the orders that stay anyway, then stop-losses, then take-profits that may
+    // trail by now, then the others. A stop that the venue has not confirmed may never have arrived, so
+    // it must not displace one that has.
+    open.sort_by_key(|order| {
+        let rank = match order.stop_kind() {
+            Some(StopKind::StopLoss | StopKind::Unknown) | None => 0,
+            Some(StopKind::Unactivated) => 1,
+            Some(StopKind::TakeProfit) => 2,
+        };
+        (is_in_scope(order), rank, !order.venue.is_alive())
+    });
+
+    // Each order takes its part of the position in turn. `committed` is the part that is taken.
+    let mut stops = BTreeSet::new();
+    let mut committed = Total::ZERO;
+    let mut by_alternatives = BTreeMap::new();
+    for order in open {
+        let Some(exposure) = order.exposure().filter(|_| !order.is_by_hand()) else { continue };
+
+        // A stop that is being moved counts once, and both its orders stay: either may be the one at the
+        // venue.
+        let counted: &mut Total =
+            by_alternatives.entry(order.first_alternative().unwrap_or(order.id)).or_default();
+        let added = Total::from(exposure.remaining).minus(*counted).max(Total::ZERO);
+
+        if is_in_scope(order) {
+            let fits = protectable > Total::ZERO && committed.plus(added) <= protectable;
+
+            // A position that has shrunk keeps its only stop, as long as that would leave it nearer to
+            // zero. It does if the stop is less than twice the position.
+            let is_only_stop = order.may_be_stop_loss() && committed.is_zero() && desk.protects(key);
+            let is_better_than_none = is_only_stop && added < protectable.plus(protectable);
+            if !order.is_stop() || !(fits || is_better_than_none) {
+                continue;
+            }
+            stops.insert(order.id);
+        }
+        committed = committed.plus(added);
+        *counted = counted.plus(added);
+    }
+    stops
 }
 
 // The position of a stop.
@@ -133,7 +244,8 @@ pub(super) fn position_needing(desk: DeskView<'_>, order: &Order) -> Option<Posi
     position_behind(desk, stop).filter(|key| PositionStops::of(desk, key).needs(stop))
 }
 
-/// Returns whether an order is one of the protective stops of its position, or the other leg of one.
+/// Returns whether an order is one of the [protective stops](PositionStops::kept) of its position, or the
+/// other leg of one.
 pub fn is_protective_stop(desk: DeskView<'_>, order: &Order) -> bool {
     (order.stop_kind().is_some() || order.is_target() || order.list().is_some())
         && order.end_at_venue().is_none()
@@ -170,7 +282,7 @@ pub(super) fn current_holder(desk: DeskView<'_>, key: PositionKey) -> PositionKe
 // The cancel of a stop.
 
 /// Returns whether a position can count on an open order. The venue no longer finds a forgotten one.
-fn is_staying(desk: DeskView<'_>, order: &Order) -> bool {
+fn can_be_counted_on(desk: DeskView<'_>, order: &Order) -> bool {
     !desk.has_firm_cancel(order) && !order.flags().forgotten
 }
 

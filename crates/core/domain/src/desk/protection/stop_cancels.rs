@@ -3,7 +3,8 @@
 //! Bots cancel their stop first, and then place its successor. If a kill switch refused that order, the
 //! position would be left without a stop. So the cancel is refused if all of these hold:
 //! 1. The position is protected, or a kill switch keeps its stops.
-//! 2. Something would refuse the successor.
+//! 2. Something would refuse the successor, or the bot has used up its [`allowance`] of exits beyond the
+//!    message rates.
 //! 3. The position [needs](PositionStops::needs) the stop.
 
 use super::{PositionStops, allowance, position_stops};
@@ -36,7 +37,8 @@ pub(crate) fn reasons_to_keep_stop(
 
     let mut reasons = obstacles_to_successor(desk, &key, stop, request);
 
-    // Every strategy that would get a pass needs room in its allowance.
+    // The cancel lets the successor pass the message rates. So each strategy that could place it must have
+    // room in its allowance.
     let positions = allowance::positions_of_successor(desk, &key, lease);
     let mut rates = positions.iter().map(|position| rates_against_cancel(desk, position));
     reasons.extend(rates.find(|rates| !rates.is_empty()).unwrap_or_default());
@@ -64,7 +66,7 @@ fn obstacles_to_successor(
     if reasons.is_empty() && stop.is_external() && !stop.is_by_hand() {
         reasons = risk.switches_against_unknown_bot(key);
 
-        // Of the bot of an adopted stop only the trader is unknown.
+        // An adopted stop has a strategy, so only its trader is unknown.
         let is_on_trader = |reason: &Reason| {
             matches!(reason, Reason::Killed(Scope::Trader) | Reason::Mode(Scope::Trader, _))
         };
@@ -97,8 +99,8 @@ fn reasons_as_entry(
 ) -> Vec<Reason> {
     let risk = desk.risk();
     let Some(intent) = desk.intent_of(stop) else { return Vec::new() };
-    // Without such trades only a stop that exceeds its position is in danger. For one that fits, the list
-    // is empty.
+
+    // Without trades by hand, only the successor of a stop that exceeds its position can be refused.
     if risk.all_unassigned_against(key, intent.side).is_zero() {
         let long_only = reasons_against_size(desk, stop);
         if !long_only.is_empty() || sellable_below_stop(desk, stop).is_none() {

@@ -7,7 +7,8 @@
 //! | a bot | those under its lease, unless the mode is `halted` or it [must keep the stop][keep] |
 //!
 //! A cancel can fail, and reach the exchange minutes later. So a bot's cancel of a stop must pass its check
-//! at every repetition, whether the bot or the cluster makes it. That of a kill switch ends with the switch.
+//! at every repetition, whether the bot or the cluster makes it. A kill switch's cancel of a needed stop
+//! is taken back when the switch is released.
 //!
 //! [keep]: protection::reasons_to_keep_stop
 
@@ -71,8 +72,8 @@ pub(crate) fn cancel_order(desk: &mut DeskMut<'_>, cancel: Cancel) -> Result<Ans
         return Ok(Answer::Order(Box::new(OrderAnswer::Withdrawn { order: id })));
     }
 
-    // Only a bot's cancel counts towards the message rates. An operator's must not wait for a new stop,
-    // as a bot's can.
+    // Only a bot's cancel counts towards the message rates. An operator's cancel is marked as forced, so that
+    // its repetitions never wait for a new stop.
     match by {
         Authority::Lease { .. } => authorization::count_messages(desk, &order, 1),
         Authority::Operator(_) => protection::on(desk, Event::CancelForced(id)),
@@ -114,7 +115,7 @@ fn reasons_against_cancel(
         vec![Reason::NotPermitted(Field::Order)]
     };
 
-    // A permitted cancel is still refused if the bot could not replace the stop.
+    // A permitted cancel is still refused if the position would be left without its stop.
     if reasons.is_empty() { protection::reasons_to_keep_stop(desk, order, name, &request) } else { reasons }
 }
 
