@@ -273,6 +273,8 @@ fn kill_switch(switch: &v1::Switch) -> Problem {
 
 fn restricted_mode(switch: &v1::Switch) -> Problem {
     let scope = scope_of(switch);
+
+    // The text must stay: released nodes name the incident of a mode by it, and all nodes share incidents.
     let problem = Code::ModeRestricted.warning(
         format!("the mode of {scope} is {}", Mode(switch.mode())),
         format!("tenure mode set normal --scope {scope} --reason WHY"),

@@ -42,8 +42,8 @@ A refused call carries a google.rpc.ErrorInfo with the domain "tenure" and one o
 | FAILED_PRECONDITION | NODES_DIFFER       | the states of the nodes differ, and no majority agrees                        |
 | FAILED_PRECONDITION | REFUSED            | the change is not possible at present: see the message                        |
 
-Since 0.6.0 the metadata of the ErrorInfo can have "order", the id of the refused order, and "causes". That has one entry for each
-reason, separated by commas: state_unsaved, level_too_low, backup_role, not_yet, or nothing.
+Since 0.6.0 the metadata of the ErrorInfo can have "order", the existing order that a DUPLICATE_KEY or an ORDER_STATE is about.
+Its "causes" has one entry for each reason, separated by commas: state_unsaved, level_too_low, backup_role, not_yet, or nothing.
 
 If the refused call is worth a retry later, a google.rpc.RetryInfo says when. DEADLINE_EXCEEDED comes without a reason: a write
 may have been executed, so repeat it under the same request_id.

@@ -136,9 +136,9 @@ impl Monitor<'_> {
         Some((changes, at_ms))
     }
 
-    /// Returns for how long a halt has lasted before the leader noticed it. Silence and halts show only after
-    /// some seconds, but the halt begins with the first of the orders that have failed since the last one
-    /// that did not.
+    /// Returns for how long a halt has lasted before the leader noticed it. Silence and a suspended symbol
+    /// show only after some seconds, but the halt begins with the first of the orders that have failed since
+    /// the last one that did not.
     fn unnoticed_ms(self, account: &Account, halt: &HaltKey) -> u64 {
         // An order without a venue's id was not placed. If it was not refused either, the exchange has not
         // answered.

@@ -7,9 +7,6 @@
 //!
 //! The check must never change the state. The order of its reasons is replicated state, so the steps must
 //! keep their order.
-//!
-//! `check_halts` is about stops of trading, such as kill switches and circuit breakers, and not about stop
-//! orders.
 
 use planted::Bug;
 

@@ -3,7 +3,7 @@
 //!
 //! Time without records is left out, whether the cluster or only the account has none.
 //!
-//! A halt here is a halt of trading, and no order. Those that an operator has ordered count as planned.
+//! Halts that an operator has ordered count as planned.
 
 use domain::AccountId;
 use domain::limits::HALT_PRECISION_MS;

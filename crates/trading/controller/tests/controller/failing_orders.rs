@@ -1,7 +1,6 @@
-//! Valid orders that keep failing are a stop with their reason, unless their bot is at fault.
+//! Valid orders that keep failing are a halt with their reason, unless their bot is at fault.
 //!
-//! A stop here is a halt of trading, and no order. A streak of failures becomes a halt once it has three
-//! orders and has lasted `ORDERS_FAILING_MS`.
+//! A streak of failures becomes a halt once it has three orders and has lasted `ORDERS_FAILING_MS`.
 
 use std::time::Duration;
 
