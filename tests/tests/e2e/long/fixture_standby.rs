@@ -36,7 +36,7 @@ async fn adopt_order(spot: &Trader) -> Result<()> {
     spot.control("/orders", &by_hand).await?;
 
     let adopt = format!("order adopt --account {} --strategy {}", spot.account, spot.strategy);
-    let is_listed = |listed: &Value| listed["orders"][0].is_object();
+    let is_listed = |listed: &Value| listed[0].is_object();
     spot.wait_for(&format!("{adopt} --dry-run"), is_listed).await?;
     spot.run(&format!("{adopt} --reason moved --yes")).await.map(drop)
 }

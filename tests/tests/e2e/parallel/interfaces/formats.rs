@@ -424,6 +424,8 @@ fn as_json(reply: &Reply) -> Result<Value> {
 fn first_missing(found: &Value, recorded: &Value) -> Option<String> {
     let rule = |object: &Value, key: &str| match key {
         "reason" => Rule::of_reason(object),
+        // The value of a lease's state grows older while the node runs.
+        "age_ms" if object["key"].is_string() => Rule::Type,
         _ => Rule::Equal,
     };
     difference(found, recorded, &rule)

@@ -179,6 +179,8 @@ fn http_rule(object: &Value, key: &str) -> Rule {
         "reason" => Rule::of_reason(object),
         // A text for people, about a position that a flatten leaves.
         "cause" if object["quantity"].is_string() => Rule::Type,
+        // Times since a value was written.
+        "age_ms" | "state_age_ms" => Rule::Type,
         // Null until the first checkpoint.
         "digest" | "digest_index" => Rule::Present,
         _ if lists_word(VARYING, key) => Rule::Type,
