@@ -14,7 +14,7 @@
 //! cancel keeps only the older one.
 //!
 //! The functions at the end begin at a stop instead: they find its position, and say how far its cancel has
-//! come. A cancel is *firm* if it is repeated until the order is closed.
+//! come. A cancel is *firm* if the order is meant to go whatever becomes of other orders.
 
 mod cover;
 
@@ -75,7 +75,7 @@ impl<'a> PositionStops<'a> {
     }
 
     /// Returns whether this stop adds more than dust to the cover, or will once the venue confirms it. Dust
-    /// is less than the venue's minimum order.
+    /// is less than the venue's minimum order. A stop that awaits its successor is needed in any case.
     pub(super) fn needs(&self, stop: &Order) -> bool {
         let desk = self.desk;
 

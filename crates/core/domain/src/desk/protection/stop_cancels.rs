@@ -43,7 +43,7 @@ pub(crate) fn reasons_to_keep_stop(
     let mut rates = positions.iter().map(|position| rates_against_cancel(desk, position));
     reasons.extend(rates.find(|rates| !rates.is_empty()).unwrap_or_default());
 
-    // A stop that adds no cover can go, whatever the obstacles.
+    // A stop that the position does not need can go, whatever the obstacles.
     if !reasons.is_empty() && PositionStops::of(desk, &key).needs(stop) { reasons } else { Vec::new() }
 }
 

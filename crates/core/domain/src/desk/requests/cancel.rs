@@ -6,9 +6,9 @@
 //! | the cluster | the orders of a mass cancel or a lost lease, without the stops that these keep |
 //! | a bot | those under its lease, unless the mode is `halted` or it [must keep the stop][keep] |
 //!
-//! A cancel can fail, and reach the exchange minutes later. So a bot's cancel of a stop must pass its check
-//! at every repetition, whether the bot or the cluster makes it. A kill switch's cancel of a needed stop
-//! is taken back when the switch is released.
+//! A cancel can fail, and reach the exchange minutes later. So while a protected position depends on a stop,
+//! its bot's cancel must pass the check at every repetition, whether the bot or the cluster makes it. A kill
+//! switch's cancel of such a stop is taken back when the switch is released.
 //!
 //! [keep]: protection::reasons_to_keep_stop
 
