@@ -25,6 +25,8 @@ use super::status::diagnose;
 use crate::args::Why;
 use crate::command::confirmed;
 
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
 #[derive(Subcommand, Debug)]
 pub enum UpgradeCommand {
     /// Show the version of each member and what to do next.
@@ -32,7 +34,7 @@ pub enum UpgradeCommand {
     /// Show all steps of an upgrade, the next one, its reason, and how to roll back.
     Plan {
         /// The new version. Default: that of this program.
-        #[arg(long, value_name = "VERSION", default_value = env!("CARGO_PKG_VERSION"))]
+        #[arg(long, value_name = "VERSION", default_value = VERSION)]
         to: String,
     },
     /// Raise the feature level of the cluster, once all nodes run the new version. Older versions cannot open
@@ -124,27 +126,65 @@ fn table(upgrade: &Upgrade) -> Table {
         members.row([member.id.to_string(), member.name.clone(), version, or_dash(member.newest_level)]);
     }
 
-    let versions = BTreeSet::from_iter(upgrade.members.iter().filter_map(|member| member.version.as_ref()));
-    let mut text = format!("cluster: feature level {}\n\n{members}\n", upgrade.level);
-    // `blocked` is the reason why the level cannot be raised yet. Without a next step the cluster is at the
-    // newest level of its nodes, which can be older than that of this program.
-    text += &match (&upgrade.blocked, &upgrade.next) {
-        (Some(blocked), Some(next)) => format!("{blocked}\nnext: {next}\n"),
-        (_, Some(next)) => {
-            format!("all members can read feature level {}\nnext: {next}\n", upgrade.newest_level)
-        }
-        (_, None) if upgrade.newest_level < FeatureLevel::NEWEST.0 => {
-            format!("no member runs version {} yet\nnext: tenure upgrade plan\n", env!("CARGO_PKG_VERSION"))
-        }
-        (_, None) if versions.len() > 1 => {
-            "not all members run the same version\nnext: tenure upgrade plan\n".into()
-        }
-        (_, None) => "the upgrade is finished\n".into(),
-    };
-
+    let text =
+        format!("cluster: feature level {}\n\n{members}\n{}\n", upgrade.level, progress(upgrade, VERSION));
     let mut all = Table::default();
     for line in for_target(&text).lines() {
         all.row([line]);
     }
     all
+}
+
+/// Says how far the upgrade has come. `own` is the version of this program.
+fn progress(upgrade: &Upgrade, own: &str) -> String {
+    let versions = BTreeSet::from_iter(upgrade.members.iter().filter_map(|member| member.version.as_deref()));
+
+    // This program is newer than all nodes if it has a newer level, or came after the first with their level.
+    let first_with_level = FeatureLevel::NEWEST.first_version().filter(|first| *first != own);
+    let is_newer = upgrade.newest_level < FeatureLevel::NEWEST.0
+        || versions.iter().all(|version| Some(*version) == first_with_level);
+
+    // `blocked` is the reason why the level cannot be raised yet. Without a next step the cluster is at the
+    // newest level of its nodes.
+    match (&upgrade.blocked, &upgrade.next) {
+        (Some(blocked), Some(next)) => format!("{blocked}\nnext: {next}"),
+        (_, Some(next)) => {
+            format!("all members can read feature level {}\nnext: {next}", upgrade.newest_level)
+        }
+        (_, None) if is_newer => format!("no member runs version {own} yet\nnext: tenure upgrade plan"),
+        (_, None) if versions.len() > 1 => {
+            "not all members run the same version\nnext: tenure upgrade plan".into()
+        }
+        (_, None) => "the upgrade is finished".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tenure_json::upgrade::MemberBuild;
+
+    use super::*;
+
+    #[test]
+    fn equal_level_does_not_finish_upgrade() {
+        let level = FeatureLevel::NEWEST.0;
+        let old = FeatureLevel::NEWEST.first_version();
+        let new = Some("99.0.0");
+        let first_line = |versions: [Option<&str>; 2]| {
+            let member = |version: Option<&str>| MemberBuild {
+                id: 1,
+                name: String::new(),
+                version: version.map(str::to_owned),
+                newest_level: version.and(Some(level)),
+            };
+            let members = versions.map(member).into();
+            let upgrade = Upgrade { level, newest_level: level, blocked: None, next: None, members };
+            progress(&upgrade, "99.0.0").lines().next().unwrap().to_owned()
+        };
+
+        assert_eq!(first_line([old, old]), "no member runs version 99.0.0 yet");
+        assert_eq!(first_line([old, new]), "not all members run the same version");
+        assert_eq!(first_line([new, new]), "the upgrade is finished");
+        assert_eq!(first_line([new, None]), "the upgrade is finished");
+    }
 }
