@@ -58,7 +58,9 @@ pub(super) async fn all(client: &Client, filter: Filter, authority: Authority, f
     let statuses = CANCELABLE.map(i32::from).into();
     let request = v1::ListOrdersRequest { statuses, ..read::request(filter, None, None) };
     if let Ok(stops @ 1..) = count_protective_stops(client, request.clone(), |_| true).await {
-        warn(format!("this cancels {stops} protective stops: their positions are unprotected afterwards"));
+        warn(format!(
+            "this includes {stops} protective stops: each cancel that passes leaves a position unprotected"
+        ));
     }
 
     let mut canceled = Vec::new();
