@@ -50,6 +50,8 @@ class ReleasedFuturesNodes(DeskTest):
             ("algoOrder", MARKET | {"algoType": "CONDITIONAL", "type": "TRAILING_STOP_MARKET", "callbackRate": 1}),
             ("algoOrder", stop | {"priceProtect": "true"}),
             ("order", RESTING | {"timeInForce": "GTD", "goodTillDate": now_ms() + 3_600_000}),
+            ("order", MARKET | {"newOrderRespType": "RESULT"}),
+            ("algoOrder", stop | {"side": "SELL", "triggerPrice": 57000, "timeInForce": "GTE_GTC"}),
         )
         for route, params in requests:
             port.ok(f"POST /fapi/v1/{route}", params, positionSide="LONG")
