@@ -35,9 +35,11 @@ use crate::cluster::upgrade::UpgradeCommand;
 use crate::dev::Dev;
 use crate::trading::balance::BalanceCommand;
 use crate::trading::desk::{Config, DeskCommand};
+use crate::trading::journal::JournalCommand;
 use crate::trading::order::args::Order;
 use crate::trading::position::PositionCommand;
 use crate::trading::reconcile::ReconcileCommand;
+use crate::trading::statement::StatementArgs;
 use crate::trading::switch::{BreakerCommand, KillSwitchCommand, ModeCommand};
 use crate::trading::venue::VenueCommand;
 use crate::venue_sim::VenueSim;
@@ -171,6 +173,11 @@ pub enum Command {
     /// Show where accounts differ from their exchange, resolve orders, and accept findings.
     #[command(subcommand)]
     Reconcile(ReconcileCommand),
+    /// Export every trade, fee, funding payment and transfer, and give trades to a strategy.
+    #[command(subcommand)]
+    Journal(JournalCommand),
+    /// Show the balances, the movements and the profit of an account for a trading day or a period.
+    Statement(StatementArgs),
     /// Test the receivers of notifications, and silence a code or a node.
     #[command(subcommand)]
     Notify(NotifyCommand),

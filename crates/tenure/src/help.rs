@@ -10,7 +10,10 @@ use crate::args::{Args, HELP_WIDTH_MAX};
 /// The headings of `tenure --help`, each with its commands. A test checks that every command is listed once.
 const GROUPS: [(&str, &[&str]); 7] = [
     ("Get started", &["dev", "setup", "init", "context", "completion"]),
-    ("Trade", &["desk", "lease", "order", "position", "balance", "reconcile", "venue"]),
+    (
+        "Trade",
+        &["desk", "lease", "order", "position", "balance", "reconcile", "journal", "statement", "venue"],
+    ),
     ("Stop trading", &["kill-switch", "mode", "breaker"]),
     ("Monitor", &["status", "check", "history", "report", "audit", "notify", "safeguard"]),
     ("Operate the cluster", &["node", "member", "leader", "drain", "upgrade", "backup", "recover"]),

@@ -48,7 +48,7 @@ _LOCAL_READS = (
 _LINEARIZABLE_READS = (
     _of("Lease", "Get List ReadState")
     | _of("Order", "Get List Check")
-    | _of("Account", "Positions Balances Report Overview Series")
+    | _of("Account", "Positions Balances Report Overview Series Journal Statement")
     | _of("Config", "Show Switches Audits PlanFlatten")
     | _of("Cluster", "Members History")
     | _of("Access", "ListUsers ListTokens")

@@ -167,6 +167,9 @@ pub const RESTORE_ELECTION_WAIT: Duration = Duration::from_secs(10);
 pub const HISTORY_PAUSE_MIN: Duration = Duration::from_secs(1);
 pub const HISTORY_PAUSE_MAX: Duration = Duration::from_secs(60);
 
+/// Pause from which the missing files count as lost. It is reached after half a minute without any of them.
+pub const HISTORY_PAUSE_WHEN_LOST: Duration = Duration::from_secs(16);
+
 /// Sealed history files that may be queued for this node's turn to write: 8 MiB each, by the size that
 /// records count for. Beyond this, as when a node catches up, apply waits until they are written.
 pub const HISTORY_FILES_UNWRITTEN_MAX: usize = 4;
@@ -186,6 +189,10 @@ pub const ARCHIVE_PAGE_BYTES_MAX: usize = 1024 * 1024;
 /// Files that are read whole to find the changes after a serial, or for one page of the audit history: up to
 /// 65,536 records.
 pub const ARCHIVE_FILES_AFTER_MAX: usize = 16;
+
+/// Number of history files whose exact span of journal entries is remembered. A full cache is emptied, which
+/// makes the next export of an old day read each of its files once more.
+pub const JOURNAL_SPANS_CACHED_MAX: usize = 4096;
 
 /// Orders that are read to find the one for a key: orders that were denied under the key came before it.
 pub const ARCHIVE_KEY_ORDERS_MAX: usize = 16;

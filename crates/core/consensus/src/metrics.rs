@@ -78,6 +78,8 @@ pub struct Metrics {
     pub history_files_fetched: Counter,
     /// History files that the state names and that were missing here at the last check.
     pub history_files_missing: Gauge,
+    /// Those among them that no peer has sent for a while.
+    pub history_files_lost: Gauge,
     /// History files that are not indexed yet.
     pub history_files_unindexed: Gauge,
     /// Rows written to the state store.

@@ -137,6 +137,9 @@ codes! {
         /// * Next: `tenure node check FILE`; undo the edit, or restart that node while the others are
         ///   healthy.
         RestartUnsafe => "restart_unsafe",
+        /// A node lacks history files, and no peer has sent them for half a minute.
+        /// * Next: Start a node that has them, or restore a backup. See docs/books.md#a-lost-history-file.
+        HistoryIncomplete => "history_incomplete",
         /// A listener beyond loopback also serves clients without TLS.
         /// * Next: Set `tls.mode = "required"`.
         TlsOptional => "tls_optional",
@@ -199,6 +202,10 @@ codes! {
         /// pass in its symbol.
         /// * Next: Settle the finding. See docs/positions.md#findings.
         PositionDiffers => "position_differs",
+        /// The journal has rows that the exchange does not list, or the exchange lists rows that cannot be
+        /// read.
+        /// * Next: Settle the finding. See docs/books.md#findings-of-the-journal.
+        JournalDiffers => "journal_differs",
         /// The exchange has liquidated or deleveraged a position. Only reducing orders pass in its symbol.
         /// * Next: Accept the finding. See docs/positions.md#findings.
         PositionLiquidated => "position_liquidated",
@@ -274,6 +281,7 @@ codes! {
         CountdownFailed => "countdown_failed",
         ExchangeOverloaded => "exchange_overloaded",
         IncomeUnread => "income_unread",
+        VerificationBehind => "verification_behind",
         SettingsUnread => "settings_unread",
         ExitRefused => "exit_refused",
         PriceIgnored => "price_ignored",

@@ -199,9 +199,13 @@ pub(crate) fn named_symbols<'a>(symbols: impl Iterator<Item = &'a String>) -> St
     }
 }
 
-/// Returns the problem of a finding. One with a symbol concerns a futures position, and any other a balance.
+/// Returns the problem of a finding. Unless it is one of the journal, one with a symbol concerns a futures
+/// position, and any other a balance.
 fn finding_problem(finding: &v1::Finding) -> Problem {
     let v1::Finding { id, account, since_ms, what, .. } = finding;
+    if matches!(finding.kind.as_str(), "not_listed" | "unreadable") {
+        return journal_difference(finding);
+    }
     let Some(symbol) = &finding.symbol else { return balance_difference(finding) };
 
     // The order of a finding is one that the exchange has forced: a liquidation, or auto-deleveraging.
@@ -211,6 +215,14 @@ fn finding_problem(finding: &v1::Finding) -> Problem {
         format!("check it at the exchange, then: tenure reconcile accept {id} --reason WHY"),
     );
     Problem { since_unix_ms: Some(*since_ms), subject: format!("{account} {symbol}"), ..problem }
+}
+
+fn journal_difference(v1::Finding { id, account, symbol, what, .. }: &v1::Finding) -> Problem {
+    let problem = Code::JournalDiffers.warning(
+        format!("account {account}: {what}"),
+        format!("check it at the exchange, then: tenure reconcile accept {id} --reason WHY"),
+    );
+    Problem { subject: format!("{account} {}", symbol.as_deref().unwrap_or("income")), ..problem }
 }
 
 /// Returns the problem of a balance that differs between the exchange and the log.

@@ -49,6 +49,10 @@ impl<'a> AuditTrail<'a> {
         self.history.append(record, clock.level);
     }
 
+    pub(crate) fn history(&self) -> &History {
+        self.history
+    }
+
     /// Returns whether the caller wants the activity of this command. Others must not pay for it.
     pub(crate) fn is_observed(&self) -> bool {
         self.activity.is_some()

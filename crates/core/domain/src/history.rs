@@ -1,4 +1,5 @@
-//! Audit log: operators' actions and closed orders, appended to history files. A sealed file never changes.
+//! Audit log: operators' actions, closed orders and the journal, appended to history files. A sealed file
+//! never changes.
 //!
 //! The end of a file depends only on the log, so that the files have the same bytes on every node. `State`
 //! holds the records of the open file and the chained hashes of the latest sealed ones; `store` writes a file
@@ -17,6 +18,7 @@ use crate::limits::{
     HISTORY_RECORDS_PER_FILE, HISTORY_TAIL_RECORD_BYTES_MAX,
 };
 use crate::orders::Order;
+use crate::trading::journal::Entry;
 use crate::{FeatureLevel, LogTime, Serial, level};
 
 /// Record of the history, with the serial, term and log time of its command.
@@ -34,11 +36,13 @@ pub enum HistoryEvent {
     Audit(Audit),
     /// Closed or denied order.
     Order(Arc<Order>),
+    /// The journal entries of one command.
+    Journal(Arc<[Entry]>),
 }
 
-/// A *history file* holds closed orders and audit records. Once it is complete it is *sealed*, and never
-/// changes. `chain` is a hash over its records and the `chain` of the previous file, so that it covers
-/// everything older too.
+/// A *history file* holds closed orders, audit records and journal entries. Once it is complete it is
+/// *sealed*, and never changes. `chain` is a hash over its records and the `chain` of the previous file, so
+/// that it covers everything older too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SealedHistory {
     /// Number of the file, from 1.
@@ -59,8 +63,8 @@ pub fn chain<'a>(previous: u128, records: impl IntoIterator<Item = &'a HistoryRe
     })
 }
 
-/// The *history* has the audit records, and the closed orders that have left the memory. The state keeps the
-/// records of its open file, called the *tail*, and lists the latest sealed files.
+/// The *history* has the audit records, the journal, and the closed orders that have left the memory. The
+/// state keeps the records of its open file, called the *tail*, and lists the latest sealed files.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// The latest sealed files, without a gap.
@@ -158,8 +162,14 @@ impl History {
     pub fn last_audit(&self) -> Option<&Audit> {
         self.tail.iter().rev().find_map(|record| match &record.event {
             HistoryEvent::Audit(audit) => Some(audit),
-            HistoryEvent::Order(_) => None,
+            HistoryEvent::Order(_) | HistoryEvent::Journal(_) => None,
         })
+    }
+
+    /// Returns the serial of the last record; 0 without any.
+    pub(crate) fn last_serial(&self) -> Serial {
+        let last_sealed = self.sealed.last().map(|file| file.last);
+        self.tail.last().map(|record| record.serial).or(last_sealed).unwrap_or(Serial(0))
     }
 
     /// Returns a sealed file by its number, if it is still listed.
@@ -199,6 +209,7 @@ impl HistoryRecord {
                 32 + actor.len() + action.len() + subject.len() + reason.len()
             }
             HistoryEvent::Order(order) => order.bytes(),
+            HistoryEvent::Journal(entries) => entries.iter().map(Entry::bytes).sum(),
         }
     }
 
@@ -212,6 +223,7 @@ impl HistoryRecord {
                 }
             }
             HistoryEvent::Order(order) => _ = hasher.u128(order.digest().0),
+            HistoryEvent::Journal(entries) => entries.iter().for_each(|entry| entry.feed(hasher)),
         }
     }
 }
@@ -221,6 +233,7 @@ impl HistoryEvent {
         match self {
             Self::Audit(_) => "audit",
             Self::Order(_) => "order",
+            Self::Journal(_) => "journal",
         }
     }
 }

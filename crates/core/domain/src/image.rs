@@ -26,6 +26,7 @@ use crate::trading::delayed_switch::Releases;
 use crate::trading::failures::Failures;
 use crate::trading::futures::books::FuturesBooks;
 use crate::trading::incident::Incidents;
+use crate::trading::journal::Journal;
 use crate::trading::lease_loss::LeaseLoss;
 use crate::trading::ledger::Ledgers;
 use crate::trading::market::MarketPrices;
@@ -103,6 +104,7 @@ pub struct TradingRecords {
     pub protection: Protection,
     pub bots: Bots,
     pub archived: ArchivedOrders,
+    pub journal: Journal,
 }
 
 // The patterns name every field, so that a new one does not compile until it is copied here.
@@ -127,6 +129,7 @@ impl Trading {
             protection,
             bots,
             archived,
+            journal,
         } = self.clone();
         TradingRecords {
             switches,
@@ -146,6 +149,7 @@ impl Trading {
             protection,
             bots,
             archived,
+            journal,
         }
     }
 
@@ -168,6 +172,7 @@ impl Trading {
             protection,
             bots,
             archived,
+            journal,
         } = records;
         Self {
             configuration,
@@ -188,6 +193,7 @@ impl Trading {
             protection,
             bots,
             archived,
+            journal,
         }
     }
 }

@@ -26,12 +26,13 @@ use std::fmt;
 pub struct FeatureLevel(pub u32);
 
 /// First version of the program that can read each level.
-const FIRST_VERSIONS: [(FeatureLevel, &str); 5] = [
+const FIRST_VERSIONS: [(FeatureLevel, &str); 6] = [
     (FeatureLevel(3), "0.1.0"),
     (FeatureLevel(4), "0.2.0"),
     (FeatureLevel(5), "0.3.0"),
     (FeatureLevel(6), "0.4.0"),
     (FeatureLevel(7), "0.5.0"),
+    (FeatureLevel(8), "0.6.0"),
 ];
 
 impl FeatureLevel {
@@ -39,7 +40,7 @@ impl FeatureLevel {
     pub const UNRECORDED: Self = Self(3);
 
     /// Newest level that this build can read.
-    pub const NEWEST: Self = Self(7);
+    pub const NEWEST: Self = Self(8);
 
     /// Returns the oldest version that can read this level, or `None` for a level that this build does not
     /// know: the data itself names its version then.
@@ -225,6 +226,19 @@ pub const LEAST_PRIVILEGE: FeatureLevel = FeatureLevel(7);
 /// From this level on, the state records that backups and drills recur and that permissions were switched
 /// off, and an operator can accept an absence or silence notifications.
 pub const SAFEGUARDS: FeatureLevel = FeatureLevel(7);
+
+/// From this level on, each movement on a followed account is in the journal, and the leader verifies it.
+pub const JOURNAL: FeatureLevel = FeatureLevel(8);
+
+/// From this level on, a sale by hand that an operator assigns keeps no profit from the time in which it was
+/// taken for one of the holdings.
+pub const ASSIGNED_SALES_KEEP_NO_PROFIT: FeatureLevel = FeatureLevel(8);
+
+/// From this level on, a reducing futures stop has a successor only once the venue has confirmed that.
+pub const SUCCESSORS_ARE_CONFIRMED: FeatureLevel = FeatureLevel(8);
+
+/// From this level on, a stop that a flatten has lifted is lost if neither a sale nor a stop follows in time.
+pub const LIFTED_STOPS_GET_LOST: FeatureLevel = FeatureLevel(8);
 
 impl Default for FeatureLevel {
     fn default() -> Self {

@@ -3,6 +3,7 @@
 
 mod access;
 mod futures;
+mod journal;
 mod keys;
 mod orders;
 mod reliability;
@@ -12,6 +13,7 @@ mod trading;
 
 pub use access::*;
 pub use futures::*;
+pub use journal::*;
 pub use keys::*;
 pub use orders::*;
 pub use reliability::*;

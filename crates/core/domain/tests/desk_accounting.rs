@@ -25,7 +25,7 @@ use goldenscript::ArgumentConsumer;
 use crate::desk::{intent, name};
 use crate::desk_log::next;
 use crate::words::Result;
-use crate::{desk_futures, trading};
+use crate::{desk_futures, desk_journal, trading};
 
 /// Parses a command of the table above. Passes any other to `desk_futures.rs`.
 pub(crate) fn action(
@@ -55,6 +55,7 @@ pub(crate) fn action(
             let (keep_stops, flatten) = (option == Some("keep_stops"), option == Some("flatten"));
             TradingAction::KillAndCancel { subject, keep_stops, flatten, audit }
         }
+        "journal" => desk_journal::action(args, audit)?,
         "acknowledge" => TradingAction::AcknowledgeLostStop { position: PositionKey::of(&intent()), audit },
         "day" => TradingAction::SetDay { day: Day(next(args)?.parse()?), audit },
         "stage" => {
@@ -115,6 +116,9 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
                 }
             }
         }
+        "journal" => lines = desk_journal::rows(state),
+        "statement" => lines = desk_journal::statement(state, None),
+        "first_revision" => lines = desk_journal::statement(state, Some(1)),
         "problems" => lines.extend(status::risk_problems(state.desk(), wall_ms).iter().map(problem)),
         "day" => {
             lines.push(format!("day {}", state.trading().counters.day.0));

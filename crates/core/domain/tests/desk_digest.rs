@@ -51,6 +51,7 @@ pub(crate) fn fill(image: &mut Image) {
         configuration: configuration(|_| ()),
     });
     image.trading = TradingRecords {
+        journal: Default::default(),
         switches: switches(),
         reconciled: reconciled(),
         counters: counters(),
@@ -348,7 +349,7 @@ fn configured(image: &mut Image, change: impl FnOnce(&mut Draft)) {
 fn denied(image: &mut Image) -> &mut Order {
     match &mut image.tail[2].event {
         HistoryEvent::Order(order) => Arc::make_mut(order),
-        HistoryEvent::Audit(_) => panic!("it is an order"),
+        HistoryEvent::Audit(_) | HistoryEvent::Journal(_) => panic!("it is an order"),
     }
 }
 
@@ -759,6 +760,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
         failures: _,
         releases: _,
         bots: _,
+        journal: _,
         archived:
             ArchivedOrders {
                 last_ids: _,

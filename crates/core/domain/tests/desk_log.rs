@@ -22,6 +22,7 @@
 //! | `kill SCOPE [NAME]`, `unkill …`, `mode SCOPE [NAME] MODE`, `breaker VENUE open\|closed`, each with `reason=TEXT` | changes a switch |
 //! | `learn ACCOUNT number N`, `learn ACCOUNT renumber FORMER N`, `learn ACCOUNT read SYMBOL TRADE` | records the account's number at its venue, or the last trade read |
 //! | `adjust …`, `balance …`, `accept ID`, `empty SCOPE [NAME]`, `stage SCOPE [NAME] STAGE` | see `desk_accounting.rs` |
+//! | `journal …`, `show journal\|statement` | see `desk_journal.rs` |
 //! | `amend …`, `close …`, `futures …`, `flattened …` | see `desk_futures.rs` |
 //! | `write …`, `hand_over …`, `vouch KEY`, `fill_state`, an order's `state=` and `files=`, `show state\|bots` | see `desk_bots.rs` |
 //! | `closure ACCOUNT CAUSE\|none [symbol=S] [term=N]` | closes or opens an account, or a symbol of it |
@@ -83,6 +84,7 @@ scripts! { Script, "tests/desk_log",
     adoption_under_mass_cancel
     archive
     assigned
+    assigned_sale_keeps_no_profit
     balances
     batches
     blocks
@@ -146,6 +148,7 @@ scripts! { Script, "tests/desk_log",
     futures_reversal_is_limited
     futures_sides
     futures_stop
+    futures_stop_awaits_successor
     futures_stop_ends_with_position
     futures_stop_without_reduce_only
     futures_stops_stay
@@ -163,6 +166,10 @@ scripts! { Script, "tests/desk_log",
     hand_over
     held_trailing_stop_is_withdrawn
     holds
+    journal_assigns_closed_trades
+    journal_opens_at_upgrade
+    journal_rows
+    journal_suspense
     kept_stop_is_confirmed
     kept_stop_loss
     kept_stops
@@ -170,6 +177,7 @@ scripts! { Script, "tests/desk_log",
     leases
     ledger_is_renumbered
     ledgers
+    lifted_stop_gets_lost
     long_only
     market_price
     mass_cancel
@@ -1035,6 +1043,7 @@ impl Script {
                 let subject = subject.replace('\n', " | ");
                 format!("{actor} did {action} to [{subject}], because {reason}")
             }
+            HistoryEvent::Journal(entries) => format!("{} journal entries", entries.len()),
             HistoryEvent::Order(order) => {
                 let why = match &order.denial {
                     Some(Denial::Refused(reasons)) => {

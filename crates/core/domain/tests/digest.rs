@@ -376,7 +376,7 @@ const CHANGES: &[Change] = &[
 fn tail_audit(image: &mut Image) -> &mut Audit {
     match &mut image.tail[0].event {
         HistoryEvent::Audit(audit) => audit,
-        HistoryEvent::Order(order) => panic!("order {} is no audit record", order.id),
+        other => panic!("{other:?} is no audit record"),
     }
 }
 

@@ -166,6 +166,7 @@ pub(crate) fn act(HistoryRecord { serial, term, time, event: what }: &HistoryRec
             format!("{actor} did {action} to {subject}, because {reason}")
         }
         HistoryEvent::Order(order) => format!("order {}", order.id),
+        HistoryEvent::Journal(entries) => format!("{} journal entries", entries.len()),
     };
     format!("serial {serial}, term {term}, at {at}: {what}")
 }

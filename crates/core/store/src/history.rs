@@ -1,4 +1,4 @@
-//! Sealed history files: closed orders and audit records, in files that never change.
+//! Sealed history files: closed orders, audit records and the journal, in files that never change.
 //!
 //! ```text
 //! history/<number>.hist

@@ -337,6 +337,7 @@ impl TryFrom<kind::Action> for Action {
                 trading(TradingAction::RecordReconciled { account, term })
             }
             kind::Action::EndFlatten(end) => trading(crate::trading::flatten::end_of(end)?),
+            kind::Action::Journal(command) => trading(crate::trading::journal::action_of(command)?),
             kind::Action::RecordFutures(record) => trading(crate::trading::futures::action_of(record)?),
             kind::Action::EngageDelayed(switch) => trading(TradingAction::EngageDelayed(switch.try_into()?)),
             kind::Action::RecordPrices(reading) => trading(market::reading_of(reading)?),

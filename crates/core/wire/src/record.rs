@@ -33,6 +33,9 @@ impl From<&HistoryRecord> for log::HistoryRecord {
         let what = match event {
             HistoryEvent::Audit(audit) => What::Audit(audit.into()),
             HistoryEvent::Order(order) => What::Order((&**order).into()),
+            HistoryEvent::Journal(entries) => {
+                What::Journal(log::JournalRecord { entries: entries.iter().map(Into::into).collect() })
+            }
         };
         Self { serial: serial.0, term: *term, time_ns: time.as_ns(), what: Some(what) }
     }
@@ -47,6 +50,9 @@ impl TryFrom<log::HistoryRecord> for HistoryRecord {
         let event = match required_field("HistoryRecord.what", what)? {
             What::Audit(audit) => HistoryEvent::Audit(audit.into()),
             What::Order(order) => HistoryEvent::Order(Arc::new(order.try_into()?)),
+            What::Journal(log::JournalRecord { entries }) => {
+                HistoryEvent::Journal(entries.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?)
+            }
         };
         Ok(Self { serial: Serial(serial), term, time: LogTime::from_ns(time_ns), event })
     }

@@ -71,11 +71,15 @@ pub fn permission(method: Method) -> Permission {
         Method::AccountPositions
         | Method::AccountBalances
         | Method::AccountReport
+        | Method::AccountJournal
+        | Method::AccountStatement
         | Method::AccountOverview
         | Method::AccountSeries => Read,
-        Method::AccountAdjustPosition | Method::AccountAcknowledgeLostStop | Method::AccountAcceptFinding => {
-            Operate
-        }
+        Method::AccountAdjustPosition
+        | Method::AccountAcknowledgeLostStop
+        | Method::AccountAcceptFinding
+        | Method::AccountVerify
+        | Method::AccountAssign => Operate,
 
         Method::ConfigShow | Method::ConfigSwitches | Method::ConfigPlanFlatten => Read,
         Method::ConfigSetKillSwitch

@@ -179,3 +179,6 @@ pub const HAND_OVER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Time after which a bot's machine that does not reach the exchange is a problem.
 pub const CUT_OFF_MS: u64 = 15_000;
+
+/// Number of entries in a page of the journal. A fill has three rows, so a page has about a megabyte.
+pub const JOURNAL_PAGE_ENTRIES: usize = 2000;

@@ -32,6 +32,7 @@ mod enforcement;
 mod events;
 mod health;
 mod input;
+mod journal;
 mod leadership;
 mod lease;
 mod lease_state;

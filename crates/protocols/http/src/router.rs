@@ -27,8 +27,8 @@ use crate::routes::{Routes, Row, get, post, probe, put};
 use crate::server::Options;
 use crate::services::{Services, Shared};
 use crate::{
-    account, audit, backup, config, enforcement, health, leadership, lease, lease_state, metrics, order,
-    pages, status, switch, token, upgrade, user, venue,
+    account, audit, backup, config, enforcement, health, journal, leadership, lease, lease_state, metrics,
+    order, pages, status, switch, token, upgrade, user, venue,
 };
 
 pub(crate) fn router(replica: Replica, services: Services, options: Options) -> Router {
@@ -187,6 +187,14 @@ pub(crate) fn table() -> Routes {
         .describe("Ends a finding, and books its amount as an adjustment; needs a reason")
         .route("/api/v1/reconciliation", get(Method::AccountReport, account::report))
         .describe("Returns the discrepancies between each account and its exchange")
+        .route("/api/v1/reconciliation/run", post(Method::AccountVerify, journal::verify))
+        .describe("Has the leader verify an account up to now; the report shows the progress")
+        .route("/api/v1/journal", get(Method::AccountJournal, journal::rows))
+        .describe("Returns a page of the trades, fees, funding payments and transfers, by the exchange's time")
+        .route("/api/v1/journal/assign", post(Method::AccountAssign, journal::assign))
+        .describe("Gives unassigned trades to a strategy, with their cost, fees and profit; needs a reason")
+        .route("/api/v1/statement", get(Method::AccountStatement, journal::statement))
+        .describe("Returns the statement of an account for a trading day or a period")
         .section("Access")
         .route("/api/v1/users", get(Method::AccessListUsers, user::list))
         .describe("Returns all users, sorted by name")

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::v1;
 
-use crate::convert::{list, lower_case, optional, rfc3339, sorted};
+use crate::convert::{list, lower_case, optional, optional_time, rfc3339, sorted};
 use crate::order_request::position_side;
 use crate::record::record;
 use crate::request::{ChangeReason, InvalidRequest};
@@ -125,7 +125,8 @@ record! {
         pub actual: String,
         pub since: Option<String> = rfc3339(since_ms),
         pub effect: String,
-        /// `balance`; on a futures account also `position`, `liquidation`, `adl` or `trades_lost`.
+        /// `balance`, `not_listed` or `unreadable`; on a futures account also `position`, `liquidation`,
+        /// `adl` or `trades_lost`.
         pub kind: String = kind_or_balance(kind),
         pub symbol: Option<String>,
         #[schema(value_type = Option<PositionSide>)]
@@ -169,6 +170,21 @@ pub struct Report {
     pub account: String,
     pub agrees: bool,
     pub discrepancies: Vec<Discrepancy>,
+    /// When the balances and positions were last compared. Null below feature level 8, as is the next.
+    pub compared_at: Option<String>,
+    /// The exchange's time before which the journal and the exchange's lists have the same rows.
+    pub verified_until: Option<String>,
+    /// Null unless a verification that an operator has asked for is running.
+    pub run: Option<VerificationRun>,
+}
+
+record! {
+    /// A list is the trades of one symbol, or the income of a futures account.
+    #[derive(Debug, Serialize, ToSchema)]
+    pub struct VerificationRun from v1::VerificationRun {
+        pub lists: u32,
+        pub verified_lists: u32,
+    }
 }
 
 record! {
@@ -181,8 +197,17 @@ record! {
 }
 
 impl From<v1::AccountReport> for Report {
-    fn from(v1::AccountReport { account, discrepancies }: v1::AccountReport) -> Self {
-        Self { account, agrees: discrepancies.is_empty(), discrepancies: list(discrepancies) }
+    fn from(
+        v1::AccountReport { account, discrepancies, compared_ms, verified_ms, run }: v1::AccountReport,
+    ) -> Self {
+        Self {
+            account,
+            agrees: discrepancies.is_empty(),
+            discrepancies: list(discrepancies),
+            compared_at: optional_time(compared_ms),
+            verified_until: optional_time(verified_ms),
+            run: optional(run),
+        }
     }
 }
 
@@ -227,11 +252,7 @@ impl Adjust {
             request_id,
         } = self;
         let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
-        let from = match from {
-            None => v1::PositionSource::Unspecified,
-            Some(Source::ByHand) => v1::PositionSource::ByHand,
-            Some(Source::Restored) => v1::PositionSource::Restored,
-        };
+        let from = Source::to_wire(from);
 
         Ok(v1::AdjustPositionRequest {
             account,
@@ -282,6 +303,16 @@ impl AcknowledgeLostStop {
 pub enum Source {
     ByHand,
     Restored,
+}
+
+impl Source {
+    pub(crate) fn to_wire(source: Option<Self>) -> v1::PositionSource {
+        match source {
+            None => v1::PositionSource::Unspecified,
+            Some(Self::ByHand) => v1::PositionSource::ByHand,
+            Some(Self::Restored) => v1::PositionSource::Restored,
+        }
+    }
 }
 
 text::any_case!(Source and Serialize);

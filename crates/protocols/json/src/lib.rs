@@ -26,6 +26,7 @@ pub mod desk;
 pub mod diagnosis;
 pub mod enforcement;
 pub mod error;
+pub mod journal;
 pub mod leadership;
 pub mod lease;
 pub mod lease_state;

@@ -126,6 +126,7 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
     let self_checks = SelfChecks::watch(file.to_owned(), &config, &security, &replica);
     let health = Health {
         self_checks: self_checks.clone(),
+        raft: replica.metrics(),
         crashes_ms: this_run.crashes_ms.clone(),
         disk_space: DiskSpace::watch(disk, config.log.reserve.0)?,
         peer_reports: PeerReports::watch(&replica),

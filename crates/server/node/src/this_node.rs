@@ -44,6 +44,7 @@ pub(crate) struct Health {
     pub crashes_ms: Vec<i64>,
     pub disk_space: DiskSpace,
     pub peer_reports: PeerReports,
+    pub raft: Arc<consensus::Metrics>,
 }
 
 impl LocalNode for ThisNode {
@@ -59,6 +60,7 @@ impl LocalNode for ThisNode {
             node_notes: refused_writes
                 .into_iter()
                 .chain(restart)
+                .chain(lost_history_note(self.health.raft.history_files_lost.get()))
                 .chain(self.notifications.notifier.notes())
                 .collect(),
             certificates: self.security.certificates().into_iter().map(certificate_to_wire).collect(),
@@ -127,6 +129,20 @@ fn refused_writes_note(recent: &[RefusalCount]) -> Option<v1::TradingNote> {
         code: "writes_refused".into(),
         what: format!("writes of Redis clients were refused in the last hour: {commands}"),
         next: "docs/redis.md#refused-writes".into(),
+        account: None,
+        subject: String::new(),
+    })
+}
+
+/// Returns the warning about the history files that neither this node nor its peers have, if there are any.
+fn lost_history_note(files: u64) -> Option<v1::TradingNote> {
+    (files > 0).then(|| v1::TradingNote {
+        is_warning: true,
+        code: "history_incomplete".into(),
+        what: format!(
+            "history files that no peer sends: {files}; their orders and journal rows cannot be read"
+        ),
+        next: "start a node that has them, or restore a backup; see docs/books.md#a-lost-history-file".into(),
         account: None,
         subject: String::new(),
     })

@@ -181,6 +181,7 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         | Code::OrdersFailing
         | Code::BalanceDiffers
         | Code::PositionDiffers
+        | Code::JournalDiffers
         | Code::PositionLiquidated
         | Code::LiquidationNear
         | Code::StopFailed
@@ -227,6 +228,7 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         | Code::NodeRemoved
         | Code::MemberAddressDiffers
         | Code::TlsOptional
+        | Code::HistoryIncomplete
         | Code::RestartUnsafe => (name, UNFINISHED_DELAY),
 
         _ => (name, MINOR_DELAY),
@@ -284,6 +286,7 @@ pub(crate) fn is_aftermath(topic: &str, cause: &str) -> bool {
         Code::ComparisonFailed,
         Code::CountdownFailed,
         Code::IncomeUnread,
+        Code::VerificationBehind,
         Code::SettingsUnread,
     ]);
 

@@ -27,7 +27,7 @@ use crate::slips::Names;
 use crate::trading::desk::{self, Config, DeskCommand};
 use crate::trading::order::args::Order;
 use crate::trading::venue::VenueCommand;
-use crate::trading::{balance, order, position, reconcile, switch, venue};
+use crate::trading::{balance, journal, order, position, reconcile, statement, switch, venue};
 
 pub fn run(args: Args, names: &Names) -> Result<()> {
     // These commands do not use the client that is built below.
@@ -171,6 +171,8 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         Command::Position(command) => position::run(client, command, format).await,
         Command::Balance(command) => balance::run(client, command, format).await,
         Command::Reconcile(command) => reconcile::run(client, command, format).await,
+        Command::Journal(command) => journal::run(client, command, format).await,
+        Command::Statement(arguments) => statement::run(client, arguments, format).await,
         Command::Venue(command) => venue::run(client, command, format).await,
         Command::Bench(bench) => bench::run(client, bench, format).await,
         Command::Dev(_)

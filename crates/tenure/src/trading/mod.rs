@@ -3,8 +3,8 @@
 //! * the desk: [`desk`], [`desk_file`], [`desk_symbols`], [`venue`](mod@self::venue), [`venue_configure`];
 //! * orders: [`order`];
 //! * stop trading: [`switch`], [`mass_cancel`], [`flatten`], [`break_glass`];
-//! * accounts: [`position`], [`balance`], [`reconcile`];
-//! * the digits of amounts in their tables: [`amounts`].
+//! * accounts: [`position`], [`balance`], [`reconcile`], [`reconcile_run`], [`journal`], [`statement`];
+//! * the digits of amounts in their tables: [`amounts`]; the rows of their exports: [`rows`].
 
 mod amounts;
 pub mod balance;
@@ -13,10 +13,14 @@ pub mod desk;
 pub mod desk_file;
 mod desk_symbols;
 mod flatten;
+pub mod journal;
 mod mass_cancel;
 pub mod order;
 pub mod position;
 pub mod reconcile;
+mod reconcile_run;
+mod rows;
+pub mod statement;
 pub mod switch;
 pub mod venue;
 mod venue_configure;

@@ -87,6 +87,15 @@ pub enum Source {
     Restored,
 }
 
+impl From<Source> for v1::PositionSource {
+    fn from(source: Source) -> Self {
+        match source {
+            Source::ByHand => Self::ByHand,
+            Source::Restored => Self::Restored,
+        }
+    }
+}
+
 pub async fn run(client: &Client, command: PositionCommand, format: Format) -> Result<()> {
     let positions = match command {
         PositionCommand::List { account, strategy, symbol } => {
@@ -113,11 +122,7 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
             let question = format!("Assign {by} in {name} on account {account} to {target}?");
             let reason = Some(confirmed(client, why, &question).await?);
 
-            let from = match from {
-                None => v1::PositionSource::Unspecified,
-                Some(Source::ByHand) => v1::PositionSource::ByHand,
-                Some(Source::Restored) => v1::PositionSource::Restored,
-            };
+            let from = from.map_or(v1::PositionSource::Unspecified, Into::into);
             let request = v1::AdjustPositionRequest {
                 account,
                 strategy: strategy.unwrap_or_default(),

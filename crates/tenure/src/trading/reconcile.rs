@@ -17,6 +17,7 @@ use tenure_json::trading::GatewayAccount;
 use wire::v1;
 
 use super::balance::{self, AccountFilter};
+use super::reconcile_run;
 use crate::args::Why;
 use crate::cluster::status;
 use crate::command::{confirmed, require_reason};
@@ -50,6 +51,9 @@ pub enum ReconcileCommand {
     },
     /// Show all discrepancies between each account and its exchange, with the next step.
     Report(AccountFilter),
+    /// Verify the journal against the exchange's lists up to now, wait for that, and show the report. Exits
+    /// with 8 unless every account agrees.
+    Run(reconcile_run::Run),
 }
 
 #[derive(Serialize)]
@@ -66,7 +70,8 @@ pub async fn run(client: &Client, command: ReconcileCommand, format: Format) -> 
         ReconcileCommand::Status => show(client, format).await,
         ReconcileCommand::Findings(filter) => findings(client, filter, format).await,
         ReconcileCommand::Accept { id, why } => accept(client, id, why, format).await,
-        ReconcileCommand::Report(filter) => report(client, filter, format).await,
+        ReconcileCommand::Report(filter) => print_reports(reports(client, filter.account).await?, format),
+        ReconcileCommand::Run(arguments) => reconcile_run::run(client, arguments, format).await,
         ReconcileCommand::Resolve { order, why } => {
             require_reason(&why)?;
             let question = format!(
@@ -193,7 +198,9 @@ async fn question_to_accept(client: &Client, id: u64) -> Result<String> {
     let Finding { account, expected, actual, what, .. } = &finding;
     let subject = subject(&finding);
     // A finding of an event, such as a liquidation, has no amounts.
-    let effect = if actual.is_empty() {
+    let effect = if actual.is_empty() && finding.effect == "warn" {
+        format!("The journal stays as it is, and the period counts as verified: {what}")
+    } else if actual.is_empty() {
         format!("It no longer limits {subject} to reducing orders: {what}")
     } else {
         format!("Account {account} then has {actual} {subject} instead of {expected}")
@@ -201,14 +208,22 @@ async fn question_to_accept(client: &Client, id: u64) -> Result<String> {
     Ok(format!("Accept finding {id}? {effect}."))
 }
 
-async fn report(client: &Client, filter: AccountFilter, format: Format) -> Result<()> {
-    let request = v1::ReconciliationRequest { account: filter.account.unwrap_or_default() };
-    let shown = client.call_any(|c| async { Client::accounts(c).report(request.clone()).await }).await?;
-    Ok(format.many(&Vec::from_iter(shown.accounts.into_iter().map(Report::from)), |reports| {
+/// Returns the report of an account, or of all that the leader follows.
+pub(super) async fn reports(client: &Client, account: Option<String>) -> Result<Vec<v1::AccountReport>> {
+    let request = v1::ReconciliationRequest { account: account.unwrap_or_default() };
+    Ok(client.call_any(|c| async { Client::accounts(c).report(request.clone()).await }).await?.accounts)
+}
+
+pub(super) fn print_reports(reports: Vec<v1::AccountReport>, format: Format) -> Result<()> {
+    Ok(format.many(&Vec::from_iter(reports.into_iter().map(Report::from)), |reports| {
         let mut table = Table::with_head(&["account", "what", "next"]);
-        for Report { account, agrees, discrepancies } in reports {
+        for Report { account, agrees, discrepancies, compared_at, verified_until, .. } in reports {
             if *agrees {
-                table.row([account, "agrees with its exchange"]);
+                let compared = compared_at.iter().map(|at| format!(" as of {at}"));
+                let verified =
+                    verified_until.iter().map(|until| format!("; rows are verified until {until}"));
+                let times: String = compared.chain(verified).collect();
+                table.row([account, &format!("agrees with its exchange{times}")]);
             }
             for discrepancy in discrepancies {
                 table.row([account, &discrepancy.what, &for_target(&discrepancy.next)]);

@@ -55,7 +55,7 @@ const OURS: [(&str, &[&str]); 43] = [
     // Simulates another party's system: it knows no other crate.
     ("venue-sim", &[]),
     ("redis", &["domain", "text", "observe", "consensus", "access", "lua"]),
-    ("api", &["domain", "observe", "wire", "consensus", "access", "diagnosis", "planted"]),
+    ("api", &["domain", "observe", "wire", "consensus", "access", "diagnosis", "planted", "text"]),
     // Only tests use these two: no crate lists them here.
     ("testing", &["domain", "store", "consensus"]),
     ("venue-testing", &["venue", "venue-sim"]),

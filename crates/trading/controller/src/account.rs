@@ -73,6 +73,8 @@ pub(crate) struct Faults {
     pub(crate) comparison: Option<String>,
     /// Error of the last read of the income.
     pub(crate) income: Option<String>,
+    /// Error of a list whose last pass of the verification has failed.
+    pub(crate) verification: Option<String>,
     /// Error of the last read of the settings.
     pub(crate) settings: Option<String>,
     /// Error of the last renewal of the countdown.

@@ -99,9 +99,14 @@ fn delay(state: &State, stop: OrderId, lifted: &LiftedStop) -> Option<Duration> 
         return lifted.cancel.map(|_| LIFT_DOUBT);
     }
 
-    // The first attempt leaves a running flatten time for its sale. Later ones back off.
+    // The first attempt leaves a running flatten time for its sale, unless the breaker holds that back for
+    // longer. Later ones back off.
+    let pause_ms = state.trading().breaker_pause_ms(&lifted.position.account, state.now());
+    let may_sell = pause_ms.is_none_or(|pause_ms| Duration::from_millis(pause_ms) < LIFTED_TIME_MAX);
     Some(match lifted.attempts {
-        0 if kill_switch::flattens_of(state.desk(), &lifted.position).next().is_some() => LIFTED_TIME_MAX,
+        0 if may_sell && kill_switch::flattens_of(state.desk(), &lifted.position).next().is_some() => {
+            LIFTED_TIME_MAX
+        }
         0 => Duration::ZERO,
         attempts => (FLATTEN_ROUND_PAUSE * 2_u32.saturating_pow(attempts - 1)).min(LIFTED_TIME_MAX),
     })

@@ -306,3 +306,18 @@ pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Share of its window that an order must have left when it is sent, or it would arrive too late.
 pub const WINDOW_LEFT_MIN: f64 = 0.25;
+
+/// Time between two verifications of a list that is in use. With the time that the passes take, each row is
+/// verified within 20 minutes.
+pub const VERIFY_INTERVAL_MS: i64 = 15 * 60_000;
+
+/// Share of the rate limit that the routine passes of all accounts use at most, even if they then fall
+/// behind.
+pub const VERIFICATION_LOAD_PERCENT: u64 = 10;
+
+/// Time before a difference or an unreadable row that is verified again. The exchange may have listed a row
+/// late, after the comparison before had agreed.
+pub const VERIFY_AGAIN_MS: i64 = 120_000;
+
+/// Number of passes in a row that fail before a row that cannot be read becomes a finding.
+pub const UNREADABLE_ATTEMPTS: u32 = 4;

@@ -63,6 +63,9 @@ pub enum NoteKind {
     /// The income of a futures account cannot be read, so the log may lack funding payments.
     /// * Next: `tenure venue check`
     IncomeUnread,
+    /// Rows of an account's journal have not been verified for an hour, or an idle symbol for two days.
+    /// * Next: `tenure reconcile run`. See docs/books.md#verification.
+    VerificationBehind,
     /// The settings of a futures account cannot be read. After a change of leader only reducing orders pass
     /// until they can.
     /// * Next: `tenure venue check`
@@ -95,7 +98,7 @@ pub enum NoteKind {
 }
 
 impl NoteKind {
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::UnknownVenueKind,
         Self::LossLimit,
         Self::RestoredOrders,
@@ -104,6 +107,7 @@ impl NoteKind {
         Self::NoComparison,
         Self::NoPrices,
         Self::IncomeUnread,
+        Self::VerificationBehind,
         Self::SettingsUnread,
         Self::CountdownFailed,
         Self::Overloaded,
@@ -130,6 +134,7 @@ impl NoteKind {
             Self::NoComparison => "comparison_failed",
             Self::NoPrices => "prices_missing",
             Self::IncomeUnread => "income_unread",
+            Self::VerificationBehind => "verification_behind",
             Self::SettingsUnread => "settings_unread",
             Self::CountdownFailed => "countdown_failed",
             Self::Overloaded => "exchange_overloaded",
@@ -231,6 +236,11 @@ impl Controller {
                 faults.comparison.or(self.watch_conflict(handle)),
             ),
             (NoteKind::IncomeUnread, "may lack funding, because its income cannot be read", faults.income),
+            (
+                NoteKind::VerificationBehind,
+                "has rows that are not verified",
+                self.overdue_list(handle, faults.verification),
+            ),
             (NoteKind::SettingsUnread, "has settings that cannot be read", faults.settings),
             (NoteKind::CountdownFailed, "has a countdown that was not renewed", faults.countdown),
             (
@@ -279,6 +289,14 @@ impl Controller {
             });
         }
         notes
+    }
+
+    /// Returns the first list of an account whose verification has fallen behind, and the `failure` of a
+    /// pass.
+    fn overdue_list(&self, handle: &AccountHandle, failure: Option<String>) -> Option<String> {
+        let state = self.0.replica.local();
+        let (list, _) = state.trading().journal.books.get(&handle.account)?.overdue_lists().next()?;
+        Some(format!("{list}: {}", failure.as_deref().unwrap_or("the passes wait for request weight")))
     }
 
     /// Describes why a watched account is not reconciled. A gateway account has a trading block for that.

@@ -15,6 +15,7 @@
 //! | [`stop_polling`] | finds the stops that have ended without an event |
 //! | [`comparison`] | compares open orders, [`balances`] and [`positions`] with the log, marks the [`symbols`] that differ, reads the [`wallet`], and logs findings |
 //! | [`trades`] | reads the marked symbols by pages, and sweeps the idle ones |
+//! | [`verification`] | compares the journal with the exchange's lists, and corrects it |
 //! | [`inquiry`] | queries single orders that are still unresolved, or have [`vanished`] |
 //! | [`income`], [`settings`], [`margins`] | read these parts of a futures account, also when events give [`prompts`] |
 //! | [`flatten`] | closes positions for a kill switch, by the [`closing`] plan |
@@ -44,6 +45,7 @@ mod stop_polling;
 mod symbols;
 mod trades;
 mod vanished;
+mod verification;
 mod wallet;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,6 +69,7 @@ use venue::{Purpose, ReadError, ReadKind, Signal};
 use self::prompts::Prompts;
 use self::symbols::Symbols;
 use self::vanished::MissingOrder;
+use self::verification::Schedule;
 use self::wallet::BookedTransfers;
 use crate::account::AccountHandle;
 use crate::budget::{Priority, Reservation};
@@ -115,6 +118,7 @@ struct Progress {
     /// Exchange's time from which the log must keep single rows of income, because a mismatch is judged by
     /// them.
     income_needed_from_ms: Option<i64>,
+    schedule: Schedule,
 }
 
 /// State of the account's event stream.
@@ -171,6 +175,7 @@ impl Controller {
                 () = reconciler.keep_opening(), if is_gateway => {}
                 () = reconciler.keep_flattening(), if is_gateway => {}
                 () = self.keep_reinstating(handle, term), if is_gateway && !is_futures => {}
+                () = reconciler.keep_verifying() => {}
                 () = reconciler.until_unwatched(), if !is_gateway => {}
             }
         }

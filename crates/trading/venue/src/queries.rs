@@ -140,6 +140,8 @@ pub struct WalletEntry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IncomePage {
     pub income: Vec<Income>,
+    /// The number of rows that cannot be parsed, and are left out.
+    pub unreadable: usize,
     /// With this page the caller has all income before this time. It allows for the read lag.
     pub read_to_ms: i64,
     /// The start of the next page; `None` after the last.
@@ -158,9 +160,11 @@ pub enum TradesFrom {
 }
 
 /// A page of trades, oldest first.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Trades {
     pub trades: Vec<Trade>,
+    /// The number of rows that cannot be parsed, and are left out.
+    pub unreadable: usize,
     /// The cursor after this page; `None` if the start stays the same.
     pub read_to: Option<TradeCursor>,
     pub has_more: bool,

@@ -14,10 +14,11 @@ _sym_db = _symbol_database.Default()
 
 from tenure.v1 import cluster_pb2 as tenure_dot_v1_dot_cluster__pb2
 from tenure.v1 import common_pb2 as tenure_dot_v1_dot_common__pb2
+from tenure.v1 import journal_pb2 as tenure_dot_v1_dot_journal__pb2
 from tenure.v1 import overview_pb2 as tenure_dot_v1_dot_overview__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17tenure/v1/account.proto\x12\ttenure.v1\x1a\x17tenure/v1/cluster.proto\x1a\x16tenure/v1/common.proto\x1a\x18tenure/v1/overview.proto\"E\n\x10PositionsRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\x10\n\x08strategy\x18\x02 \x01(\t\x12\x0e\n\x06symbol\x18\x03 \x01(\t\"c\n\x11PositionsResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12&\n\tpositions\x18\x02 \x03(\x0b\x32\x13.tenure.v1.Position\"\xdd\x04\n\x08Position\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\x15\n\x08strategy\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x0e\n\x06symbol\x18\x03 \x01(\t\x12\x10\n\x08quantity\x18\x04 \x01(\t\x12\x0f\n\x07\x62y_hand\x18\x05 \x01(\t\x12\x10\n\x08restored\x18\x06 \x01(\t\x12\x10\n\x08open_buy\x18\x07 \x01(\t\x12\x11\n\topen_sell\x18\x08 \x01(\t\x12\x11\n\x04\x63ost\x18\t \x01(\tH\x01\x88\x01\x01\x12\x12\n\x05price\x18\n \x01(\tH\x02\x88\x01\x01\x12\x13\n\x06profit\x18\x0b \x01(\tH\x03\x88\x01\x01\x12+\n\x04\x66\x65\x65s\x18\x0c \x03(\x0b\x32\x1d.tenure.v1.Position.FeesEntry\x12%\n\x06limits\x18\r \x03(\x0b\x32\x15.tenure.v1.LimitUsage\x12.\n\rposition_side\x18\x0e \x01(\x0e\x32\x17.tenure.v1.PositionSide\x12\x14\n\x07\x66unding\x18\x0f \x01(\tH\x04\x88\x01\x01\x12)\n\x06margin\x18\x10 \x01(\x0b\x32\x19.tenure.v1.PositionMargin\x12\x1d\n\x10\x63overed_quantity\x18\x11 \x01(\tH\x05\x88\x01\x01\x12\x17\n\nstop_price\x18\x12 \x01(\tH\x06\x88\x01\x01\x1a+\n\tFeesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x42\x0b\n\t_strategyB\x07\n\x05_costB\x08\n\x06_priceB\t\n\x07_profitB\n\n\x08_fundingB\x13\n\x11_covered_quantityB\r\n\x0b_stop_price\"\xac\x02\n\x0ePositionMargin\x12\x13\n\x0b\x65ntry_price\x18\x01 \x01(\t\x12\x12\n\nmark_price\x18\x02 \x01(\t\x12\x0e\n\x06margin\x18\x03 \x01(\t\x12\x1a\n\x12maintenance_margin\x18\x04 \x01(\t\x12\x10\n\x08leverage\x18\x05 \x01(\r\x12*\n\x0bmargin_type\x18\x06 \x01(\x0e\x32\x15.tenure.v1.MarginType\x12\x1e\n\x11liquidation_price\x18\x07 \x01(\tH\x00\x88\x01\x01\x12%\n\x18liquidation_distance_bps\x18\x08 \x01(\rH\x01\x88\x01\x01\x12\r\n\x05\x61t_ms\x18\t \x01(\x03\x42\x14\n\x12_liquidation_priceB\x1b\n\x19_liquidation_distance_bps\"X\n\nLimitUsage\x12\r\n\x05limit\x18\x01 \x01(\t\x12\r\n\x05scope\x18\x02 \x01(\t\x12\x0c\n\x04used\x18\x03 \x01(\t\x12\x0f\n\x07\x61llowed\x18\x04 \x01(\t\x12\r\n\x05share\x18\x05 \x01(\x01\"\x84\x02\n\x15\x41\x64justPositionRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\x10\n\x08strategy\x18\x02 \x01(\t\x12\x0e\n\x06symbol\x18\x03 \x01(\t\x12\n\n\x02\x62y\x18\x04 \x01(\t\x12\'\n\x04\x66rom\x18\x05 \x01(\x0e\x32\x19.tenure.v1.PositionSource\x12\x12\n\x05price\x18\x06 \x01(\tH\x00\x88\x01\x01\x12!\n\x06reason\x18\x07 \x01(\x0b\x32\x11.tenure.v1.Reason\x12\x12\n\nrequest_id\x18\x08 \x01(\x0c\x12.\n\rposition_side\x18\t \x01(\x0e\x32\x17.tenure.v1.PositionSideB\x08\n\x06_price\"\xb6\x01\n\x1a\x41\x63knowledgeLostStopRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\x10\n\x08strategy\x18\x02 \x01(\t\x12\x0e\n\x06symbol\x18\x03 \x01(\t\x12.\n\rposition_side\x18\x04 \x01(\x0e\x32\x17.tenure.v1.PositionSide\x12!\n\x06reason\x18\x05 \x01(\x0b\x32\x11.tenure.v1.Reason\x12\x12\n\nrequest_id\x18\x06 \x01(\x0c\"h\n\x16\x41\x64justPositionResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12&\n\tpositions\x18\x02 \x03(\x0b\x32\x13.tenure.v1.Position\"\"\n\x0f\x42\x61lancesRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\"\xd9\x01\n\x10\x42\x61lancesResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12$\n\x08\x62\x61lances\x18\x02 \x03(\x0b\x32\x12.tenure.v1.Balance\x12$\n\x08\x66indings\x18\x03 \x03(\x0b\x32\x12.tenure.v1.Finding\x12&\n\ttransfers\x18\x04 \x03(\x0b\x32\x13.tenure.v1.Transfer\x12)\n\x07margins\x18\x05 \x03(\x0b\x32\x18.tenure.v1.AccountMargin\"\x85\x01\n\rAccountMargin\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\r\n\x05\x61sset\x18\x02 \x01(\t\x12\x16\n\x0emargin_balance\x18\x03 \x01(\t\x12\x1a\n\x12maintenance_margin\x18\x04 \x01(\t\x12\x11\n\tavailable\x18\x05 \x01(\t\x12\r\n\x05\x61t_ms\x18\x06 \x01(\x03\"\xb0\x01\n\x07\x42\x61lance\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\r\n\x05\x61sset\x18\x02 \x01(\t\x12\x10\n\x08\x65xpected\x18\x03 \x01(\t\x12\x0e\n\x06\x61\x63tual\x18\x04 \x01(\t\x12\r\n\x05state\x18\x05 \x01(\t\x12\x0f\n\x07opening\x18\x06 \x01(\t\x12\r\n\x05\x66ills\x18\x07 \x01(\t\x12\x0c\n\x04\x66\x65\x65s\x18\x08 \x01(\t\x12\x11\n\ttransfers\x18\t \x01(\t\x12\x13\n\x0b\x61\x64justments\x18\n \x01(\t\"I\n\x08Transfer\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\r\n\x05\x61sset\x18\x02 \x01(\t\x12\x0e\n\x06\x61mount\x18\x03 \x01(\t\x12\r\n\x05\x61t_ms\x18\x04 \x01(\x03\"Y\n\x14\x41\x63\x63\x65ptFindingRequest\x12\n\n\x02id\x18\x01 \x01(\x04\x12!\n\x06reason\x18\x02 \x01(\x0b\x32\x11.tenure.v1.Reason\x12\x12\n\nrequest_id\x18\x03 \x01(\x0c\"?\n\x15\x41\x63\x63\x65ptFindingResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\"(\n\x15ReconciliationRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\"l\n\x16ReconciliationResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12*\n\x08\x61\x63\x63ounts\x18\x02 \x03(\x0b\x32\x18.tenure.v1.AccountReport\"O\n\rAccountReport\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12-\n\rdiscrepancies\x18\x02 \x03(\x0b\x32\x16.tenure.v1.Discrepancy\"7\n\x0b\x44iscrepancy\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\x0c\n\x04what\x18\x02 \x01(\t\x12\x0c\n\x04next\x18\x03 \x01(\t*l\n\x0ePositionSource\x12\x1f\n\x1bPOSITION_SOURCE_UNSPECIFIED\x10\x00\x12\x1b\n\x17POSITION_SOURCE_BY_HAND\x10\x01\x12\x1c\n\x18POSITION_SOURCE_RESTORED\x10\x02\x32\xf7\x04\n\x0e\x41\x63\x63ountService\x12\x46\n\tPositions\x12\x1b.tenure.v1.PositionsRequest\x1a\x1c.tenure.v1.PositionsResponse\x12U\n\x0e\x41\x64justPosition\x12 .tenure.v1.AdjustPositionRequest\x1a!.tenure.v1.AdjustPositionResponse\x12Z\n\x13\x41\x63knowledgeLostStop\x12%.tenure.v1.AcknowledgeLostStopRequest\x1a\x1c.tenure.v1.PositionsResponse\x12\x43\n\x08\x42\x61lances\x12\x1a.tenure.v1.BalancesRequest\x1a\x1b.tenure.v1.BalancesResponse\x12R\n\rAcceptFinding\x12\x1f.tenure.v1.AcceptFindingRequest\x1a .tenure.v1.AcceptFindingResponse\x12M\n\x06Report\x12 .tenure.v1.ReconciliationRequest\x1a!.tenure.v1.ReconciliationResponse\x12\x43\n\x08Overview\x12\x1a.tenure.v1.OverviewRequest\x1a\x1b.tenure.v1.OverviewResponse\x12=\n\x06Series\x12\x18.tenure.v1.SeriesRequest\x1a\x19.tenure.v1.SeriesResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17tenure/v1/account.proto\x12\ttenure.v1\x1a\x17tenure/v1/cluster.proto\x1a\x16tenure/v1/common.proto\x1a\x17tenure/v1/journal.proto\x1a\x18tenure/v1/overview.proto\"E\n\x10PositionsRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\x10\n\x08strategy\x18\x02 \x01(\t\x12\x0e\n\x06symbol\x18\x03 \x01(\t\"c\n\x11PositionsResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12&\n\tpositions\x18\x02 \x03(\x0b\x32\x13.tenure.v1.Position\"\xdd\x04\n\x08Position\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\x15\n\x08strategy\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x0e\n\x06symbol\x18\x03 \x01(\t\x12\x10\n\x08quantity\x18\x04 \x01(\t\x12\x0f\n\x07\x62y_hand\x18\x05 \x01(\t\x12\x10\n\x08restored\x18\x06 \x01(\t\x12\x10\n\x08open_buy\x18\x07 \x01(\t\x12\x11\n\topen_sell\x18\x08 \x01(\t\x12\x11\n\x04\x63ost\x18\t \x01(\tH\x01\x88\x01\x01\x12\x12\n\x05price\x18\n \x01(\tH\x02\x88\x01\x01\x12\x13\n\x06profit\x18\x0b \x01(\tH\x03\x88\x01\x01\x12+\n\x04\x66\x65\x65s\x18\x0c \x03(\x0b\x32\x1d.tenure.v1.Position.FeesEntry\x12%\n\x06limits\x18\r \x03(\x0b\x32\x15.tenure.v1.LimitUsage\x12.\n\rposition_side\x18\x0e \x01(\x0e\x32\x17.tenure.v1.PositionSide\x12\x14\n\x07\x66unding\x18\x0f \x01(\tH\x04\x88\x01\x01\x12)\n\x06margin\x18\x10 \x01(\x0b\x32\x19.tenure.v1.PositionMargin\x12\x1d\n\x10\x63overed_quantity\x18\x11 \x01(\tH\x05\x88\x01\x01\x12\x17\n\nstop_price\x18\x12 \x01(\tH\x06\x88\x01\x01\x1a+\n\tFeesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x42\x0b\n\t_strategyB\x07\n\x05_costB\x08\n\x06_priceB\t\n\x07_profitB\n\n\x08_fundingB\x13\n\x11_covered_quantityB\r\n\x0b_stop_price\"\xac\x02\n\x0ePositionMargin\x12\x13\n\x0b\x65ntry_price\x18\x01 \x01(\t\x12\x12\n\nmark_price\x18\x02 \x01(\t\x12\x0e\n\x06margin\x18\x03 \x01(\t\x12\x1a\n\x12maintenance_margin\x18\x04 \x01(\t\x12\x10\n\x08leverage\x18\x05 \x01(\r\x12*\n\x0bmargin_type\x18\x06 \x01(\x0e\x32\x15.tenure.v1.MarginType\x12\x1e\n\x11liquidation_price\x18\x07 \x01(\tH\x00\x88\x01\x01\x12%\n\x18liquidation_distance_bps\x18\x08 \x01(\rH\x01\x88\x01\x01\x12\r\n\x05\x61t_ms\x18\t \x01(\x03\x42\x14\n\x12_liquidation_priceB\x1b\n\x19_liquidation_distance_bps\"X\n\nLimitUsage\x12\r\n\x05limit\x18\x01 \x01(\t\x12\r\n\x05scope\x18\x02 \x01(\t\x12\x0c\n\x04used\x18\x03 \x01(\t\x12\x0f\n\x07\x61llowed\x18\x04 \x01(\t\x12\r\n\x05share\x18\x05 \x01(\x01\"\x84\x02\n\x15\x41\x64justPositionRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\x10\n\x08strategy\x18\x02 \x01(\t\x12\x0e\n\x06symbol\x18\x03 \x01(\t\x12\n\n\x02\x62y\x18\x04 \x01(\t\x12\'\n\x04\x66rom\x18\x05 \x01(\x0e\x32\x19.tenure.v1.PositionSource\x12\x12\n\x05price\x18\x06 \x01(\tH\x00\x88\x01\x01\x12!\n\x06reason\x18\x07 \x01(\x0b\x32\x11.tenure.v1.Reason\x12\x12\n\nrequest_id\x18\x08 \x01(\x0c\x12.\n\rposition_side\x18\t \x01(\x0e\x32\x17.tenure.v1.PositionSideB\x08\n\x06_price\"\xe3\x01\n\rAssignRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\x10\n\x08strategy\x18\x02 \x01(\t\x12\x0e\n\x06symbol\x18\x03 \x01(\t\x12.\n\rposition_side\x18\x04 \x01(\x0e\x32\x17.tenure.v1.PositionSide\x12\'\n\x04\x66rom\x18\x05 \x01(\x0e\x32\x19.tenure.v1.PositionSource\x12\x0f\n\x07\x64ry_run\x18\x06 \x01(\x08\x12!\n\x06reason\x18\x07 \x01(\x0b\x32\x11.tenure.v1.Reason\x12\x12\n\nrequest_id\x18\x08 \x01(\x0c\"i\n\x0e\x41ssignResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x10\n\x08quantity\x18\x02 \x01(\t\x12\x0e\n\x06profit\x18\x03 \x01(\t\x12\r\n\x05quote\x18\x04 \x01(\t\"\xb6\x01\n\x1a\x41\x63knowledgeLostStopRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\x10\n\x08strategy\x18\x02 \x01(\t\x12\x0e\n\x06symbol\x18\x03 \x01(\t\x12.\n\rposition_side\x18\x04 \x01(\x0e\x32\x17.tenure.v1.PositionSide\x12!\n\x06reason\x18\x05 \x01(\x0b\x32\x11.tenure.v1.Reason\x12\x12\n\nrequest_id\x18\x06 \x01(\x0c\"h\n\x16\x41\x64justPositionResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12&\n\tpositions\x18\x02 \x03(\x0b\x32\x13.tenure.v1.Position\"\"\n\x0f\x42\x61lancesRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\"\xd9\x01\n\x10\x42\x61lancesResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12$\n\x08\x62\x61lances\x18\x02 \x03(\x0b\x32\x12.tenure.v1.Balance\x12$\n\x08\x66indings\x18\x03 \x03(\x0b\x32\x12.tenure.v1.Finding\x12&\n\ttransfers\x18\x04 \x03(\x0b\x32\x13.tenure.v1.Transfer\x12)\n\x07margins\x18\x05 \x03(\x0b\x32\x18.tenure.v1.AccountMargin\"\x85\x01\n\rAccountMargin\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\r\n\x05\x61sset\x18\x02 \x01(\t\x12\x16\n\x0emargin_balance\x18\x03 \x01(\t\x12\x1a\n\x12maintenance_margin\x18\x04 \x01(\t\x12\x11\n\tavailable\x18\x05 \x01(\t\x12\r\n\x05\x61t_ms\x18\x06 \x01(\x03\"\xb0\x01\n\x07\x42\x61lance\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\r\n\x05\x61sset\x18\x02 \x01(\t\x12\x10\n\x08\x65xpected\x18\x03 \x01(\t\x12\x0e\n\x06\x61\x63tual\x18\x04 \x01(\t\x12\r\n\x05state\x18\x05 \x01(\t\x12\x0f\n\x07opening\x18\x06 \x01(\t\x12\r\n\x05\x66ills\x18\x07 \x01(\t\x12\x0c\n\x04\x66\x65\x65s\x18\x08 \x01(\t\x12\x11\n\ttransfers\x18\t \x01(\t\x12\x13\n\x0b\x61\x64justments\x18\n \x01(\t\"I\n\x08Transfer\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\r\n\x05\x61sset\x18\x02 \x01(\t\x12\x0e\n\x06\x61mount\x18\x03 \x01(\t\x12\r\n\x05\x61t_ms\x18\x04 \x01(\x03\"Y\n\x14\x41\x63\x63\x65ptFindingRequest\x12\n\n\x02id\x18\x01 \x01(\x04\x12!\n\x06reason\x18\x02 \x01(\x0b\x32\x11.tenure.v1.Reason\x12\x12\n\nrequest_id\x18\x03 \x01(\x0c\"?\n\x15\x41\x63\x63\x65ptFindingResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\"(\n\x15ReconciliationRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\"l\n\x16ReconciliationResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12*\n\x08\x61\x63\x63ounts\x18\x02 \x03(\x0b\x32\x18.tenure.v1.AccountReport\"\xcc\x01\n\rAccountReport\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12-\n\rdiscrepancies\x18\x02 \x03(\x0b\x32\x16.tenure.v1.Discrepancy\x12\x18\n\x0b\x63ompared_ms\x18\x03 \x01(\x03H\x00\x88\x01\x01\x12\x18\n\x0bverified_ms\x18\x04 \x01(\x03H\x01\x88\x01\x01\x12\'\n\x03run\x18\x05 \x01(\x0b\x32\x1a.tenure.v1.VerificationRunB\x0e\n\x0c_compared_msB\x0e\n\x0c_verified_ms\"8\n\x0fVerificationRun\x12\r\n\x05lists\x18\x01 \x01(\r\x12\x16\n\x0everified_lists\x18\x02 \x01(\r\"7\n\x0b\x44iscrepancy\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\x0c\n\x04what\x18\x02 \x01(\t\x12\x0c\n\x04next\x18\x03 \x01(\t*l\n\x0ePositionSource\x12\x1f\n\x1bPOSITION_SOURCE_UNSPECIFIED\x10\x00\x12\x1b\n\x17POSITION_SOURCE_BY_HAND\x10\x01\x12\x1c\n\x18POSITION_SOURCE_RESTORED\x10\x02\x32\xff\x06\n\x0e\x41\x63\x63ountService\x12\x46\n\tPositions\x12\x1b.tenure.v1.PositionsRequest\x1a\x1c.tenure.v1.PositionsResponse\x12U\n\x0e\x41\x64justPosition\x12 .tenure.v1.AdjustPositionRequest\x1a!.tenure.v1.AdjustPositionResponse\x12Z\n\x13\x41\x63knowledgeLostStop\x12%.tenure.v1.AcknowledgeLostStopRequest\x1a\x1c.tenure.v1.PositionsResponse\x12\x43\n\x08\x42\x61lances\x12\x1a.tenure.v1.BalancesRequest\x1a\x1b.tenure.v1.BalancesResponse\x12R\n\rAcceptFinding\x12\x1f.tenure.v1.AcceptFindingRequest\x1a .tenure.v1.AcceptFindingResponse\x12M\n\x06Report\x12 .tenure.v1.ReconciliationRequest\x1a!.tenure.v1.ReconciliationResponse\x12\x43\n\x08Overview\x12\x1a.tenure.v1.OverviewRequest\x1a\x1b.tenure.v1.OverviewResponse\x12=\n\x06Series\x12\x18.tenure.v1.SeriesRequest\x1a\x19.tenure.v1.SeriesResponse\x12@\n\x07Journal\x12\x19.tenure.v1.JournalRequest\x1a\x1a.tenure.v1.JournalResponse\x12\x46\n\tStatement\x12\x1b.tenure.v1.StatementRequest\x1a\x1c.tenure.v1.StatementResponse\x12=\n\x06Verify\x12\x18.tenure.v1.VerifyRequest\x1a\x19.tenure.v1.VerifyResponse\x12=\n\x06\x41ssign\x12\x18.tenure.v1.AssignRequest\x1a\x19.tenure.v1.AssignResponseb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -26,48 +27,54 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   DESCRIPTOR._options = None
   _globals['_POSITION_FEESENTRY']._options = None
   _globals['_POSITION_FEESENTRY']._serialized_options = b'8\001'
-  _globals['_POSITIONSOURCE']._serialized_start=2932
-  _globals['_POSITIONSOURCE']._serialized_end=3040
-  _globals['_POSITIONSREQUEST']._serialized_start=113
-  _globals['_POSITIONSREQUEST']._serialized_end=182
-  _globals['_POSITIONSRESPONSE']._serialized_start=184
-  _globals['_POSITIONSRESPONSE']._serialized_end=283
-  _globals['_POSITION']._serialized_start=286
-  _globals['_POSITION']._serialized_end=891
-  _globals['_POSITION_FEESENTRY']._serialized_start=757
-  _globals['_POSITION_FEESENTRY']._serialized_end=800
-  _globals['_POSITIONMARGIN']._serialized_start=894
-  _globals['_POSITIONMARGIN']._serialized_end=1194
-  _globals['_LIMITUSAGE']._serialized_start=1196
-  _globals['_LIMITUSAGE']._serialized_end=1284
-  _globals['_ADJUSTPOSITIONREQUEST']._serialized_start=1287
-  _globals['_ADJUSTPOSITIONREQUEST']._serialized_end=1547
-  _globals['_ACKNOWLEDGELOSTSTOPREQUEST']._serialized_start=1550
-  _globals['_ACKNOWLEDGELOSTSTOPREQUEST']._serialized_end=1732
-  _globals['_ADJUSTPOSITIONRESPONSE']._serialized_start=1734
-  _globals['_ADJUSTPOSITIONRESPONSE']._serialized_end=1838
-  _globals['_BALANCESREQUEST']._serialized_start=1840
-  _globals['_BALANCESREQUEST']._serialized_end=1874
-  _globals['_BALANCESRESPONSE']._serialized_start=1877
-  _globals['_BALANCESRESPONSE']._serialized_end=2094
-  _globals['_ACCOUNTMARGIN']._serialized_start=2097
-  _globals['_ACCOUNTMARGIN']._serialized_end=2230
-  _globals['_BALANCE']._serialized_start=2233
-  _globals['_BALANCE']._serialized_end=2409
-  _globals['_TRANSFER']._serialized_start=2411
-  _globals['_TRANSFER']._serialized_end=2484
-  _globals['_ACCEPTFINDINGREQUEST']._serialized_start=2486
-  _globals['_ACCEPTFINDINGREQUEST']._serialized_end=2575
-  _globals['_ACCEPTFINDINGRESPONSE']._serialized_start=2577
-  _globals['_ACCEPTFINDINGRESPONSE']._serialized_end=2640
-  _globals['_RECONCILIATIONREQUEST']._serialized_start=2642
-  _globals['_RECONCILIATIONREQUEST']._serialized_end=2682
-  _globals['_RECONCILIATIONRESPONSE']._serialized_start=2684
-  _globals['_RECONCILIATIONRESPONSE']._serialized_end=2792
-  _globals['_ACCOUNTREPORT']._serialized_start=2794
-  _globals['_ACCOUNTREPORT']._serialized_end=2873
-  _globals['_DISCREPANCY']._serialized_start=2875
-  _globals['_DISCREPANCY']._serialized_end=2930
-  _globals['_ACCOUNTSERVICE']._serialized_start=3043
-  _globals['_ACCOUNTSERVICE']._serialized_end=3674
+  _globals['_POSITIONSOURCE']._serialized_start=3478
+  _globals['_POSITIONSOURCE']._serialized_end=3586
+  _globals['_POSITIONSREQUEST']._serialized_start=138
+  _globals['_POSITIONSREQUEST']._serialized_end=207
+  _globals['_POSITIONSRESPONSE']._serialized_start=209
+  _globals['_POSITIONSRESPONSE']._serialized_end=308
+  _globals['_POSITION']._serialized_start=311
+  _globals['_POSITION']._serialized_end=916
+  _globals['_POSITION_FEESENTRY']._serialized_start=782
+  _globals['_POSITION_FEESENTRY']._serialized_end=825
+  _globals['_POSITIONMARGIN']._serialized_start=919
+  _globals['_POSITIONMARGIN']._serialized_end=1219
+  _globals['_LIMITUSAGE']._serialized_start=1221
+  _globals['_LIMITUSAGE']._serialized_end=1309
+  _globals['_ADJUSTPOSITIONREQUEST']._serialized_start=1312
+  _globals['_ADJUSTPOSITIONREQUEST']._serialized_end=1572
+  _globals['_ASSIGNREQUEST']._serialized_start=1575
+  _globals['_ASSIGNREQUEST']._serialized_end=1802
+  _globals['_ASSIGNRESPONSE']._serialized_start=1804
+  _globals['_ASSIGNRESPONSE']._serialized_end=1909
+  _globals['_ACKNOWLEDGELOSTSTOPREQUEST']._serialized_start=1912
+  _globals['_ACKNOWLEDGELOSTSTOPREQUEST']._serialized_end=2094
+  _globals['_ADJUSTPOSITIONRESPONSE']._serialized_start=2096
+  _globals['_ADJUSTPOSITIONRESPONSE']._serialized_end=2200
+  _globals['_BALANCESREQUEST']._serialized_start=2202
+  _globals['_BALANCESREQUEST']._serialized_end=2236
+  _globals['_BALANCESRESPONSE']._serialized_start=2239
+  _globals['_BALANCESRESPONSE']._serialized_end=2456
+  _globals['_ACCOUNTMARGIN']._serialized_start=2459
+  _globals['_ACCOUNTMARGIN']._serialized_end=2592
+  _globals['_BALANCE']._serialized_start=2595
+  _globals['_BALANCE']._serialized_end=2771
+  _globals['_TRANSFER']._serialized_start=2773
+  _globals['_TRANSFER']._serialized_end=2846
+  _globals['_ACCEPTFINDINGREQUEST']._serialized_start=2848
+  _globals['_ACCEPTFINDINGREQUEST']._serialized_end=2937
+  _globals['_ACCEPTFINDINGRESPONSE']._serialized_start=2939
+  _globals['_ACCEPTFINDINGRESPONSE']._serialized_end=3002
+  _globals['_RECONCILIATIONREQUEST']._serialized_start=3004
+  _globals['_RECONCILIATIONREQUEST']._serialized_end=3044
+  _globals['_RECONCILIATIONRESPONSE']._serialized_start=3046
+  _globals['_RECONCILIATIONRESPONSE']._serialized_end=3154
+  _globals['_ACCOUNTREPORT']._serialized_start=3157
+  _globals['_ACCOUNTREPORT']._serialized_end=3361
+  _globals['_VERIFICATIONRUN']._serialized_start=3363
+  _globals['_VERIFICATIONRUN']._serialized_end=3419
+  _globals['_DISCREPANCY']._serialized_start=3421
+  _globals['_DISCREPANCY']._serialized_end=3476
+  _globals['_ACCOUNTSERVICE']._serialized_start=3589
+  _globals['_ACCOUNTSERVICE']._serialized_end=4484
 # @@protoc_insertion_point(module_scope)

@@ -338,6 +338,74 @@ class AdjustPositionRequest(google.protobuf.message.Message):
 global___AdjustPositionRequest = AdjustPositionRequest
 
 @typing.final
+class AssignRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ACCOUNT_FIELD_NUMBER: builtins.int
+    STRATEGY_FIELD_NUMBER: builtins.int
+    SYMBOL_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
+    FROM_FIELD_NUMBER: builtins.int
+    DRY_RUN_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    REQUEST_ID_FIELD_NUMBER: builtins.int
+    account: builtins.str
+    strategy: builtins.str
+    symbol: builtins.str
+    position_side: tenure.v1.common_pb2.PositionSide.ValueType
+    dry_run: builtins.bool
+    """Returns the answer, and changes nothing. Needs no reason."""
+    request_id: builtins.bytes
+    """16 bytes, a UUIDv7. Repeated under the same id within 30 s of its first sending, the call is executed once."""
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason: ...
+    def __init__(
+        self,
+        *,
+        account: builtins.str = ...,
+        strategy: builtins.str = ...,
+        symbol: builtins.str = ...,
+        position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
+        dry_run: builtins.bool = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
+        request_id: builtins.bytes = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "dry_run", b"dry_run", "from", b"from", "position_side", b"position_side", "reason", b"reason", "request_id", b"request_id", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+
+global___AssignRequest = AssignRequest
+
+@typing.final
+class AssignResponse(google.protobuf.message.Message):
+    """The trades as they were just before the assignment. The texts are empty in the answer to a retry."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    QUANTITY_FIELD_NUMBER: builtins.int
+    PROFIT_FIELD_NUMBER: builtins.int
+    QUOTE_FIELD_NUMBER: builtins.int
+    quantity: builtins.str
+    """Their open quantity."""
+    profit: builtins.str
+    """Their profit after fees, and its asset."""
+    quote: builtins.str
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        quantity: builtins.str = ...,
+        profit: builtins.str = ...,
+        quote: builtins.str = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["header", b"header", "profit", b"profit", "quantity", b"quantity", "quote", b"quote"]) -> None: ...
+
+global___AssignResponse = AssignResponse
+
+@typing.final
 class AcknowledgeLostStopRequest(google.protobuf.message.Message):
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -651,20 +719,61 @@ class AccountReport(google.protobuf.message.Message):
 
     ACCOUNT_FIELD_NUMBER: builtins.int
     DISCREPANCIES_FIELD_NUMBER: builtins.int
+    COMPARED_MS_FIELD_NUMBER: builtins.int
+    VERIFIED_MS_FIELD_NUMBER: builtins.int
+    RUN_FIELD_NUMBER: builtins.int
     account: builtins.str
+    compared_ms: builtins.int
+    """When the balances and positions were last compared, in milliseconds since 1970. Needs feature level 8. Since 0.6.0, as are the
+    next two.
+    """
+    verified_ms: builtins.int
+    """The exchange's time before which the journal and the exchange's lists have the same rows."""
     @property
     def discrepancies(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Discrepancy]:
         """Empty if the account agrees with its exchange."""
+
+    @property
+    def run(self) -> global___VerificationRun:
+        """Set while a verification that an operator has asked for is running."""
 
     def __init__(
         self,
         *,
         account: builtins.str = ...,
         discrepancies: collections.abc.Iterable[global___Discrepancy] | None = ...,
+        compared_ms: builtins.int | None = ...,
+        verified_ms: builtins.int | None = ...,
+        run: global___VerificationRun | None = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["account", b"account", "discrepancies", b"discrepancies"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_compared_ms", b"_compared_ms", "_verified_ms", b"_verified_ms", "compared_ms", b"compared_ms", "run", b"run", "verified_ms", b"verified_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_compared_ms", b"_compared_ms", "_verified_ms", b"_verified_ms", "account", b"account", "compared_ms", b"compared_ms", "discrepancies", b"discrepancies", "run", b"run", "verified_ms", b"verified_ms"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_compared_ms", b"_compared_ms"]) -> typing.Literal["compared_ms"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_verified_ms", b"_verified_ms"]) -> typing.Literal["verified_ms"] | None: ...
 
 global___AccountReport = AccountReport
+
+@typing.final
+class VerificationRun(google.protobuf.message.Message):
+    """A list is the trades of one symbol, or the income of a futures account. The balances are compared after the last one."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    LISTS_FIELD_NUMBER: builtins.int
+    VERIFIED_LISTS_FIELD_NUMBER: builtins.int
+    lists: builtins.int
+    verified_lists: builtins.int
+    def __init__(
+        self,
+        *,
+        lists: builtins.int = ...,
+        verified_lists: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["lists", b"lists", "verified_lists", b"verified_lists"]) -> None: ...
+
+global___VerificationRun = VerificationRun
 
 @typing.final
 class Discrepancy(google.protobuf.message.Message):
@@ -674,7 +783,9 @@ class Discrepancy(google.protobuf.message.Message):
     WHAT_FIELD_NUMBER: builtins.int
     NEXT_FIELD_NUMBER: builtins.int
     code: builtins.str
-    """One of not_compared, closed, unresolved, balance_pending, finding, settings, restored_orders, restored_position, by_hand."""
+    """One of not_compared, closed, unresolved, balance_pending, finding, settings, restored_orders, restored_position, by_hand. Since
+    0.6.0 also not_verified, coins_missing and restored_trades.
+    """
     what: builtins.str
     """The discrepancy and the operator's next step, for people."""
     next: builtins.str

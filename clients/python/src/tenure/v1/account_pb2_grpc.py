@@ -3,6 +3,7 @@
 import grpc
 
 from tenure.v1 import account_pb2 as tenure_dot_v1_dot_account__pb2
+from tenure.v1 import journal_pb2 as tenure_dot_v1_dot_journal__pb2
 from tenure.v1 import overview_pb2 as tenure_dot_v1_dot_overview__pb2
 
 
@@ -55,6 +56,26 @@ class AccountServiceStub(object):
                 '/tenure.v1.AccountService/Series',
                 request_serializer=tenure_dot_v1_dot_overview__pb2.SeriesRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_overview__pb2.SeriesResponse.FromString,
+                )
+        self.Journal = channel.unary_unary(
+                '/tenure.v1.AccountService/Journal',
+                request_serializer=tenure_dot_v1_dot_journal__pb2.JournalRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_journal__pb2.JournalResponse.FromString,
+                )
+        self.Statement = channel.unary_unary(
+                '/tenure.v1.AccountService/Statement',
+                request_serializer=tenure_dot_v1_dot_journal__pb2.StatementRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_journal__pb2.StatementResponse.FromString,
+                )
+        self.Verify = channel.unary_unary(
+                '/tenure.v1.AccountService/Verify',
+                request_serializer=tenure_dot_v1_dot_journal__pb2.VerifyRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_journal__pb2.VerifyResponse.FromString,
+                )
+        self.Assign = channel.unary_unary(
+                '/tenure.v1.AccountService/Assign',
+                request_serializer=tenure_dot_v1_dot_account__pb2.AssignRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_account__pb2.AssignResponse.FromString,
                 )
 
 
@@ -120,6 +141,34 @@ class AccountServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Journal(self, request, context):
+        """Returns a page of the journal, by the exchange's time. Needs feature level 8, as do the next three. Since 0.6.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Statement(self, request, context):
+        """Returns the statement of an account for a trading day or a period.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Verify(self, request, context):
+        """Has the leader verify an account up to now, and returns at once. Report shows the progress.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Assign(self, request, context):
+        """Gives the unassigned trades of a position to a strategy, with their cost, fees and profit. Needs a reason.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_AccountServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -162,6 +211,26 @@ def add_AccountServiceServicer_to_server(servicer, server):
                     servicer.Series,
                     request_deserializer=tenure_dot_v1_dot_overview__pb2.SeriesRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_overview__pb2.SeriesResponse.SerializeToString,
+            ),
+            'Journal': grpc.unary_unary_rpc_method_handler(
+                    servicer.Journal,
+                    request_deserializer=tenure_dot_v1_dot_journal__pb2.JournalRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_journal__pb2.JournalResponse.SerializeToString,
+            ),
+            'Statement': grpc.unary_unary_rpc_method_handler(
+                    servicer.Statement,
+                    request_deserializer=tenure_dot_v1_dot_journal__pb2.StatementRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_journal__pb2.StatementResponse.SerializeToString,
+            ),
+            'Verify': grpc.unary_unary_rpc_method_handler(
+                    servicer.Verify,
+                    request_deserializer=tenure_dot_v1_dot_journal__pb2.VerifyRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_journal__pb2.VerifyResponse.SerializeToString,
+            ),
+            'Assign': grpc.unary_unary_rpc_method_handler(
+                    servicer.Assign,
+                    request_deserializer=tenure_dot_v1_dot_account__pb2.AssignRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_account__pb2.AssignResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -307,5 +376,73 @@ class AccountService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.AccountService/Series',
             tenure_dot_v1_dot_overview__pb2.SeriesRequest.SerializeToString,
             tenure_dot_v1_dot_overview__pb2.SeriesResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Journal(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.AccountService/Journal',
+            tenure_dot_v1_dot_journal__pb2.JournalRequest.SerializeToString,
+            tenure_dot_v1_dot_journal__pb2.JournalResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Statement(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.AccountService/Statement',
+            tenure_dot_v1_dot_journal__pb2.StatementRequest.SerializeToString,
+            tenure_dot_v1_dot_journal__pb2.StatementResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Verify(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.AccountService/Verify',
+            tenure_dot_v1_dot_journal__pb2.VerifyRequest.SerializeToString,
+            tenure_dot_v1_dot_journal__pb2.VerifyResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Assign(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.AccountService/Assign',
+            tenure_dot_v1_dot_account__pb2.AssignRequest.SerializeToString,
+            tenure_dot_v1_dot_account__pb2.AssignResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

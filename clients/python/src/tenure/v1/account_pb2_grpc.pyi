@@ -12,6 +12,7 @@ import collections.abc
 import grpc
 import grpc.aio
 import tenure.v1.account_pb2
+import tenure.v1.journal_pb2
 import tenure.v1.overview_pb2
 import typing
 
@@ -78,6 +79,30 @@ class AccountServiceStub:
     ]
     """Returns profit, exposure and order latency over up to 24 hours, from this node's samples. Needs no quorum. Since 0.4.0."""
 
+    Journal: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.journal_pb2.JournalRequest,
+        tenure.v1.journal_pb2.JournalResponse,
+    ]
+    """Returns a page of the journal, by the exchange's time. Needs feature level 8, as do the next three. Since 0.6.0."""
+
+    Statement: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.journal_pb2.StatementRequest,
+        tenure.v1.journal_pb2.StatementResponse,
+    ]
+    """Returns the statement of an account for a trading day or a period."""
+
+    Verify: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.journal_pb2.VerifyRequest,
+        tenure.v1.journal_pb2.VerifyResponse,
+    ]
+    """Has the leader verify an account up to now, and returns at once. Report shows the progress."""
+
+    Assign: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.account_pb2.AssignRequest,
+        tenure.v1.account_pb2.AssignResponse,
+    ]
+    """Gives the unassigned trades of a position to a strategy, with their cost, fees and profit. Needs a reason."""
+
 class AccountServiceAsyncStub:
     """Shows positions and balances, and corrects them."""
 
@@ -132,6 +157,30 @@ class AccountServiceAsyncStub:
         tenure.v1.overview_pb2.SeriesResponse,
     ]
     """Returns profit, exposure and order latency over up to 24 hours, from this node's samples. Needs no quorum. Since 0.4.0."""
+
+    Journal: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.journal_pb2.JournalRequest,
+        tenure.v1.journal_pb2.JournalResponse,
+    ]
+    """Returns a page of the journal, by the exchange's time. Needs feature level 8, as do the next three. Since 0.6.0."""
+
+    Statement: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.journal_pb2.StatementRequest,
+        tenure.v1.journal_pb2.StatementResponse,
+    ]
+    """Returns the statement of an account for a trading day or a period."""
+
+    Verify: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.journal_pb2.VerifyRequest,
+        tenure.v1.journal_pb2.VerifyResponse,
+    ]
+    """Has the leader verify an account up to now, and returns at once. Report shows the progress."""
+
+    Assign: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.account_pb2.AssignRequest,
+        tenure.v1.account_pb2.AssignResponse,
+    ]
+    """Gives the unassigned trades of a position to a strategy, with their cost, fees and profit. Needs a reason."""
 
 class AccountServiceServicer(metaclass=abc.ABCMeta):
     """Shows positions and balances, and corrects them."""
@@ -203,5 +252,37 @@ class AccountServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.overview_pb2.SeriesResponse, collections.abc.Awaitable[tenure.v1.overview_pb2.SeriesResponse]]:
         """Returns profit, exposure and order latency over up to 24 hours, from this node's samples. Needs no quorum. Since 0.4.0."""
+
+    @abc.abstractmethod
+    def Journal(
+        self,
+        request: tenure.v1.journal_pb2.JournalRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.journal_pb2.JournalResponse, collections.abc.Awaitable[tenure.v1.journal_pb2.JournalResponse]]:
+        """Returns a page of the journal, by the exchange's time. Needs feature level 8, as do the next three. Since 0.6.0."""
+
+    @abc.abstractmethod
+    def Statement(
+        self,
+        request: tenure.v1.journal_pb2.StatementRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.journal_pb2.StatementResponse, collections.abc.Awaitable[tenure.v1.journal_pb2.StatementResponse]]:
+        """Returns the statement of an account for a trading day or a period."""
+
+    @abc.abstractmethod
+    def Verify(
+        self,
+        request: tenure.v1.journal_pb2.VerifyRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.journal_pb2.VerifyResponse, collections.abc.Awaitable[tenure.v1.journal_pb2.VerifyResponse]]:
+        """Has the leader verify an account up to now, and returns at once. Report shows the progress."""
+
+    @abc.abstractmethod
+    def Assign(
+        self,
+        request: tenure.v1.account_pb2.AssignRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.account_pb2.AssignResponse, collections.abc.Awaitable[tenure.v1.account_pb2.AssignResponse]]:
+        """Gives the unassigned trades of a position to a strategy, with their cost, fees and profit. Needs a reason."""
 
 def add_AccountServiceServicer_to_server(servicer: AccountServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -497,7 +497,9 @@ class Finding(google.protobuf.message.Message):
     effect: builtins.str
     """The account's on_difference: warn, reduce-only or cancel-only. A finding of a symbol makes that symbol reduce-only."""
     kind: builtins.str
-    """One of balance, position, liquidation, adl, trades_lost. This and the rest since 0.4.0: empty means balance."""
+    """One of balance, position, liquidation, adl, trades_lost, and since 0.6.0 not_listed and unreadable. This and the rest since 0.4.0:
+    empty means balance.
+    """
     symbol: builtins.str
     """Set for every kind but `balance`."""
     position_side: global___PositionSide.ValueType

@@ -8,7 +8,8 @@
 //! these do not reach back far enough, the archive returns an error instead of an incomplete answer.
 //!
 //! Modules in reading order: this one (queries); `terms` (what an order can be found by); `writer` (writes
-//! sealed files); `indexer` (keeps the index up to date); `audits` (operators' actions, which have no index).
+//! sealed files); `indexer` (keeps the index up to date); `audits` (operators' actions, which have no index);
+//! `journal` (its entries by time).
 //!
 //! An order's id is a serial (`id.0.0` is its number), and its `revision` is the serial of its last change.
 //! `ANY_TIME` stands in for the present, on which the status of a closed order does not depend.
@@ -18,11 +19,13 @@
 mod audits;
 mod chain_check;
 mod indexer;
+mod journal;
 mod terms;
 mod writer;
 
 pub use audits::{AuditPage, AuditQuery, AuditRecord};
 pub use chain_check::ChainCheck;
+pub use journal::{JournalExtent, JournalReader, Place};
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,6 +35,7 @@ use domain::orders::filter::Filter;
 use domain::orders::status::Status;
 use domain::orders::table::Row;
 use domain::orders::tombstone::StrategyKey;
+use domain::trading::journal::spans::Span;
 use domain::{HistoryEvent, HistoryRecord, SealedHistory, Serial, State};
 use parking_lot::Mutex;
 use store::{History, HistoryIndex, IndexHit, IndexQuery, SealedFile};
@@ -103,6 +107,9 @@ pub struct Archive {
     /// Without an index, a node answers no queries of its sealed history.
     index: Option<Arc<dyn HistoryIndex>>,
     progress: Mutex<Progress>,
+    /// The span of the journal in each file that was read lately. The state has one span for all files of an
+    /// older day.
+    journal_spans: Mutex<BTreeMap<u64, Option<Span>>>,
     /// Signals that there may be a file to index.
     wake_indexer: Notify,
     /// Signals that a file is damaged and must be fetched again.
@@ -142,6 +149,7 @@ impl Archive {
             unwritten: Unwritten::default(),
             index,
             progress: Mutex::default(),
+            journal_spans: Mutex::default(),
             wake_indexer: Notify::new(),
             damage,
         })
@@ -487,6 +495,6 @@ fn orders(records: &[HistoryRecord]) -> impl Iterator<Item = Row> {
 fn order_of(record: &HistoryRecord) -> Option<Row> {
     match &record.event {
         HistoryEvent::Order(order) => Some(order.clone()),
-        HistoryEvent::Audit(_) => None,
+        HistoryEvent::Audit(_) | HistoryEvent::Journal(_) => None,
     }
 }

@@ -24,7 +24,7 @@ const KEY: u8 = 5;
 /// The status of an order in the history depends on neither term nor time, because the order is closed.
 pub(super) const ANY_TIME: TermAndTime = TermAndTime { term: 0, now: LogTime::ZERO };
 
-/// Returns the order of each record in a history file; `None` for an audit record.
+/// Returns the order of each record in a history file; `None` for any other record.
 pub(super) fn orders(number: u64, records: &[Bytes]) -> Result<Vec<Option<Row>>, store::Error> {
     records.iter().map(order).collect::<Result<_, _>>().map_err(|error| store::Error::Foreign {
         file: format!("history file {number}"),
@@ -36,7 +36,7 @@ pub(super) fn orders(number: u64, records: &[Bytes]) -> Result<Vec<Option<Row>>,
 pub(super) fn order(record: &Bytes) -> Result<Option<Row>, wire::DecodeError> {
     Ok(match wire::decode_history_record(record)?.event {
         HistoryEvent::Order(order) => Some(order),
-        HistoryEvent::Audit(_) => None,
+        HistoryEvent::Audit(_) | HistoryEvent::Journal(_) => None,
     })
 }
 

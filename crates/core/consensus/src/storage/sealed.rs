@@ -24,7 +24,9 @@ use tonic::{Code, Status, Streaming};
 use wire::peer;
 
 use crate::archive::{Archive, file};
-use crate::limits::{HISTORY_PAUSE_MAX, HISTORY_PAUSE_MIN, HISTORY_PIECE_BYTES, HISTORY_PIECE_TIMEOUT};
+use crate::limits::{
+    HISTORY_PAUSE_MAX, HISTORY_PAUSE_MIN, HISTORY_PAUSE_WHEN_LOST, HISTORY_PIECE_BYTES, HISTORY_PIECE_TIMEOUT,
+};
 use crate::peer::ConnectionPurpose;
 use crate::shared::Shared;
 
@@ -102,7 +104,7 @@ impl HistoryFiles {
     ) -> Result<BTreeSet<String>, store::Error> {
         let subject = move |record: &HistoryRecord| match &record.event {
             HistoryEvent::Audit(audit) if audit.action == action => Some(audit.subject.clone()),
-            HistoryEvent::Audit(_) | HistoryEvent::Order(_) => None,
+            HistoryEvent::Audit(_) | HistoryEvent::Order(_) | HistoryEvent::Journal(_) => None,
         };
 
         // The newest records are not sealed yet, and are a part of the state.
@@ -148,6 +150,7 @@ impl HistoryFiles {
             let missing_before = missing.len();
             self.shared.metrics.history_files_missing.set(missing_before as u64);
             if missing_before == 0 {
+                self.shared.metrics.history_files_lost.set(0);
                 self.recheck.notified().await;
                 pause = HISTORY_PAUSE_MIN;
                 continue;
@@ -158,6 +161,10 @@ impl HistoryFiles {
             if missing_after > 0 {
                 tracing::warn!(missing = missing_after, fetched, "history files are missing here");
             }
+
+            // A peer can be starting, so a few attempts must fail before that is a problem.
+            let is_lost = fetched == 0 && pause >= HISTORY_PAUSE_WHEN_LOST;
+            self.shared.metrics.history_files_lost.set(if is_lost { missing_after as u64 } else { 0 });
 
             // Exponential backoff while no peer has any of them. The pause after a success only delays the
             // next check.

@@ -3,14 +3,17 @@
 
 use std::collections::BTreeSet;
 
+use crate::desk::journal::{self, Cause, Recount};
 use crate::desk::protection::{self, Event};
-use crate::desk::{DeskMut, adoption, books, bots, controls, kill_switch, order_store, requests};
+use crate::desk::{DeskMut, DeskView, adoption, books, bots, controls, kill_switch, order_store, requests};
 use crate::orders::OrderId;
 use crate::orders::command::{BotState, OrderAction, OrderAnswer, StateFiles};
+use crate::trading::balance::BalanceEntry;
 use crate::trading::command::{TradingAction, TradingAnswer};
+use crate::trading::journal::Kind;
 use crate::trading::lease_loss::GrantEnd;
 use crate::trading::{SwitchResult, Trading};
-use crate::{Answer, FeatureLevel, Key, Refusal, level};
+use crate::{AccountId, Answer, FeatureLevel, Key, Refusal, level};
 
 /// Applies a command on an order. Orders that keep failing are a halt of trading, so its result is counted.
 pub(crate) fn apply_order(desk: &mut DeskMut<'_>, action: OrderAction) -> Result<Answer, Refusal> {
@@ -19,6 +22,7 @@ pub(crate) fn apply_order(desk: &mut DeskMut<'_>, action: OrderAction) -> Result
     if let Some(attempt) = attempt {
         requests::count_attempt(desk, attempt, &answer);
     }
+    journal::write_entries(desk);
     Ok(answer)
 }
 
@@ -63,8 +67,35 @@ fn dispatch_order(desk: &mut DeskMut<'_>, action: OrderAction) -> Result<Answer,
     }
 }
 
-/// Passes a command on the trading records to its handler.
+/// Applies a command on the trading records, and journals what it changes in balances and positions.
 pub(crate) fn apply_trading(desk: &mut DeskMut<'_>, action: TradingAction) -> Result<TradingAnswer, Refusal> {
+    let recount = Cause::of(desk.view(), &action).and_then(|cause| Recount::begin(desk.view(), cause));
+    let opening = verifiable_opening(desk.view(), &action);
+    let answer = dispatch_trading(desk, action)?;
+
+    if let Some(recount) = recount {
+        recount.end(desk);
+        books::drop_removed_lists(desk);
+    }
+    if let Some((account, opened_ms)) = opening {
+        books::begin_lists(desk, &account, opened_ms);
+    }
+    journal::write_entries(desk);
+    Ok(answer)
+}
+
+/// Returns the account and the time of opening balances from which the verification can begin, because they
+/// contain no trade that the log has. Otherwise the leader begins it later.
+fn verifiable_opening(desk: DeskView<'_>, action: &TradingAction) -> Option<(AccountId, i64)> {
+    let TradingAction::RecordBalance { account, entry } = action else { return None };
+    let BalanceEntry::Opening { opened_ms, is_provisional: false, .. } = entry else { return None };
+
+    let is_new =
+        !desk.trading.balances.contains_key(account) && desk.orders.symbols_in_use(account).next().is_none();
+    is_new.then(|| (account.clone(), *opened_ms))
+}
+
+fn dispatch_trading(desk: &mut DeskMut<'_>, action: TradingAction) -> Result<TradingAnswer, Refusal> {
     let answer = match action {
         TradingAction::Configure { draft, expected, tag, audit } => {
             controls::configure(desk, draft, expected, tag, *audit)?
@@ -89,6 +120,7 @@ pub(crate) fn apply_trading(desk: &mut DeskMut<'_>, action: TradingAction) -> Re
         }
         TradingAction::RecordBalance { account, entry } => books::record_balance(desk, account, entry),
         TradingAction::RecordFutures { account, entry } => books::record_futures(desk, &account, entry),
+        TradingAction::Journal { account, action } => books::apply_journal(desk, &account, action)?,
         TradingAction::AcceptFinding { id, audit } => books::accept_finding(desk, id, *audit)?,
         TradingAction::SetMode { subject, mode, audit } => controls::set_mode(desk, subject, mode, *audit)?,
         TradingAction::SetBreaker { venue, forced_open, audit } => {
@@ -118,6 +150,9 @@ pub(crate) fn apply_trading(desk: &mut DeskMut<'_>, action: TradingAction) -> Re
         TradingAction::RollDay(day) => {
             // Only an operator can set the day back.
             let is_new = day > desk.trading.counters.day && desk.trading.set_day(day);
+            if is_new {
+                journal::close_day(desk);
+            }
             TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
         }
         TradingAction::SetDay { day, audit } => {
@@ -150,8 +185,8 @@ pub(crate) fn follow_epoch(desk: &mut DeskMut<'_>) {
     bots::update_lease_timers(desk, GrantEnd::Ordinary);
 }
 
-/// Brings the records up to the rules of a feature level that was just raised from `before`.
-pub(crate) fn follow_level(desk: &mut DeskMut<'_>, before: FeatureLevel) {
+/// Brings the records up to the rules of a feature level that was just raised from `before`, at `wall_ms`.
+pub(crate) fn follow_level(desk: &mut DeskMut<'_>, before: FeatureLevel, wall_ms: i64) {
     let raised = desk.clock.level;
     let has_reached = |level| before < level && level <= raised;
 
@@ -165,6 +200,14 @@ pub(crate) fn follow_level(desk: &mut DeskMut<'_>, before: FeatureLevel) {
     }
     if has_reached(level::STANDBYS) {
         bots::follow_grants(desk, GrantEnd::Ordinary);
+    }
+
+    // The journal of each account opens with the sums that it has now.
+    if has_reached(level::JOURNAL)
+        && let Some(recount) = Recount::begin(desk.view(), Cause::new(Kind::Opening, wall_ms))
+    {
+        recount.end(desk);
+        journal::write_entries(desk);
     }
 }
 

@@ -12,6 +12,7 @@ use crate::lease_state::LeaseStates;
 use crate::orders::table::{Orders, Row};
 use crate::orders::{Tag, TermAndTime};
 use crate::trading::exposure::Exposures;
+use crate::trading::journal::Entry;
 use crate::trading::{RiskView, Trading};
 use crate::{Audit, HistoryEvent, Position, Refusal};
 
@@ -36,6 +37,8 @@ pub(crate) struct DeskMut<'a> {
     pub(super) cluster: Cluster<'a>,
     pub(super) lease_states: &'a mut LeaseStates,
     pub(super) trail: AuditTrail<'a>,
+    /// Journal entries of the running command, which go to the history at its end.
+    pub(super) entries: Vec<Entry>,
 }
 
 impl DeskMut<'_> {

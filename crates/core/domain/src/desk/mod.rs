@@ -10,8 +10,9 @@
 //! | [`controls`] | sets the configuration, switches, modes, breakers and blocks |
 //! | [`adoption`] | gives external orders to a strategy |
 //! | [`requests`] | checks and authorises orders, cancels and replacements |
-//! | [`books`] | takes reports, prices, balances and adjustments |
-//! | [`order_store`] | stores each change of an order, and passes it on to the three parts below |
+//! | [`books`] | takes reports, prices, balances, corrections and adjustments |
+//! | [`order_store`] | stores each change of an order, and passes it on to the four parts below |
+//! | [`journal`] | records each change of a balance or a position |
 //! | [`kill_switch`] | plans mass cancels and flattens |
 //! | [`protection`] | knows the stops of each position, and keeps its way out open |
 //! | [`bots`] | follows the holders of the leases, and their state |
@@ -23,6 +24,7 @@ pub mod books;
 pub mod bots;
 mod context;
 mod controls;
+pub mod journal;
 pub mod kill_switch;
 mod order_store;
 pub mod protection;

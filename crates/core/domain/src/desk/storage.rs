@@ -43,7 +43,18 @@ impl Desk {
     pub(crate) fn change<'a>(&'a mut self, context: Context<'a>) -> DeskMut<'a> {
         let Self { tag, trading, orders, exposures, .. } = self;
         let Context { at, clock, cluster, lease_states, trail } = context;
-        DeskMut { trading, orders, exposures, tag, at, clock, cluster, lease_states, trail }
+        DeskMut {
+            trading,
+            orders,
+            exposures,
+            tag,
+            at,
+            clock,
+            cluster,
+            lease_states,
+            trail,
+            entries: Vec::new(),
+        }
     }
 
     pub(crate) fn limit_tombstones_for_test(&mut self, capacity: usize) {

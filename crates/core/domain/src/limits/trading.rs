@@ -244,3 +244,7 @@ pub const TRIAL_ANSWER_MS_MAX: u64 = 12_000;
 /// Maximum number of unresolved orders that the status of an account counts. More of them are the same
 /// problem.
 pub const UNRESOLVED_COUNT_MAX: usize = 1_000;
+
+/// Time after which a stop that the cluster has canceled for a sale counts as lost, if its position remains.
+/// A sale takes a fraction of it, and the problem must show within 10 s.
+pub const LIFTED_MS_MAX: u64 = 5_000;

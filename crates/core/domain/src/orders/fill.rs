@@ -55,7 +55,7 @@ pub struct Commission {
 
 impl FillKey {
     /// Adds the key to a digest.
-    pub(super) fn feed(&self, hasher: &mut Hasher) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         hasher.bytes(self.trade.as_str().as_bytes()).bytes(self.venue_order_id.as_str().as_bytes());
     }
 }

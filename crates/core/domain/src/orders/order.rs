@@ -408,7 +408,7 @@ impl Order {
     }
 
     /// Returns whether `sender` was authorised to send the order. It may not have done so.
-    pub(crate) fn is_sent_by(&self, sender: Sender) -> bool {
+    pub fn is_sent_by(&self, sender: Sender) -> bool {
         self.authorization.is_some_and(|authorization| authorization.sender == sender)
     }
 

@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use crate::change_tracker::ChangeTracker;
 use crate::digest::{Hasher, Sum};
+use crate::limits::SETTLED_ORDERS_MAX;
 use crate::orders::by_account::{AccountOrders, SymbolOrders};
 use crate::orders::id::OrderId;
 use crate::orders::name_index::NameIndex;
@@ -215,6 +216,13 @@ impl Orders {
 
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
+    }
+
+    /// Returns the time up to which settled orders may have gone to the history before their day was over,
+    /// because the memory is full of them; `None` while it has room.
+    pub fn archived_early_until(&self) -> Option<LogTime> {
+        let (oldest_since, _) = self.first_settled()?;
+        (self.settled_count() >= SETTLED_ORDERS_MAX).then_some(oldest_since)
     }
 
     pub fn settled_count(&self) -> usize {

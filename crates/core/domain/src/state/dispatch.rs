@@ -142,8 +142,9 @@ impl State {
                 Answer::Done
             }
             Action::RaiseLevel { level, audit } => {
+                let wall_ms = audit.wall_ms;
                 self.audit(at, *audit)?;
-                Answer::Changed(self.raise_level(at, level))
+                Answer::Changed(self.raise_level(at, level, wall_ms))
             }
             Action::BeginEpoch { after, share, audit } => {
                 self.audit(at, *audit)?;

@@ -67,7 +67,7 @@ impl State {
     }
 
     /// Raises the feature level, and brings the parts up to its rules. Returns whether the level was lower.
-    pub(super) fn raise_level(&mut self, at: Position, level: FeatureLevel) -> bool {
+    pub(super) fn raise_level(&mut self, at: Position, level: FeatureLevel, wall_ms: i64) -> bool {
         let before = self.clock.level;
         let lost = self.monitor().lost_records();
         self.clock.level = before.max(level);
@@ -77,7 +77,7 @@ impl State {
             self.keys.trace(self.clock.serial);
         }
         self.name_desk_leases();
-        desk::apply::follow_level(&mut self.desk_mut(at), before);
+        desk::apply::follow_level(&mut self.desk_mut(at), before, wall_ms);
 
         // This does nothing if the new level is still too low.
         if before < level::STANDBYS {

@@ -12,9 +12,7 @@
 //! A *third asset* is neither the base nor the quote asset of a symbol.
 
 use crate::limits::FEE_ASSETS_MAX;
-use crate::orders::fill::{Fill, FillKey};
 use crate::orders::intent::PositionSide;
-use crate::orders::order::Order;
 use crate::trading::command::Adjustment;
 use crate::trading::configuration::Configuration;
 use crate::trading::counters::NotionalKey;
@@ -28,21 +26,18 @@ use crate::trading::venue::{Instrument, Market};
 use crate::{AccountId, Asset, Decimal, FeatureLevel, Symbol, VenueId, level};
 
 impl Trading {
-    /// Counts the difference between two versions of an order, to which `trades` were added.
-    pub(crate) fn count_order(
-        &mut self,
-        before: Option<&Order>,
-        after: &Order,
-        trades: &[(FillKey, Fill)],
-        level: FeatureLevel,
-    ) {
-        for change in ExecutionChange::between(before, after, trades, level) {
-            if level >= level::POSITIONS {
-                self.count_profit(&change, level);
-                self.count_balances(&change, level);
-            }
-            self.counters.count(&self.configuration, &change);
+    /// Counts an execution, or takes it back.
+    pub(crate) fn count_execution(&mut self, change: &ExecutionChange, level: FeatureLevel) {
+        // The product never has this bug, which the checkers must find.
+        if change.is_undone && planted::is_active(planted::Bug::FillCountedTwice) {
+            return;
         }
+
+        if level >= level::POSITIONS {
+            self.count_profit(change, level);
+            self.count_balances(change, level);
+        }
+        self.counters.count(&self.configuration, change);
     }
 
     /// Counts an execution into the cost and the fees of its position, and into the profit of the day.
@@ -209,7 +204,12 @@ impl Trading {
 
     /// Moves a quantity from the holdings or from unassigned trades to a strategy or to the holdings,
     /// together with its cost. The profit of the day stays as it is.
-    pub(crate) fn adjust(&mut self, adjustment: &Adjustment, market_price: Option<Decimal>) {
+    pub(crate) fn adjust(
+        &mut self,
+        adjustment: &Adjustment,
+        market_price: Option<Decimal>,
+        level: FeatureLevel,
+    ) {
         let Adjustment { quantity, price, .. } = adjustment;
         let quantity = Total::from(*quantity);
 
@@ -223,11 +223,27 @@ impl Trading {
             market_price.or_else(|| source.iter().chain(&target).find_map(|key| self.valued_at(key)));
         let unit_cost = price.or(market_price);
 
+        if let Some((source, unit_cost)) = source.as_ref().zip(unit_cost)
+            && level >= level::ASSIGNED_SALES_KEEP_NO_PROFIT
+        {
+            self.uncover_sale(source, quantity.negated(), unit_cost, level);
+        }
+
         for (key, change) in [(source, quantity.negated()), (target, quantity)] {
             if let Some(key) = key {
                 self.change_position(key.clone(), change, unit_cost, market_price);
                 self.forget_old_fees_if_flat(&key);
             }
+        }
+    }
+
+    /// Carries the covered coins that a `change` of their position buys back at its `unit_cost` instead of
+    /// the position's price, so that they leave neither a profit nor a loss behind.
+    fn uncover_sale(&mut self, key: &PositionKey, change: Total, unit_cost: Decimal, level: FeatureLevel) {
+        let uncovered =
+            self.covered_quantity(key, Total::ZERO, level).minus(self.covered_quantity(key, change, level));
+        if let Some(sums) = self.profits.sums.get_mut(key) {
+            sums.cost = sums.cost.plus(uncovered.times(sums.price)).minus(uncovered.times(unit_cost));
         }
     }
 

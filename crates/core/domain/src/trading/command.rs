@@ -17,6 +17,7 @@ use crate::trading::configuration::{Day, Draft, Revision};
 use crate::trading::delayed_switch::DelayedSwitch;
 use crate::trading::flatten::Residual;
 use crate::trading::futures::books::FuturesEntry;
+use crate::trading::journal::JournalAction;
 use crate::trading::ledger::LedgerEntry;
 use crate::trading::market::MarketPrice;
 use crate::trading::mass_cancel::Stage;
@@ -70,6 +71,8 @@ pub enum TradingAction {
     /// Records a fact that the leader has learned about the positions, income or settings of a futures
     /// account.
     RecordFutures { account: AccountId, entry: FuturesEntry },
+    /// Records a comparison or a verification of an account, or what an operator asks of its journal.
+    Journal { account: AccountId, action: JournalAction },
     /// Ends a finding. That of a balance or a position is booked as an adjustment.
     AcceptFinding { id: Serial, audit: Box<Audit> },
     /// Moves a quantity between two holders of an account.
@@ -123,6 +126,7 @@ impl TradingAction {
             | Self::EndFlatten { .. }
             | Self::RecordBalance { .. }
             | Self::RecordFutures { .. }
+            | Self::Journal { .. }
             | Self::AcceptFinding { .. }
             | Self::AdjustPosition { .. }
             | Self::AcknowledgeLostStop { .. }
@@ -169,6 +173,7 @@ impl TradingAction {
             }
             Self::RecordBalance { .. } => 3 * NAME_BYTES_MAX + 2 * TOTAL_BYTES,
             Self::RecordFutures { entry, .. } => entry.bytes(),
+            Self::Journal { action, .. } => 2 * NAME_BYTES_MAX + action.bytes(),
             Self::EndFlatten { residuals, audit, .. } => {
                 3 * NAME_BYTES_MAX + residuals.iter().map(Residual::bytes).sum::<usize>() + audit.bytes()
             }

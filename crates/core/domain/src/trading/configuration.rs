@@ -281,7 +281,7 @@ impl Configuration {
     }
 
     /// Returns the venue of an account; `None` if the desk does not have the account.
-    pub(crate) fn venue_of(&self, account: &AccountId) -> Option<&Venue> {
+    pub fn venue_of(&self, account: &AccountId) -> Option<&Venue> {
         self.venue(&self.account(account)?.venue)
     }
 
@@ -346,6 +346,12 @@ impl Configuration {
     pub fn day_at(&self, wall_ms: i64) -> Day {
         let offset_ms = i64::from(self.day_offset_minutes) * 60 * 1000;
         Day(wall_ms.saturating_add(offset_ms).div_euclid(24 * 60 * 60 * 1000))
+    }
+
+    /// Returns the time at which a trading day begins.
+    pub fn start_of(&self, day: Day) -> i64 {
+        let offset_ms = i64::from(self.day_offset_minutes) * 60 * 1000;
+        day.0.saturating_mul(24 * 60 * 60 * 1000).saturating_sub(offset_ms)
     }
 
     /// Adds the revision to the digest, the hash by which nodes compare their states. It stands for all

@@ -31,9 +31,11 @@ pub struct Execution {
 }
 
 /// Execution that a change of an order adds, or takes back.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExecutionChange {
     pub execution: Execution,
+    /// `None` for quantity that is booked without a fill.
+    pub fill: Option<FillKey>,
     /// Amount that the venue has booked in the quote asset, if it has reported one.
     pub quote_quantity: Option<Decimal>,
     /// Profit that the venue has booked to a futures wallet, if it has reported one.
@@ -74,24 +76,61 @@ impl ExecutionChange {
         for change in &mut changes {
             change.is_undone = true;
         }
-        if planted::is_active(Bug::FillCountedTwice) {
-            changes.clear();
-        }
-
         changes.extend(new.missing_from(&old, &keys));
         changes
     }
 
     /// Returns the change by one fill of an order; `None` while the side of the order is unknown.
-    pub fn of_fill(order: &Order, fill: &Fill) -> Option<Self> {
-        Some(Self::new(order, order.side()?, fill.clone()))
+    pub fn of_fill(order: &Order, key: &FillKey, fill: &Fill) -> Option<Self> {
+        Some(Self::new(order.position_key(), order.market, order.side()?, (key.clone(), fill.clone())))
     }
 
-    /// Returns the change that adds a fill of an order.
-    fn new(order: &Order, side: Side, fill: Fill) -> Self {
+    /// Returns the change that adds a fill to a position.
+    pub fn new(position: PositionKey, market: Market, side: Side, (key, fill): (FillKey, Fill)) -> Self {
         let Fill { quantity, price, quote_quantity, realized_profit, is_bust, commission, .. } = fill;
-        let execution = Execution { key: order.position_key(), side, quantity, price, commission };
-        Self { execution, quote_quantity, realized_profit, market: order.market, is_bust, is_undone: false }
+        let execution = Execution { key: position, side, quantity, price, commission };
+        Self {
+            execution,
+            fill: Some(key),
+            quote_quantity,
+            realized_profit,
+            market,
+            is_bust,
+            is_undone: false,
+        }
+    }
+
+    /// Returns the change that adds a quantity to a position without a fill. A negative one stands for busts.
+    pub fn of_booking(position: PositionKey, market: Market, side: Side, booking: Booking) -> Self {
+        let Booking { quantity, price } = booking;
+        Self {
+            execution: Execution {
+                key: position,
+                side,
+                quantity: quantity.absolute(),
+                price,
+                commission: None,
+            },
+            fill: None,
+            quote_quantity: None,
+            realized_profit: None,
+            market,
+            is_bust: !quantity.is_positive(),
+            is_undone: false,
+        }
+    }
+
+    /// Returns whether two executions move the same amounts, regardless of their holders, and whether or not
+    /// they are taken back.
+    pub fn has_same_amounts(&self, other: &Self) -> bool {
+        let amounts = |change: &Self| {
+            let Execution { key, side, quantity, price, commission } = &change.execution;
+            let fee = commission.clone().filter(|fee| !fee.amount.is_zero());
+            let quote_amount =
+                if change.is_undone { change.quote_change().negated() } else { change.quote_change() };
+            (key.position_side, *side, *quantity, *price, fee, quote_amount, change.is_bust)
+        };
+        amounts(self) == amounts(other)
     }
 
     /// Returns the change of the position before fees.
@@ -132,20 +171,22 @@ impl ExecutionChange {
         &self,
         instrument: &'a Instrument,
     ) -> impl Iterator<Item = (&'a Asset, Total)> + use<'a> {
-        let (base_change, quote_change) = match self.market {
-            // The two assets are swapped. The venue's own amount counts if it is known, because it is
-            // rounded.
+        // On Spot the two assets are swapped.
+        let base_flow = (self.market == Market::Spot).then(|| (&instrument.base, self.bought()));
+        base_flow.into_iter().chain([(&instrument.quote, self.quote_change())])
+    }
+
+    /// Returns the change of the balance in the quote asset, before fees.
+    pub fn quote_change(&self) -> Total {
+        match self.market {
+            // The venue's own amount counts if it is known, because it is rounded.
             Market::Spot => {
                 let reported = self.quote_quantity.filter(|_| !planted::is_active(Bug::QuoteAmountIgnored));
-                let paid = reported.map_or_else(|| self.cost(), |amount| self.paid(amount.into()));
-                (Some(self.bought()), paid.negated())
+                reported.map_or_else(|| self.cost(), |amount| self.paid(amount.into())).negated()
             }
             // A futures fill changes the wallet only by its realised profit.
-            Market::Linear => (None, self.signed(self.realized_profit.unwrap_or_default().into())),
-        };
-
-        let base_flow = base_change.map(|bought| (&instrument.base, bought));
-        base_flow.into_iter().chain([(&instrument.quote, quote_change)])
+            Market::Linear => self.signed(self.realized_profit.unwrap_or_default().into()),
+        }
     }
 
     /// Returns an amount of the quote asset with its sign: above zero it is paid.
@@ -217,30 +258,19 @@ impl<'a> Executions<'a> {
         for key in keys {
             let Some(fill) = self.get(key) else { continue };
             if has_other_side || other.get(key).as_ref() != Some(&fill) {
-                changes.push(ExecutionChange::new(order, side, fill));
+                changes.push(ExecutionChange::new(
+                    order.position_key(),
+                    order.market,
+                    side,
+                    ((*key).clone(), fill),
+                ));
             }
         }
 
         if let Some(booking) = self.booking
             && (has_other_side || self.booking != other.booking)
         {
-            // A negative booking stands for busts that the order does not keep.
-            let is_bust = !booking.quantity.is_positive();
-            let execution = Execution {
-                key: order.position_key(),
-                side,
-                quantity: booking.quantity.absolute(),
-                price: booking.price,
-                commission: None,
-            };
-            changes.push(ExecutionChange {
-                execution,
-                quote_quantity: None,
-                realized_profit: None,
-                market: order.market,
-                is_bust,
-                is_undone: false,
-            });
+            changes.push(ExecutionChange::of_booking(order.position_key(), order.market, side, booking));
         }
         changes
     }

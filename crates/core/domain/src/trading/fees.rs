@@ -83,18 +83,26 @@ impl Trading {
     /// Returns the worth of one unit of an asset in another; `None` if a symbol or its price is missing.
     fn rate(&self, account: &AccountId, from: &Asset, to: &Asset, wall_ms: i64) -> Option<Decimal> {
         let venue = self.configuration.venue_of(account)?;
-
-        let mut rate = Decimal::ONE;
-        for conversion in conversions(venue, from, to)? {
-            rate = match conversion {
-                Conversion::FromBase(symbol) => rate.times(self.market_price(account, symbol, wall_ms)?)?,
-                Conversion::FromQuote(symbol) => {
-                    rate.divided_by(self.market_price(account, symbol, wall_ms)?)?
-                }
-            };
-        }
-        Some(rate)
+        fee_rate(venue, from, to, |symbol| self.market_price(account, symbol, wall_ms))
     }
+}
+
+/// Returns the worth of one unit of an asset in another at these prices; `None` if a symbol or its price is
+/// missing.
+pub fn fee_rate(
+    venue: &Venue,
+    from: &Asset,
+    to: &Asset,
+    price_of: impl Fn(&Symbol) -> Option<Decimal>,
+) -> Option<Decimal> {
+    let mut rate = Decimal::ONE;
+    for conversion in conversions(venue, from, to)? {
+        rate = match conversion {
+            Conversion::FromBase(symbol) => rate.times(price_of(symbol)?)?,
+            Conversion::FromQuote(symbol) => rate.divided_by(price_of(symbol)?)?,
+        };
+    }
+    Some(rate)
 }
 
 /// Returns the symbols that lead from one asset to another: one, or two as from BNB over USDT to BTC.

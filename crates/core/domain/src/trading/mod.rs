@@ -13,7 +13,7 @@
 //!   [`counters`] has trades, [`market`] the reference prices, [`exposure`] the open orders.
 //! * Accounting: [`execution`] has the fills that [`accounting`] counts into [`profit`] and [`balance`];
 //!   [`position`] lists them. [`holdings`] covers sales by hand, [`fees`] converts fees in a third asset, and
-//!   [`old_fees`] forgives past ones.
+//!   [`old_fees`] forgives past ones. [`journal`] has a row for each of their changes.
 //! * Futures: [`futures`] has what only futures accounts have: settings, findings of symbols, income and
 //!   margin.
 //! * Protection: [`reserve`] keeps room in full stores, [`lease_loss`] times the absence of a bot,
@@ -52,6 +52,7 @@ pub mod flatten;
 pub mod futures;
 mod holdings;
 pub mod incident;
+pub mod journal;
 pub mod lease_loss;
 pub mod ledger;
 pub mod limits;
@@ -81,6 +82,7 @@ pub use controls::{Class, Waivers};
 pub use counters::Counters;
 pub use execution::Execution;
 pub use exposure::{Exposures, OrderExposure};
+pub use fees::fee_rate;
 pub use ledger::{Ledger, LedgerEntry, Ledgers};
 pub use market::{MarketPrice, MarketPrices};
 pub use obstacle::{HaltCause, Obstacle};

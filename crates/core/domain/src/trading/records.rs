@@ -21,6 +21,7 @@ use crate::trading::diff::Change;
 use crate::trading::failures::Failures;
 use crate::trading::futures::books::FuturesBooks;
 use crate::trading::incident::{Incidents, feed_incidents};
+use crate::trading::journal::Journal;
 use crate::trading::lease_loss::LeaseLoss;
 use crate::trading::ledger::Ledgers;
 use crate::trading::market::MarketPrices;
@@ -59,6 +60,7 @@ pub struct Trading {
     pub protection: Protection,
     pub bots: Bots,
     pub archived: ArchivedOrders,
+    pub journal: Journal,
 }
 
 impl Trading {
@@ -317,6 +319,7 @@ impl Trading {
             protection,
             bots,
             archived,
+            journal,
         } = self;
 
         configuration.feed(hasher);
@@ -346,6 +349,7 @@ impl Trading {
         protection.feed(hasher);
         bots.feed(hasher);
         archived.feed(hasher);
+        journal.feed(hasher);
         reserves.feed(hasher);
         failures.feed(hasher);
         releases.feed(hasher);

@@ -150,6 +150,11 @@ impl Venue {
 }
 
 impl Instrument {
+    /// Returns the cost of one unit of quantity at a price, in the quote asset.
+    pub fn unit_price(&self, price: Decimal) -> Decimal {
+        price.times(self.contract_size).unwrap_or(price)
+    }
+
     /// Returns every trading rule that an order breaks on an account of this market.
     pub fn faults(&self, intent: &Intent, market: Market) -> Vec<Reason> {
         let mut faults = Vec::new();

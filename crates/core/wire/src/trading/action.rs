@@ -96,6 +96,9 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
         TradingAction::RecordFutures { account, entry } => {
             kind::Action::RecordFutures(futures::message(account, entry))
         }
+        TradingAction::Journal { account, action } => {
+            kind::Action::Journal(super::journal::message(account, action))
+        }
         TradingAction::EndFlatten { subject, account, residuals, audit } => {
             kind::Action::EndFlatten(log::EndFlatten {
                 subject: Some(subject.into()),

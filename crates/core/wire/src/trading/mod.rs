@@ -1,8 +1,8 @@
 //! Conversions for trading controls: the desk configuration ([`configuration`]), switches and counters
 //! ([`records`]), circuit breakers ([`breaker`]), blocks ([`block`]), mass cancels ([`mass_cancel`]), account
 //! ledgers ([`ledger`]), positions ([`position`]), balances ([`balance`]), market prices ([`market`]), the
-//! books of futures accounts ([`futures`]), the closing of positions ([`flatten`]), commands ([`action`]) and
-//! their answers ([`answer`]).
+//! books of futures accounts ([`futures`]), the closing of positions ([`flatten`]), the [`journal`], commands
+//! ([`action`]) and their answers ([`answer`]).
 
 pub mod action;
 pub mod answer;
@@ -18,6 +18,7 @@ pub mod flatten;
 pub mod futures;
 mod futures_settings;
 mod incidents;
+pub mod journal;
 pub mod ledger;
 pub mod market;
 pub mod mass_cancel;

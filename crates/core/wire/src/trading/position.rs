@@ -99,6 +99,16 @@ impl Stored<Option<log::PositionRow>> for PositionKey {
     }
 }
 
+impl Stored<log::PositionRow> for PositionKey {
+    fn store(&self) -> log::PositionRow {
+        key_row(self)
+    }
+
+    fn load(_: &'static str, row: log::PositionRow) -> Result<Self, DecodeError> {
+        key_of(&row)
+    }
+}
+
 /// Encodes the key of a position. The message is that of a whole position, with an empty quantity.
 fn key_row(PositionKey { account, symbol, position_side, holder }: &PositionKey) -> log::PositionRow {
     log::PositionRow {

@@ -15,6 +15,7 @@ use domain::trading::bots::Bots;
 use domain::trading::configuration::Day;
 use domain::trading::counters::{Counters, NotionalKey};
 use domain::trading::delayed_switch::Releases;
+use domain::trading::journal::Journal;
 use domain::trading::profit::Profits;
 use domain::trading::protection::Protection;
 use domain::trading::reconciled::Reconciled;
@@ -156,6 +157,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         protection,
         bots,
         archived,
+        journal,
     } = records;
     let Switches { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = switches;
     let Counters { positions, clocks, day, notionals, last_trades, reported_trades } = counters;
@@ -197,8 +199,9 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         blocks: block_rows(&reconciled.blocks),
         futures: futures.iter().map(books_row).collect(),
         failures: failures_rows(failures),
-        // Empty records are left out, so that a snapshot below feature level 7 keeps its bytes.
+        // Empty records are left out, so that a snapshot of an earlier feature level keeps its bytes.
         protection: (*protection != Protection::default()).then(|| protection.into()),
+        journal: (*journal != Journal::default()).then(|| journal.into()),
     }
 }
 
@@ -268,5 +271,6 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         protection: row.protection.unwrap_or_default().try_into()?,
         bots,
         archived,
+        journal: row.journal.unwrap_or_default().try_into()?,
     })
 }

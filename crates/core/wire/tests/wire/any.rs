@@ -26,6 +26,7 @@ use wire::{Payload, log};
 mod access;
 mod bots;
 pub(crate) mod futures;
+pub(crate) mod journal;
 pub(crate) mod orders;
 mod reliability;
 pub(crate) mod trading;
@@ -61,6 +62,7 @@ pub(crate) fn history_record() -> impl Strategy<Value = HistoryRecord> {
     let event = prop_oneof![
         audit().prop_map(HistoryEvent::Audit),
         orders::order().prop_map(|order| HistoryEvent::Order(Arc::new(order))),
+        vec(journal::entry(), 1..3).prop_map(|entries| HistoryEvent::Journal(entries.into())),
     ];
     (any::<u64>(), any::<u64>(), time(), event).prop_map(|(serial, term, time, event)| HistoryRecord {
         serial: Serial(serial),

@@ -282,6 +282,7 @@ pub(crate) fn trading() -> TradingRecords {
     };
     let last = LastTrade { venue_ms: 7, trade: name("t1"), price: number("20") };
     TradingRecords {
+        journal: Default::default(),
         switches: Switches {
             kills: [(Subject::All, note()), (Subject::Trader(name("tra")), note())].into(),
             modes: [(Subject::Symbol(name("BTC")), (Mode::CancelOnly, note()))].into(),

@@ -12,5 +12,6 @@ mod format_5_orders;
 mod format_5_reliability;
 mod format_6;
 mod format_7;
+mod format_8;
 mod long_rows;
 mod round_trips;

@@ -13,6 +13,8 @@ guarded! {
     AccountService {
         adjust_position(AdjustPositionRequest, signs reason) -> AdjustPositionResponse = |guard, request| guard.account(&request.account);
         acknowledge_lost_stop(AcknowledgeLostStopRequest, signs reason) -> PositionsResponse = |guard, request| guard.account(&request.account);
+        verify(VerifyRequest, signs reason) -> VerifyResponse = |guard, request| guard.account(&request.account);
+        assign(AssignRequest, signs reason) -> AssignResponse = |guard, request| guard.account(&request.account);
     }
 
     async fn positions(&self, request: Request<v1::PositionsRequest>) -> Result<Response<v1::PositionsResponse>, Status> {
@@ -60,6 +62,18 @@ guarded! {
         let mut shown = self.service.report(request).await?;
         self.retain_own(&mut shown.get_mut().accounts, |row| &row.account);
         Ok(shown)
+    }
+
+    async fn journal(&self, request: Request<v1::JournalRequest>) -> Result<Response<v1::JournalResponse>, Status> {
+        self.account(&request.get_ref().account)?;
+        let mut shown = self.service.journal(request).await?;
+        self.retain_own(&mut shown.get_mut().rows, |row| &row.account);
+        Ok(shown)
+    }
+
+    async fn statement(&self, request: Request<v1::StatementRequest>) -> Result<Response<v1::StatementResponse>, Status> {
+        self.account(&request.get_ref().account)?;
+        self.service.statement(request).await
     }
 
     async fn overview(&self, request: Request<v1::OverviewRequest>) -> Result<Response<v1::OverviewResponse>, Status> {

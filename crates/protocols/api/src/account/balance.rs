@@ -8,10 +8,12 @@ use wire::v1;
 
 use super::finding;
 
-pub(super) fn list(trading: &Trading, accounts: &[&AccountId]) -> v1::BalancesResponse {
+pub(super) fn list(trading: &Trading, accounts: &[&AccountId], wall_ms: i64) -> v1::BalancesResponse {
     let mut shown = v1::BalancesResponse::default();
     for (account, balances) in trading.balances.iter().filter(|(account, _)| accounts.contains(account)) {
-        shown.balances.extend(balances_of(account, balances));
+        let compared = trading.journal.books.get(account).and_then(|books| books.compared.as_ref());
+        let is_stale = compared.is_some_and(|compared| compared.is_stale(wall_ms));
+        shown.balances.extend(balances_of(account, balances, is_stale));
         shown.transfers.extend(balances.transfers.iter().map(|Transfer { venue_ms, asset, amount }| {
             v1::Transfer {
                 account: account.to_string(),
@@ -30,7 +32,12 @@ pub(super) fn list(trading: &Trading, accounts: &[&AccountId]) -> v1::BalancesRe
     shown
 }
 
-fn balances_of(account: &AccountId, balances: &Balances) -> impl Iterator<Item = v1::Balance> {
+/// Converts the balances of an account. `is_stale`: their last comparison is too old to agree on.
+fn balances_of(
+    account: &AccountId,
+    balances: &Balances,
+    is_stale: bool,
+) -> impl Iterator<Item = v1::Balance> {
     balances.assets.iter().map(move |(asset, balance)| {
         // A difference is pending until it either vanishes or has lasted long enough to be a finding.
         // Balances are provisional if the account was trading when they were first read, until they are
@@ -38,7 +45,7 @@ fn balances_of(account: &AccountId, balances: &Balances) -> impl Iterator<Item =
         let state = match (balances.findings.contains_key(asset), balances.is_provisional) {
             (true, _) => "finding",
             (false, true) => "provisional",
-            (false, false) if balance.expected() == balance.actual => "agrees",
+            (false, false) if balance.expected() == balance.actual && !is_stale => "agrees",
             (false, false) => "pending",
         };
         v1::Balance {

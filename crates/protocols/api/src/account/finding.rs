@@ -1,12 +1,16 @@
-//! Converts the findings of balances and of futures symbols to one message. An operator ends each by its id.
+//! Converts the findings of balances, of futures symbols and of the journal to one message. An operator ends
+//! each by its id.
 
 use std::collections::BTreeSet;
 
 use domain::orders::external::ForcedCause;
 use domain::orders::reason::Mode;
 use domain::trading::Trading;
+use domain::trading::account::OnDifference;
 use domain::trading::balance::{Difference, Finding};
 use domain::trading::futures::books::{FindingKind, SymbolFinding};
+use domain::trading::journal::List;
+use domain::trading::journal::progress::Doubt;
 use domain::{AccountId, Asset, Serial};
 use wire::v1;
 
@@ -18,7 +22,7 @@ pub(crate) fn all(trading: &Trading) -> Vec<v1::Finding> {
     accounts.into_iter().flat_map(|account| of_account(trading, account)).collect()
 }
 
-/// Returns the findings of an account's balances, then those of its symbols.
+/// Returns the findings of an account's balances, then those of its symbols and of its journal.
 pub(super) fn of_account(trading: &Trading, account: &AccountId) -> Vec<v1::Finding> {
     // The account's setting decides how a differing balance restricts trading.
     let effect =
@@ -30,8 +34,12 @@ pub(super) fn of_account(trading: &Trading, account: &AccountId) -> Vec<v1::Find
     let of_symbols = trading.futures.get(account).into_iter().flat_map(|books| &books.findings);
     let of_symbols = of_symbols.map(|(id, finding)| of_symbol(*id, finding));
 
+    let lists = trading.journal.books.get(account).into_iter().flat_map(|books| &books.lists);
+    let of_lists = lists.filter_map(|(list, progress)| Some(of_list(list, progress.doubt?)));
+
     of_balances
         .chain(of_symbols)
+        .chain(of_lists)
         .map(|finding| v1::Finding { account: account.to_string(), ..finding })
         .collect()
 }
@@ -83,6 +91,34 @@ fn of_symbol(id: Serial, SymbolFinding { symbol, kind }: &SymbolFinding) -> v1::
         symbol: Some(symbol.to_string()),
         effect: Mode::ReduceOnly.to_string(),
         ..finding
+    }
+}
+
+/// Converts a doubt about a list of the exchange, which restricts nothing.
+fn of_list(list: &List, Doubt { id, from_ms, to_ms, has_unlisted, .. }: Doubt) -> v1::Finding {
+    let period = format!("from {} to {}", text::rfc3339_clamped(from_ms), text::rfc3339_clamped(to_ms));
+    let (kind, what) = if has_unlisted {
+        (
+            "not_listed",
+            format!(
+                "the journal has {list} {period} that the exchange does not list: it was reset, or has forgotten them"
+            ),
+        )
+    } else {
+        (
+            "unreadable",
+            format!("the exchange lists {list} {period} that cannot be read, so the journal may lack them"),
+        )
+    };
+
+    v1::Finding {
+        id: id.0,
+        kind: kind.into(),
+        symbol: if let List::Trades(symbol) = list { Some(symbol.to_string()) } else { None },
+        since_ms: from_ms,
+        effect: OnDifference::Warn.to_string(),
+        what,
+        ..v1::Finding::default()
     }
 }
 

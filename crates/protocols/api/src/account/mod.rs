@@ -1,17 +1,19 @@
-//! `tenure.v1.AccountService`: positions, balances, findings, the reconciliation report, and the trader's
-//! overview.
+//! `tenure.v1.AccountService`: positions, balances, findings, the reconciliation report, the journal with its
+//! statements, and the trader's overview.
 //!
-//! `position`, `balance`, `finding`, `report`, `overview` and `series` build the answers. The overview reads
-//! `figures` and `limit_use`, and `sampler` records the figures for the series. A change needs a reason, and
-//! is recorded in the audit history.
+//! `position`, `balance`, `finding`, `report`, `journal`, `statement`, `assignment`, `overview` and `series`
+//! build the answers. The overview reads `figures` and `limit_use`, and `sampler` records the figures for the
+//! series. A change needs a reason, and is recorded in the audit history.
 //!
 //! An answer of an unexpected kind is that of an earlier request under the same `request_id`.
 
 use access::ReadScope;
 use consensus::Replica;
+use consensus::archive::JournalExtent;
 use domain::trading::SwitchResult;
 use domain::trading::command::{TradingAction, TradingAnswer};
-use domain::{AccountId, Audit, Serial, State};
+use domain::trading::journal::{Books, JournalAction};
+use domain::{AccountId, Audit, Serial, State, level};
 use tonic::{Request, Response, Status};
 use wire::Method;
 use wire::v1::{self, account_service_server::AccountService};
@@ -19,19 +21,22 @@ use wire::v1::{self, account_service_server::AccountService};
 use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
-use crate::refusal::{Reason, from_read};
+use crate::refusal::{Cause, Reason, from_read};
 use crate::risk::named;
 use crate::write_id::WriteId;
 
+mod assignment;
 mod balance;
 mod figures;
 pub(crate) mod finding;
+mod journal;
 mod limit_use;
 mod overview;
 pub(crate) mod position;
 mod report;
 mod sampler;
 mod series;
+mod statement;
 
 pub use sampler::Sampler;
 
@@ -87,6 +92,30 @@ fn followed<'a>(state: &'a State, wanted: Option<&AccountId>) -> Result<Vec<&'a 
             .status(format!("account {id} is direct and not watched: set watch = true in the desk file"))),
         None => Err(unknown("account", id)),
     }
+}
+
+/// Fails unless the cluster keeps a journal.
+fn check_journal(state: &State) -> Result<(), Status> {
+    if state.level() < level::JOURNAL {
+        let message =
+            format!("the journal needs feature level {}: run `tenure upgrade finish`", level::JOURNAL);
+        return Err(Cause::LevelTooLow.status(Reason::Refused, message));
+    }
+    Ok(())
+}
+
+/// Returns the books of an account, or the reason why it has none.
+fn books_of<'a>(state: &'a State, account: &AccountId) -> Result<&'a Books, Status> {
+    check_journal(state)?;
+    followed(state, Some(account))?;
+    state.trading().journal.books.get(account).ok_or_else(|| {
+        let message = format!("account {account} has no journal before its first comparison with its exchange; see tenure status");
+        Reason::Refused.status(message)
+    })
+}
+
+fn just_changed() -> Status {
+    Reason::Refused.status("the desk has just changed; try again")
 }
 
 /// Returns the caller's scope, which the check of its permissions has added to the request.
@@ -178,7 +207,9 @@ impl AccountService for Accounts {
     ) -> Result<Response<v1::BalancesResponse>, Status> {
         let account = account_filter(&request.get_ref().account)?;
         let (header, shown) = self
-            .read(|state, _| Ok(balance::list(state.trading(), &followed(state, account.as_ref())?)))
+            .read(|state, _| {
+                Ok(balance::list(state.trading(), &followed(state, account.as_ref())?, (self.wall_ms)()))
+            })
             .await?;
         Ok(Response::new(v1::BalancesResponse { header, ..shown }))
     }
@@ -209,9 +240,91 @@ impl AccountService for Accounts {
         request: Request<v1::ReconciliationRequest>,
     ) -> Result<Response<v1::ReconciliationResponse>, Status> {
         let account = account_filter(&request.get_ref().account)?;
-        let reports = |state: &State, term| Ok(report::of(state, term, &followed(state, account.as_ref())?));
+        let reports = |state: &State, term| {
+            Ok(report::of(state, term, (self.wall_ms)(), &followed(state, account.as_ref())?))
+        };
         let (header, accounts) = self.read(reports).await?;
         Ok(Response::new(v1::ReconciliationResponse { header, accounts }))
+    }
+
+    async fn journal(
+        &self,
+        request: Request<v1::JournalRequest>,
+    ) -> Result<Response<v1::JournalResponse>, Status> {
+        let page = journal::Page::of(request.get_ref())?;
+        let extent_of = |state: &State, _| {
+            check_journal(state)?;
+            followed(state, page.account.as_ref())?;
+            Ok(JournalExtent::of(state))
+        };
+        let (header, extent) = self.read(extent_of).await?;
+        Ok(Response::new(v1::JournalResponse { header, ..page.read(self.replica.archive(), &extent).await? }))
+    }
+
+    async fn statement(
+        &self,
+        request: Request<v1::StatementRequest>,
+    ) -> Result<Response<v1::StatementResponse>, Status> {
+        let (header, request) =
+            self.read(|state, _| statement::Request::of(state, request.get_ref(), (self.wall_ms)())).await?;
+        let statement = Some(request.answer(self.replica.archive()).await?);
+        Ok(Response::new(v1::StatementResponse { header, statement }))
+    }
+
+    async fn verify(
+        &self,
+        request: Request<v1::VerifyRequest>,
+    ) -> Result<Response<v1::VerifyResponse>, Status> {
+        let id = WriteId::of(Method::AccountVerify, &request);
+        let v1::VerifyRequest { account, from_ms, reason, request_id: _ } = request.into_inner();
+        let account = account_filter(&account)?.ok_or_else(|| Reason::Invalid.status("account: missing"))?;
+
+        // A run changes nothing by the operator's word, so it needs no reason.
+        let v1::Reason { actor, text } = reason.unwrap_or_default();
+        let subject = format!("account {account}");
+        let audit =
+            Audit { wall_ms: (self.wall_ms)(), actor, action: "reconcile run".into(), subject, reason: text };
+        let action = JournalAction::Run { from_ms, audit: Box::new(audit) };
+
+        let (header, answer) =
+            propose_trading(&self.replica, &id, TradingAction::Journal { account: account.clone(), action })
+                .await?;
+        match answer {
+            TradingAnswer::Switched(_) => Ok(Response::new(v1::VerifyResponse { header: Some(header) })),
+            TradingAnswer::Unknown => {
+                Err(books_of(&self.replica.local(), &account).err().unwrap_or_else(just_changed))
+            }
+            _ => Err(reused_request_id()),
+        }
+    }
+
+    async fn assign(
+        &self,
+        request: Request<v1::AssignRequest>,
+    ) -> Result<Response<v1::AssignResponse>, Status> {
+        let id = WriteId::of(Method::AccountAssign, &request);
+        let request = request.into_inner();
+        let (account, assignment) = assignment::parse(&request)?;
+        let (header, preview) =
+            self.read(|state, _| Ok(assignment::preview(state, &account, &assignment))).await?;
+        if request.dry_run {
+            return Ok(Response::new(v1::AssignResponse { header, ..preview? }));
+        }
+
+        // The command is proposed even if the preview has failed, because a retry must get its first outcome.
+        let audit =
+            self.audit("journal assign", assignment::audit_subject(&account, &assignment), request.reason)?;
+        let action = JournalAction::Assign { assignment: assignment.clone(), audit };
+        let (header, answer) =
+            propose_trading(&self.replica, &id, TradingAction::Journal { account, action }).await?;
+        match answer {
+            TradingAnswer::Switched(_) => {
+                Ok(Response::new(v1::AssignResponse { header: Some(header), ..preview.unwrap_or_default() }))
+            }
+            TradingAnswer::Stale => Err(assignment::nothing_to_assign(&assignment)),
+            TradingAnswer::Unknown => Err(preview.err().unwrap_or_else(just_changed)),
+            _ => Err(reused_request_id()),
+        }
     }
 
     async fn overview(

@@ -1,39 +1,55 @@
 //! The reconciliation report: everything in which an account does not agree with its exchange, each with the
 //! operator's next step.
 //!
-//! It reads the log alone, and asks no exchange.
+//! It reads the log alone, and asks no exchange. So an account agrees as of the last comparison that the
+//! leader has logged, and not at all once that is old.
 //!
 //! A *closed* account or symbol takes no new orders, or for some causes only reducing ones.
 
 use std::fmt::Display;
 
 use domain::desk::protection;
-use domain::desk::status::{self, GatewayAccount};
+use domain::desk::status::{self, GatewayAccount, RiskProblem};
 use domain::orders::OrderId;
 use domain::orders::order::{Order, TermAndTime};
-use domain::trading::balance::Balances;
-use domain::trading::{BlockCause, Holder};
-use domain::{AccountId, State, level};
+use domain::trading::balance::{Balance, Balances};
+use domain::trading::journal::Books;
+use domain::trading::journal::progress::Compared;
+use domain::trading::{BlockCause, Holder, PositionKey};
+use domain::{AccountId, Asset, State, Symbol, level};
 use wire::v1;
 
 use super::{finding, position};
 use crate::limits::REPORT_NAMES_MAX;
 use crate::risk::cancels;
 
-pub(super) fn of(state: &State, term: u64, accounts: &[&AccountId]) -> Vec<v1::AccountReport> {
+pub(super) fn of(state: &State, term: u64, wall_ms: i64, accounts: &[&AccountId]) -> Vec<v1::AccountReport> {
     let present = TermAndTime { term, now: state.now() };
     let gateways = status::gateway_accounts(state.desk(), present);
 
+    let problems = status::risk_problems(state.desk(), wall_ms);
+
     let report = |account: &&AccountId| {
+        let books = state.trading().journal.books.get(*account);
         let gateway = gateways.iter().find(|gateway| gateway.id == **account);
         let mut discrepancies = gateway.map(blocks).unwrap_or_default();
         discrepancies.extend(unresolved(state, account, present));
         discrepancies.extend(findings(state, account));
-        discrepancies.extend(balances(state.trading().balances.get(*account)));
+        discrepancies.extend(totals(state.trading().balances.get(*account), books, wall_ms));
+        discrepancies.extend(books.and_then(overdue_lists));
+        discrepancies.extend(missing_coins(&problems, account));
         discrepancies.extend(settings(state, account));
         discrepancies.extend(restored_orders(state, account));
         discrepancies.extend(unassigned_positions(state, account));
-        v1::AccountReport { account: account.to_string(), discrepancies }
+        discrepancies.extend(books.into_iter().flat_map(closed_restored_trades));
+
+        v1::AccountReport {
+            account: account.to_string(),
+            discrepancies,
+            compared_ms: books.and_then(|books| books.compared.as_ref()).map(|compared| compared.wall_ms),
+            verified_ms: books.and_then(Books::verified_ms),
+            run: books.and_then(run_of),
+        }
     };
     accounts.iter().map(report).collect()
 }
@@ -58,26 +74,78 @@ fn unresolved(state: &State, account: &AccountId, present: TermAndTime) -> Optio
     Some(line("unresolved", format!("orders with an unknown outcome: {orders}"), "tenure order unresolved"))
 }
 
-/// Returns a line if the balances cannot be compared yet, or if some differ without being a finding.
-fn balances(balances: Option<&Balances>) -> Option<v1::Discrepancy> {
+fn run_of(books: &Books) -> Option<v1::VerificationRun> {
+    let lists = books.lists.len() as u32;
+    books.run.map(|_| v1::VerificationRun { lists, verified_lists: lists - books.requested_lists() as u32 })
+}
+
+/// Returns a line if the totals were not compared lately, or if some differ without being a finding.
+fn totals(balances: Option<&Balances>, books: Option<&Books>, wall_ms: i64) -> Option<v1::Discrepancy> {
+    let not_compared = |what: String| Some(line("not_compared", what, "wait, and see `tenure status`"));
     let Some(balances) = balances.filter(|balances| !balances.is_provisional) else {
-        return Some(line(
-            "not_compared",
-            "the opening balances are not confirmed yet".into(),
-            "wait, and see `tenure status`",
-        ));
+        return not_compared("the opening balances are not confirmed yet".into());
     };
 
     // A difference becomes a finding only if it lasts. From then on `findings` lists it.
-    let pending = balances.assets.iter().filter(|(asset, balance)| {
-        balance.expected() != balance.actual && !balances.findings.contains_key(*asset)
-    });
-    let assets = named(pending.map(|(asset, _)| asset))?;
+    let pending = match books.map(|books| &books.compared) {
+        Some(None) => return not_compared("the balances have not been compared yet".into()),
+        Some(Some(compared)) if compared.is_stale(wall_ms) => {
+            let since = text::rfc3339_clamped(compared.wall_ms);
+            return not_compared(format!(
+                "the leader has not been able to read the account at its exchange since {since}"
+            ));
+        }
+        Some(Some(Compared { pending_assets, pending_symbols, .. })) => {
+            named(pending_assets.iter().map(Asset::as_str).chain(pending_symbols.iter().map(Symbol::as_str)))
+        }
+        // Without a journal the log has no result of a comparison, only the exchange's last answer.
+        None => {
+            let differs = |(asset, it): &(&Asset, &Balance)| {
+                it.expected() != it.actual && !balances.findings.contains_key(*asset)
+            };
+            named(balances.assets.iter().filter(differs).map(|(asset, _)| asset))
+        }
+    }?;
     Some(line(
         "balance_pending",
-        format!("balances that are still being compared: {assets}"),
+        format!("balances that are still being compared: {pending}"),
         "wait up to 90 s",
     ))
+}
+
+fn overdue_lists(books: &Books) -> Option<v1::Discrepancy> {
+    let lists = named(books.overdue_lists().map(|(list, _)| list))?;
+    Some(line("not_verified", format!("the verification has fallen behind: {lists}"), "tenure reconcile run"))
+}
+
+/// Returns a line if the strategies' positions have coins that the account lacks.
+fn missing_coins(problems: &[RiskProblem], wanted: &AccountId) -> Option<v1::Discrepancy> {
+    let assets = problems.iter().filter_map(|problem| match problem {
+        RiskProblem::CoinsMissing { account, asset, .. } if account == wanted => Some(asset),
+        _ => None,
+    });
+    Some(line(
+        "coins_missing",
+        format!("positions exceed the balances of {}", named(assets)?),
+        "tenure status",
+    ))
+}
+
+/// Returns a line for each position from after a backup that is flat again. Its profit counts for no
+/// strategy's limit.
+fn closed_restored_trades(books: &Books) -> impl Iterator<Item = v1::Discrepancy> {
+    let is_closed = |key: &&PositionKey| key.holder == Holder::Restored && !books.lots.contains_key(*key);
+    books.unassigned.keys().filter(is_closed).map(|key| {
+        let symbol = position::name(&key.symbol, key.position_side);
+        line(
+            "restored_trades",
+            format!("the profit of trades in {symbol} from after the backup belongs to no strategy"),
+            &format!(
+                "tenure journal assign {} --from restored --strategy S --reason WHY",
+                position::options(key)
+            ),
+        )
+    })
 }
 
 fn findings(state: &State, account: &AccountId) -> impl Iterator<Item = v1::Discrepancy> {

@@ -313,6 +313,15 @@ async fn desk_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
         ..Default::default()
     };
     let accept = v1::AcceptFindingRequest { id: 1, reason: reason(), ..Default::default() };
+    let verify = v1::VerifyRequest { account: "desk".into(), ..Default::default() };
+    let assign = v1::AssignRequest {
+        account: "desk".into(),
+        strategy: "mm".into(),
+        symbol: "BTCUSDT".into(),
+        from: v1::PositionSource::ByHand.into(),
+        reason: reason(),
+        ..Default::default()
+    };
     let job = Some(v1::Job { kind: v1::JobKind::Backup.into(), passed: true, ..Default::default() });
     vec![
         (Method::ConfigApply, apply.encode_to_vec()),
@@ -322,6 +331,8 @@ async fn desk_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
         (Method::AccountAdjustPosition, adjust.encode_to_vec()),
         (Method::AccountAcknowledgeLostStop, acknowledge.encode_to_vec()),
         (Method::AccountAcceptFinding, accept.encode_to_vec()),
+        (Method::AccountVerify, verify.encode_to_vec()),
+        (Method::AccountAssign, assign.encode_to_vec()),
         (Method::ClusterRecordJob, v1::RecordJobRequest { job, ..Default::default() }.encode_to_vec()),
     ]
 }

@@ -47,6 +47,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::BackupAtRisk
         | Code::DrillOverdue
         | Code::DrillFailed
+        | Code::HistoryIncomplete
         | Code::PermissionsOff
         | Code::TokenExpiring => Effect::Harmless,
         _ if problem.severity == "critical" => Effect::Cluster,
@@ -59,6 +60,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::SymbolsClosed
         | Code::BalanceDiffers
         | Code::PositionDiffers
+        | Code::JournalDiffers
         | Code::PositionLiquidated
         | Code::SettingsDiffer
         | Code::StopFailed
@@ -105,7 +107,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         Code::AccountClosed | Code::OrdersUnresolved | Code::BreakerOpen | Code::OrdersNotSent | Code::ComparisonFailed => {
             Effect::Trading
         }
-        Code::LiquidationNear | Code::FlattenWaiting | Code::CountdownFailed | Code::ExchangeOverloaded | Code::IncomeUnread | Code::SettingsUnread => {
+        Code::LiquidationNear | Code::FlattenWaiting | Code::CountdownFailed | Code::ExchangeOverloaded | Code::IncomeUnread | Code::VerificationBehind | Code::SettingsUnread => {
             Effect::Trading
         }
         _ => Effect::Cluster,

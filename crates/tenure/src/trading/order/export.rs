@@ -10,13 +10,13 @@ use std::io::{self, BufWriter, Write};
 
 use anyhow::Result;
 use serde::Serialize;
-use serde_json::Value;
 use tenure_client::Client;
 use tenure_json::order::{Fill, View};
 
-use super::args::{Export, ExportFormat};
+use super::args::Export;
 use super::columns::{order_column_names, order_columns};
 use super::read::{Pages, request};
+use crate::trading::rows::{Rows, cells_of};
 
 /// The columns of fills.
 const FILL_COLUMNS: [&str; 20] = [
@@ -92,66 +92,6 @@ impl<'a> FillRow<'a> {
             realized_profit: &fill.realized_profit,
         }
     }
-
-    fn columns(&self) -> Vec<String> {
-        let mut fields = serde_json::json!(self);
-        let cell = |name| match fields[name].take() {
-            Value::Null => String::new(),
-            Value::String(text) => text,
-            other => other.to_string(),
-        };
-        FILL_COLUMNS.map(cell).into()
-    }
-}
-
-/// Writer of rows in one of the formats.
-enum Rows<W: Write> {
-    Csv(Box<csv::Writer<W>>),
-    Jsonl(W),
-}
-
-impl<W: Write> Rows<W> {
-    /// Creates the writer. CSV begins with the column names.
-    fn new(format: ExportFormat, columns: &[&str], to: W) -> Result<Self> {
-        Ok(match format {
-            ExportFormat::Jsonl => Self::Jsonl(to),
-            ExportFormat::Csv => {
-                let mut builder = csv::WriterBuilder::new();
-                let mut csv = builder.has_headers(false).terminator(csv::Terminator::CRLF).from_writer(to);
-                // Write them even if there are no rows.
-                csv.write_record(columns).map_err(into_io_error)?;
-                Self::Csv(Box::new(csv))
-            }
-        })
-    }
-
-    /// Writes a record: in CSV its `columns`.
-    fn row(&mut self, record: &impl Serialize, columns: impl FnOnce() -> Vec<String>) -> io::Result<()> {
-        match self {
-            Self::Csv(csv) => csv
-                .write_record(columns().iter().map(|cell| text::csv_cell(cell).into_owned()))
-                .map_err(into_io_error),
-            Self::Jsonl(to) => {
-                serde_json::to_writer(&mut *to, record)?;
-                to.write_all(b"\n")
-            }
-        }
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        match self {
-            Self::Csv(csv) => csv.flush(),
-            Self::Jsonl(to) => to.flush(),
-        }
-    }
-}
-
-/// Unwraps an I/O error, so that the caller still recognises a closed pipe.
-fn into_io_error(error: csv::Error) -> io::Error {
-    match error.into_kind() {
-        csv::ErrorKind::Io(error) => error,
-        other => io::Error::other(format!("{other:?}")),
-    }
 }
 
 pub(super) async fn run(client: &Client, arguments: Export) -> Result<()> {
@@ -176,16 +116,18 @@ fn write<W: Write>(rows: &mut Rows<W>, order: &View, fills: bool) -> io::Result<
     }
     for fill in &order.fills {
         let row = FillRow::new(order, fill);
-        rows.row(&row, || row.columns())?;
+        rows.row(&row, || cells_of(&row, &FILL_COLUMNS))?;
     }
     Ok(())
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
     use wire::v1;
 
     use super::*;
+    use crate::trading::order::args::ExportFormat;
 
     fn order() -> View {
         let fill = |trade_id: &str, bust| v1::Fill {

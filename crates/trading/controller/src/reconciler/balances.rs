@@ -66,7 +66,7 @@ pub(super) struct Verdicts {
 pub(super) enum Evidence {
     /// The read lag has not passed since its statement.
     TooEarly,
-    /// These symbols must still be read.
+    /// These symbols must still be read, or the journal verified.
     Missing(Vec<Symbol>),
     Complete,
     /// These symbols were not read within [`EVIDENCE_TIMEOUT`]. The mismatch is judged without them.
@@ -92,6 +92,7 @@ impl Reconciler<'_> {
         }
 
         self.record_opening(&statement, listed).await?;
+        self.drop_outdated(mismatches);
 
         // The first comparison of a take-over must not wait for the wallet.
         if previous.is_some() && self.needs_wallet(venue, &statement, mismatches)? {
@@ -126,6 +127,19 @@ impl Reconciler<'_> {
 
         self.record_balances(entries).await?;
         Ok(verdicts)
+    }
+
+    /// Drops the mismatches whose statements can no longer be judged, so that this one raises them anew. A
+    /// statement is judged by the fills since its time, which the orders in memory have. They lack those of
+    /// an order that has gone to the history, and the corrections of the verification.
+    fn drop_outdated(&self, mismatches: &mut Mismatches) {
+        let has_corrections = std::mem::take(&mut self.progress.lock().schedule.has_corrections);
+        let archived_to = self.state().orders().archived_early_until();
+
+        let can_be_judged =
+            |it: &Mismatch| !has_corrections && archived_to < Some(it.statement.fills_logged_from);
+        mismatches.assets.retain(|_, mismatch| can_be_judged(mismatch));
+        mismatches.positions.retain(|_, mismatch| can_be_judged(mismatch));
     }
 
     /// Returns whether the wallet should be read now: a mismatch is about to become a finding, or the account
@@ -279,7 +293,8 @@ impl Reconciler<'_> {
 
         // A trade in any of these symbols could explain the mismatch.
         let unread = self.symbols_not_read_since(mismatch.symbols.iter(), visible_at);
-        if unread.is_empty() {
+        let awaits_verification = self.awaits_verification(mismatch);
+        if unread.is_empty() && !awaits_verification {
             return Evidence::Complete;
         }
 
@@ -440,6 +455,14 @@ impl Reconciler<'_> {
 impl Mismatches {
     pub(super) fn is_empty(&self) -> bool {
         self.assets.is_empty() && self.positions.is_empty()
+    }
+
+    /// Returns the assets and the symbols that have one.
+    pub(super) fn names(&self) -> (BTreeSet<Asset>, BTreeSet<Symbol>) {
+        (
+            self.assets.keys().cloned().collect(),
+            self.positions.keys().map(|(symbol, _)| symbol.clone()).collect(),
+        )
     }
 }
 

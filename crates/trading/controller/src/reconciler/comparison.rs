@@ -13,6 +13,8 @@ use std::time::Duration;
 use domain::desk::books;
 use domain::orders::id::OrderId;
 use domain::orders::report::Report;
+use domain::trading::journal::JournalAction;
+use domain::trading::journal::progress::Compared;
 use domain::trading::venue::Venue;
 use domain::trading::{BlockCause, LedgerEntry, TradingBlock};
 use domain::{AccountNumber, Serial, Symbol, level};
@@ -78,6 +80,7 @@ impl Reconciler<'_> {
                 }
                 if compared_at.elapsed() >= self.interval(&mismatches)
                     || self.configuration().revision() != revision
+                    || self.is_awaited(compared_at)
                 {
                     break Trigger::Routine;
                 }
@@ -88,6 +91,24 @@ impl Reconciler<'_> {
                 self.prompts.settings.raise();
             }
         }
+    }
+
+    /// Returns whether the next comparison should not wait for its interval: the verification has corrected
+    /// the books, an operator's run waits for it, or the log has none since the feature level was raised.
+    fn is_awaited(&self, compared_at: Instant) -> bool {
+        if compared_at.elapsed() < COMPARE_INTERVAL_IN_DOUBT.max(self.shortest_interval()) {
+            return false;
+        }
+
+        let has_corrections = self.progress.lock().schedule.has_corrections;
+        let is_first = self
+            .state()
+            .trading()
+            .journal
+            .books
+            .get(&self.handle.account)
+            .is_some_and(|it| it.compared.is_none());
+        has_corrections || is_first || self.run_to_end().is_some()
     }
 
     /// Waits briefly for the event stream: a comparison before the subscription must be repeated after it.
@@ -132,10 +153,14 @@ impl Reconciler<'_> {
             interval = Duration::ZERO;
         }
 
-        // The comparisons of all accounts together must leave room in the rate limit.
+        interval.max(self.shortest_interval())
+    }
+
+    /// Returns the interval at which the comparisons of all accounts together leave room in the rate limit.
+    fn shortest_interval(&self) -> Duration {
         let exchange = self.handle.exchange();
         let accounts = self.controller.accounts_at(exchange).len();
-        interval.max(exchange.shortest_interval(&QUERIES, accounts, COMPARISON_LOAD_PERCENT))
+        exchange.shortest_interval(&QUERIES, accounts, COMPARISON_LOAD_PERCENT)
     }
 
     /// Repeats a comparison until it succeeds. Returns its trigger, which is a gap if there was one by then.
@@ -196,6 +221,9 @@ impl Reconciler<'_> {
             adapter.venue().now_ms().ok_or_else(|| local_error("the exchange's clock was not measured"))?;
         let asked_at = self.controller.term_and_time(self.term).now;
 
+        let asked_wall_ms = self.controller.0.replica.wall_ms();
+        let ends_run = self.run_to_end();
+
         // Taken before the queries, so that an order that is placed during them cannot seem to be missing.
         let resting = self.resting_orders();
         let listed_from = Instant::now();
@@ -223,6 +251,7 @@ impl Reconciler<'_> {
         // No symbol waits for the margin figures.
         self.handle.wake();
         self.record_margins(margins).await?;
+        self.record_comparison((asked_ms, asked_wall_ms), mismatches, ends_run).await?;
 
         if let Some(former) = former
             && self.may_renumber(mismatches)
@@ -231,6 +260,24 @@ impl Reconciler<'_> {
             self.record_ledger(LedgerEntry::Renumber { former, number }).await?;
         }
         Ok(())
+    }
+
+    /// Logs when the totals were compared, and which of them are still in doubt. The report agrees only on
+    /// that.
+    async fn record_comparison(
+        &self,
+        (venue_ms, wall_ms): (i64, i64),
+        mismatches: &Mismatches,
+        ends_run: Option<Serial>,
+    ) -> Result<(), ReadError> {
+        if !self.state().trading().journal.books.contains_key(&self.handle.account) {
+            return Ok(());
+        }
+
+        let valid_ms = 2 * COMPARE_INTERVAL.max(self.shortest_interval()).as_millis() as u64;
+        let (pending_assets, pending_symbols) = mismatches.names();
+        let compared = Compared { venue_ms, wall_ms, valid_ms, pending_assets, pending_symbols };
+        self.record_journal(JournalAction::Compared { compared, ends_run }).await
     }
 
     /// Returns the account's orders that are open at the exchange, according to the log.

@@ -5,7 +5,8 @@
 //! which it has all rows. That time must never move before they are logged.
 
 use domain::trading::futures::books::FuturesEntry;
-use domain::trading::futures::income::Income;
+use domain::trading::futures::income::{Income, IncomeLog};
+use domain::trading::journal::List;
 use venue::{IncomePage, ReadError, ReadKind};
 
 use super::{Reconciler, local_error};
@@ -33,9 +34,12 @@ impl Reconciler<'_> {
         loop {
             let reservation = self.reserve(&[ReadKind::Income], Priority::Comparison)?;
             let page = self.query_uncounted(self.handle.adapter.income(from_ms)).await?;
-            let IncomePage { income, read_to_ms, next_ms } = page;
+            let IncomePage { income, unreadable, read_to_ms, next_ms } = page;
             drop(reservation);
 
+            if unreadable > 0 {
+                self.request_verification(List::Income);
+            }
             self.record_futures(self.new_income(income)).await?;
             self.record_income_read_to(read_to_ms).await?;
 
@@ -57,11 +61,21 @@ impl Reconciler<'_> {
     }
 
     /// Returns an entry for each row that the log lacks.
-    fn new_income(&self, mut rows: Vec<Income>) -> Vec<FuturesEntry> {
-        if let Some(books) = self.state().trading().futures.get(&self.handle.account) {
-            rows.retain(|row| books.income.is_news(row));
+    pub(super) fn new_income(&self, rows: Vec<Income>) -> Vec<FuturesEntry> {
+        let state = self.state();
+        let mut log =
+            state.trading().futures.get(&self.handle.account).map(|it| it.income.clone()).unwrap_or_default();
+        drop(state);
+
+        let mut entries = Vec::new();
+        for row in rows {
+            let row = with_own_id(row, &log);
+            if log.is_news(&row) {
+                log.recent.insert(row.id.clone(), row.clone());
+                entries.push(FuturesEntry::Income(row));
+            }
         }
-        rows.into_iter().map(FuturesEntry::Income).collect()
+        entries
     }
 
     /// Logs that all income before a time is recorded. The log then drops the single rows. So the logged time
@@ -74,5 +88,15 @@ impl Reconciler<'_> {
             return Ok(());
         }
         self.record_futures(vec![FuturesEntry::IncomeReadTo(read_to_ms)]).await
+    }
+}
+
+/// Adds its amount to the id of a row if the log has another row under that id. The funding of both legs of a
+/// hedge can have one id, and the log would take the second for a copy.
+fn with_own_id(row: Income, log: &IncomeLog) -> Income {
+    let is_taken = log.recent.get(&row.id).is_some_and(|known| known.amount != row.amount);
+    match format!("{}:{}", row.id, row.amount).parse() {
+        Ok(id) if is_taken => Income { id, ..row },
+        _ => row,
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct Statement {
     pub(super) asked_ms: i64,
     /// Earliest and latest time of the exchange that it can show.
     pub(super) from_ms: i64,
-    to_ms: i64,
+    pub(super) to_ms: i64,
     /// The time that it claims to show. It only chooses among several possible differences.
     updated_ms: Option<i64>,
     /// Log time before which no fill after `from_ms` was logged.
@@ -171,8 +171,8 @@ impl Flows {
             let Some(instrument) = venue.symbols.get(order.symbol()) else { continue };
             let position = (order.symbol().clone(), order.position_side());
             let evidence = order.evidence();
-            for (_, fill) in evidence.fills.iter() {
-                let Some(change) = ExecutionChange::of_fill(order, fill) else { continue };
+            for (key, fill) in evidence.fills.iter() {
+                let Some(change) = ExecutionChange::of_fill(order, key, fill) else { continue };
                 // The answer to a new order has no time for each fill.
                 let Some(venue_ms) = fill.venue_ms.or(order.submitted_ms()) else { continue };
                 flows.add_fill(&change, instrument, venue_ms);

@@ -14,6 +14,7 @@ use domain::orders::report::{Fact, OrderName, Report, ReportSource, Terms};
 use domain::orders::table::Row;
 use domain::trading::LedgerEntry;
 use domain::trading::futures::books::FuturesEntry;
+use domain::trading::journal::List;
 use domain::{Symbol, VenueOrderId, level};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -113,7 +114,14 @@ impl Reconciler<'_> {
         while let Some(from) = self.cursor(symbol) {
             let page = self.query_uncounted(self.handle.adapter.trades(symbol, &from)).await?;
             drop(reservation);
-            let Some(Trades { trades, read_to, has_more, lost }) = page else { return Ok(Listing::Unknown) };
+            let Some(Trades { trades, unreadable, read_to, has_more, lost }) = page else {
+                return Ok(Listing::Unknown);
+            };
+
+            // The cursor moves past such a row, so only a read by time finds it again.
+            if unreadable > 0 {
+                self.request_verification(List::Trades(symbol.clone()));
+            }
 
             // The trades come before the cursor. After a failure between the two, the page is only read
             // again.
@@ -167,7 +175,7 @@ impl Reconciler<'_> {
 
     /// Records trades, and the status of the symbol's unlisted orders. If the trades of one order cannot be
     /// recorded yet, it records the rest and fails.
-    async fn record_trades(&self, symbol: &Symbol, trades: Vec<Trade>) -> Result<(), ReadError> {
+    pub(super) async fn record_trades(&self, symbol: &Symbol, trades: Vec<Trade>) -> Result<(), ReadError> {
         let mut by_order: BTreeMap<VenueOrderId, Vec<Trade>> = BTreeMap::new();
         for trade in trades {
             by_order.entry(trade.key.venue_order_id.clone()).or_default().push(trade);

@@ -73,6 +73,11 @@ pub(super) fn judge(query: &OrderQuery, asked_ms: i64) -> Absence {
     }
 }
 
+/// Returns the earliest time at which the second "not found" of a proof could have been asked for.
+pub(super) fn second_query_ms(proof: AbsenceProof) -> i64 {
+    proof.settled_ms.saturating_add(SECOND_QUERY_DELAY_MS)
+}
+
 /// Returns the resolution while nothing is proven.
 pub(super) fn not_yet(ask_after_ms: i64, not_found_ms: Option<i64>) -> Resolution {
     let ask_after = Duration::from_millis(ask_after_ms.max(0).cast_unsigned());

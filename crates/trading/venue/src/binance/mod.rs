@@ -25,6 +25,7 @@ mod relay;
 mod row;
 mod search;
 mod session;
+mod shared_lists;
 mod signature;
 mod socket;
 mod spot;

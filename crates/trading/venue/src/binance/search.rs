@@ -12,10 +12,11 @@ use domain::orders::id::ClientOrderId;
 use super::absence;
 use super::row::{self, Row};
 use super::session::{Parameters, Session};
+use super::shared_lists::Need;
 use super::transport::invalid_answer;
 use crate::exchange::ReadError;
 use crate::limits::{PAGE_ROWS, PAGES_MAX};
-use crate::queries::{AbsenceProof, OrderQuery, Resolution};
+use crate::queries::{AbsenceProof, OrderQuery, ReadKind, Resolution};
 
 /// How long before the deadline of an order its first trade can be: the longest window that Binance accepts.
 const WINDOW_MS_MAX: i64 = 60_000;
@@ -49,14 +50,16 @@ pub(super) struct Search<'a> {
     query: &'a OrderQuery,
     /// The order cannot have been placed before this time.
     since_ms: i64,
+    /// A list that was requested at this time or later must have the order, if it exists.
+    shown_ms: i64,
     /// A row that could be the order, or a trade of it.
     doubtful: Option<Row>,
 }
 
 impl<'a> Search<'a> {
-    pub(super) fn new(session: &'a Session, query: &'a OrderQuery) -> Self {
+    pub(super) fn new(session: &'a Session, query: &'a OrderQuery, proof: AbsenceProof) -> Self {
         let since_ms = query.deadline_ms.unwrap_or_default().saturating_sub(WINDOW_MS_MAX);
-        Self { session, query, since_ms, doubtful: None }
+        Self { session, query, since_ms, shown_ms: absence::second_query_ms(proof), doubtful: None }
     }
 
     /// Searches the open orders, the recent orders and the orders of recent trades. Returns the row of the
@@ -99,12 +102,26 @@ impl<'a> Search<'a> {
 
     /// Reads a list of the symbol that has no pages.
     pub(super) async fn open(&self, path: &str) -> Result<Vec<Row>, ReadError> {
-        self.session.read(path, self.of_symbol()).await
+        self.shared(path, i64::MIN, self.session.read(path, self.of_symbol())).await
     }
 
     /// Reads a list of the symbol from the earliest time of the order on.
     pub(super) async fn recent(&self, path: &str, paging: Paging) -> Result<Vec<Row>, ReadError> {
-        self.session.list(path, self.of_symbol(), ("startTime", self.since_ms.to_string()), paging).await
+        let read =
+            self.session.list(path, self.of_symbol(), ("startTime", self.since_ms.to_string()), paging);
+        self.shared(path, self.since_ms, read).await
+    }
+
+    async fn shared(
+        &self,
+        path: &str,
+        since_ms: i64,
+        read: impl Future<Output = Result<Vec<Row>, ReadError>>,
+    ) -> Result<Vec<Row>, ReadError> {
+        let now_ms = self.session.now_ms()?;
+        let need =
+            Need { symbol: &self.query.order.symbol, path, since_ms, asked_from_ms: self.shown_ms, now_ms };
+        self.session.shared_lists.get(need, read).await
     }
 
     /// Returns the row among `orders` whose `id_field` has the wanted client order id.
@@ -145,6 +162,19 @@ impl<'a> Search<'a> {
 }
 
 impl Session {
+    /// Estimates the weight of a query by the market's `cost`. A proof of absence whose lists another proof
+    /// has read weighs as much as any query of an order.
+    pub(super) fn cost(&self, kind: ReadKind<'_>, cost: impl Fn(ReadKind<'_>) -> u32) -> u32 {
+        match kind {
+            ReadKind::Order(query)
+                if self.now_ms().is_ok_and(|ms| self.shared_lists.has(&query.order.symbol, ms)) =>
+            {
+                cost(ReadKind::Order(&OrderQuery { not_found_ms: None, ..query.clone() }))
+            }
+            _ => cost(kind),
+        }
+    }
+
     /// Queries one order by its number; `None` if Binance does not have it, or does not know the symbol.
     pub(super) async fn order(
         &self,

@@ -18,6 +18,7 @@ use tokio::sync::broadcast;
 use super::message::InvalidMessage;
 use super::order_count::OrderLimits;
 use super::refusal::{Refusal, is_refused_with};
+use super::shared_lists::SharedLists;
 use super::signature::query;
 use super::transport::{Transport, request};
 use super::venue::Binance;
@@ -44,6 +45,7 @@ pub(crate) struct Session {
     /// The same transport, as callers see it.
     pub(super) venue: Binance,
     pub(super) order_limits: OrderLimits,
+    pub(super) shared_lists: SharedLists,
     /// Passes the exchange's balance events on to the subscribers that relay them to bots.
     pub(super) balance_events: broadcast::Sender<BalanceEvent>,
 }
@@ -52,7 +54,15 @@ impl Session {
     pub(super) fn new(id: AccountId, key: KeySlot, transport: Arc<Transport>) -> Self {
         let balance_events = broadcast::Sender::new(BALANCE_EVENTS_QUEUED_MAX);
         let venue = Binance(transport.clone());
-        Self { id, key, transport, venue, order_limits: OrderLimits::default(), balance_events }
+        Self {
+            id,
+            key,
+            transport,
+            venue,
+            order_limits: OrderLimits::default(),
+            shared_lists: SharedLists::default(),
+            balance_events,
+        }
     }
 
     /// Sends a new order once, with the timestamp of its authorisation. `order_query` returns its query

@@ -41,7 +41,7 @@ pub(crate) fn adjust_position(
 
     desk.audit(audit)?;
     let price = desk.trading.market_price(account, symbol, desk.clock.wall_ms().unwrap_or_default());
-    desk.trading.adjust(adjustment, price);
+    desk.trading.adjust(adjustment, price, desk.clock.level);
     for position in source.iter().chain(&target) {
         order_store::follow_position(desk, position);
     }

@@ -2,7 +2,7 @@
 //!
 //! A command that names no followed account, or no open finding, changes nothing.
 
-use super::futures;
+use super::{futures, verification};
 use crate::desk::DeskMut;
 use crate::trading::SwitchResult;
 use crate::trading::balance::BalanceEntry;
@@ -39,7 +39,9 @@ pub(crate) fn accept_finding(
     audit: Audit,
 ) -> Result<TradingAnswer, Refusal> {
     audit.check()?;
-    let accepted = accept_balance_finding(desk, id).or_else(|| futures::accept_symbol_finding(desk, id));
+    let accepted = accept_balance_finding(desk, id)
+        .or_else(|| futures::accept_symbol_finding(desk, id))
+        .or_else(|| verification::accept_doubt(desk, id));
     let Some(subject) = accepted else { return Ok(TradingAnswer::Unknown) };
 
     desk.audit(Audit { subject, ..audit })?;

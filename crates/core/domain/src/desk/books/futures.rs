@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::prices;
 use crate::desk::protection::{self, Event};
-use crate::desk::{DeskMut, DeskView, order_store};
+use crate::desk::{DeskMut, DeskView, journal, order_store};
 use crate::orders::external::ForcedCause;
 use crate::orders::{Fact, OrderId, Report};
 use crate::trading::command::TradingAnswer;
@@ -15,6 +15,8 @@ use crate::trading::futures::PositionName;
 use crate::trading::futures::books::{
     FindingKind, FuturesEntry, PositionDifference, ShownPosition, SymbolFinding,
 };
+use crate::trading::futures::income::Income;
+use crate::trading::journal::Payment;
 use crate::trading::{Market, MarketPrice, SwitchResult, Total, Trading};
 use crate::{AccountId, Decimal, Serial, level};
 
@@ -44,9 +46,21 @@ pub(crate) fn record_futures(
             book_difference(desk, account, &name, difference);
             true
         }
+        (FuturesEntry::Income(income), Some(_)) => record_income(desk, account, income),
         (entry, Some(_)) => desk.trading.record_futures(account, entry, desk.clock.serial),
     };
     TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
+}
+
+/// Counts and journals a row of income, unless it has counted before. Returns whether it was new.
+fn record_income(desk: &mut DeskMut<'_>, account: &AccountId, income: Income) -> bool {
+    let position = desk.trading.position_paying(account, &income);
+    let is_new =
+        desk.trading.record_futures(account, FuturesEntry::Income(income.clone()), desk.clock.serial);
+    if is_new {
+        journal::book_payment(desk, account, Payment { income, is_reversal: false }, position);
+    }
+    is_new
 }
 
 fn follows_futures(desk: DeskView<'_>, account: &AccountId) -> bool {

@@ -6,9 +6,10 @@
 use super::room;
 use crate::activity::Activity;
 use crate::desk::protection::{self, Event};
-use crate::desk::{DeskMut, bots, kill_switch};
+use crate::desk::{DeskMut, bots, journal, kill_switch};
 use crate::orders::table::Row;
 use crate::orders::{Fill, FillKey, Order, OrderId, TermAndTime};
+use crate::trading::execution::ExecutionChange;
 use crate::trading::{PositionKey, Total};
 use crate::{TermClock, level};
 
@@ -38,7 +39,11 @@ pub(crate) fn put_order_with(desk: &mut DeskMut<'_>, mut after: Order, trades: &
     // Book the new fills. The mass cancels come before the table, because they compare the order with its
     // stored version.
     let position_before = desk.trail.is_observed().then(|| desk.trading.quantity(&after.position_key()));
-    desk.trading.count_order(before.as_deref(), &after, trades, desk.clock.level);
+    let changes = ExecutionChange::between(before.as_deref(), &after, trades, desk.clock.level);
+    for change in &changes {
+        desk.trading.count_execution(change, desk.clock.level);
+    }
+    journal::book_fills(desk, before.as_deref(), &after, changes);
     kill_switch::note_in_mass_cancels(desk, &after);
 
     let after = Row::new(after);

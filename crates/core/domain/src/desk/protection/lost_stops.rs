@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 
 use super::{Counted, PositionStops, position_stops};
 use crate::desk::DeskView;
-use crate::limits::{CLOSING_FILL_DELAY_MS_MAX, UNCOVERED_MS_MAX};
+use crate::level;
+use crate::limits::{CLOSING_FILL_DELAY_MS_MAX, LIFTED_MS_MAX, UNCOVERED_MS_MAX};
 use crate::orders::{Order, OrderId, StopKind};
 use crate::trading::protection::{EndedStop, StopEnd};
 use crate::trading::{Holder, PositionKey};
@@ -32,6 +33,7 @@ pub(crate) fn lost_stops(desk: DeskView<'_>) -> impl Iterator<Item = (&PositionK
     // Only a position with a record or with open orders can have lost a stop. After a restore any can.
     let with_history = desk.trading.incidents.keys().chain(desk.trading.protection.watches.keys());
     let mut keys: BTreeSet<_> = with_history.chain(desk.exposures.positions()).collect();
+    keys.extend(desk.trading.switches.lifted_stops.values().map(|lifted| &lifted.position));
     if desk.trading.switches.is_recovering {
         keys.extend(desk.trading.position_keys());
     }
@@ -75,12 +77,29 @@ pub(crate) fn lost_stop(desk: DeskView<'_>, key: &PositionKey) -> Option<LostSto
 
     // These causes last, so an acknowledgement must hide them.
     let acknowledged = watch.and_then(|watch| watch.acknowledged);
+    if let Some(stop) = overdue_lifted_stop(desk, key).filter(|_| acknowledged.is_none()) {
+        return Some(LostStop::Ended(stop, StopEnd::ByCluster));
+    }
     if acknowledged.is_none() && is_bare_after_recovery(desk, key, &stops) {
         return Some(LostStop::Unknown);
     }
 
     let is_overdue = watch?.uncovered_since?.plus_ms(UNCOVERED_MS_MAX) <= desk.clock.now;
     (is_overdue && acknowledged.is_none()).then_some(LostStop::Missing)
+}
+
+/// Returns a stop that the cluster has lifted for a sale, if the position has outlasted it for too long.
+fn overdue_lifted_stop(desk: DeskView<'_>, key: &PositionKey) -> Option<OrderId> {
+    if desk.clock.level < level::LIFTED_STOPS_GET_LOST {
+        return None;
+    }
+
+    let lifted = desk.trading.switches.lifted_stops.iter().filter(|(_, lifted)| lifted.position == *key);
+    let mut ended =
+        lifted.filter_map(|(id, _)| desk.orders.get(*id)).filter(|stop| stop.end_at_venue().is_some());
+    let is_overdue =
+        |stop: &Order| stop.settled_at.unwrap_or(stop.updated_at).plus_ms(LIFTED_MS_MAX) <= desk.clock.now;
+    ended.find(|stop| stop.may_be_stop_loss() && is_overdue(stop)).map(|stop| stop.id)
 }
 
 /// Returns whether a stop has just expired with its position, so that the fill which has closed that can

@@ -323,9 +323,13 @@ pub(crate) fn position_losing_stop(desk: DeskView<'_>, order: &Order) -> Option<
     let key = position_behind(desk, stop).filter(|key| desk.protects(key))?;
     let end = watches.get(&key)?.ended_stop?.end;
 
-    // Together with its successor the stop could close the position twice.
-    let has_successor =
-        PositionStops::of(desk, &key).of_kind(StopKind::StopLoss).any(|other| other.id > stop.id);
+    // Together with its successor the stop could close the position twice. A reducing futures stop cannot, so
+    // it stays until the venue has the successor, which may never be sent.
+    let awaits_confirmation = desk.clock.level >= level::SUCCESSORS_ARE_CONFIRMED
+        && stop.market == Market::Linear
+        && stop.is_reducing();
+    let is_successor = |other: &Row| other.id > stop.id && (other.venue.is_alive() || !awaits_confirmation);
+    let has_successor = PositionStops::of(desk, &key).of_kind(StopKind::StopLoss).any(is_successor);
     (!has_successor && !desk.is_in_mass_cancel(stop)).then_some((key, end))
 }
 

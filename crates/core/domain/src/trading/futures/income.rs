@@ -15,6 +15,7 @@ use crate::digest::Hasher;
 use crate::limits::INCOME_KEPT;
 use crate::orders::intent::PositionSide;
 use crate::trading::counters::NotionalKey;
+use crate::trading::journal::Payment;
 use crate::trading::profit::PositionSums;
 use crate::trading::records::Trading;
 use crate::trading::scope::PositionKey;
@@ -90,13 +91,18 @@ impl IncomeLog {
     /// Adds every field to the digest, the hash by which nodes compare their states.
     pub(super) fn feed(&self, hasher: &mut Hasher) {
         hasher.i64(self.read_to_ms).u64(self.recent.len() as u64);
-        for Income { venue_ms, id, kind, asset, amount, symbol } in self.recent.values() {
-            hasher.i64(*venue_ms).bytes(id.as_str().as_bytes()).u64(*kind as u64);
-            hasher
-                .bytes(asset.as_str().as_bytes())
-                .bytes(symbol.as_ref().map_or("", Symbol::as_str).as_bytes());
-            amount.feed(hasher);
+        for income in self.recent.values() {
+            income.feed(hasher);
         }
+    }
+}
+
+impl Income {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        let Self { venue_ms, id, kind, asset, amount, symbol } = self;
+        hasher.i64(*venue_ms).bytes(id.as_str().as_bytes()).u64(*kind as u64);
+        hasher.bytes(asset.as_str().as_bytes()).bytes(symbol.as_ref().map_or("", Symbol::as_str).as_bytes());
+        amount.feed(hasher);
     }
 }
 
@@ -104,7 +110,7 @@ impl Trading {
     /// Counts a row of income into the wallet, and into the profit of its position. Returns whether it was
     /// new.
     pub(super) fn count_income(&mut self, account: &AccountId, income: Income) -> bool {
-        let Some(balances) = self.balances.get_mut(account) else { return false };
+        let Some(balances) = self.balances.get(account) else { return false };
         let log = &mut self.futures.entry(account.clone()).or_default().income;
 
         // The opening balances contain all earlier income.
@@ -113,38 +119,38 @@ impl Trading {
         }
 
         log.insert(income.clone());
-        balances.change(&income.asset, |balance| balance.transfers = balance.transfers.plus(income.amount));
-        if income.kind != IncomeKind::Other {
-            self.count_into_profit(account, &income);
-        }
+        self.count_payment(account, &Payment { income, is_reversal: false });
         true
     }
 
-    /// Counts income into the profit of its position and of the day. That of a symbol outside the desk has no
-    /// profit to count in.
-    fn count_into_profit(&mut self, account: &AccountId, income: &Income) {
-        let Some(symbol) = &income.symbol else { return };
-        let instrument = self.configuration.instrument_of(account, symbol);
-        if instrument.is_none_or(|instrument| instrument.quote != income.asset) {
-            return;
+    /// Counts a payment into the wallet, and into the profit of its position and of the day.
+    pub(crate) fn count_payment(&mut self, account: &AccountId, payment: &Payment) {
+        let income = &payment.income;
+        let amount = payment.amount();
+        if let Some(balances) = self.balances.get_mut(account) {
+            balances.change(&income.asset, |balance| balance.transfers = balance.transfers.plus(amount));
         }
-
-        let key = self.paying_position(account, symbol);
+        let Some(key) = self.position_paying(account, income) else { return };
 
         // The sums may begin here. Without the mark price, an adjustment would leave the position unvalued
         // until its first fill.
-        let mark_price = self.market_price(account, symbol, income.venue_ms).unwrap_or_default();
+        let mark_price = self.market_price(account, &key.symbol, income.venue_ms).unwrap_or_default();
         let first_sums = PositionSums::at(mark_price, self.counters.position(&key));
         let sums = self.profits.sums.entry(key.clone()).or_insert(first_sums);
-        sums.income = sums.income.plus(income.amount);
+        sums.income = sums.income.plus(amount);
 
-        self.profits.add_to_day(&key, &income.asset, income.amount);
+        self.profits.add_to_day(&key, &income.asset, amount);
         self.profits.keep_lowest(NotionalKey::all(&key, &income.asset));
     }
 
-    /// Returns the position for which income in a symbol counts. The venue names no side, so in hedge mode it
-    /// is the greater one.
-    fn paying_position(&self, account: &AccountId, symbol: &Symbol) -> PositionKey {
+    /// Returns the position in whose profit income counts. The venue names no side, so in hedge mode it is
+    /// the greater one. A transfer has none, nor has the income of a symbol outside the desk.
+    pub(crate) fn position_paying(&self, account: &AccountId, income: &Income) -> Option<PositionKey> {
+        let symbol = income.symbol.as_ref().filter(|_| income.kind != IncomeKind::Other)?;
+        if self.configuration.instrument_of(account, symbol)?.quote != income.asset {
+            return None;
+        }
+
         let futures = self.configuration.account(account).and_then(|account| account.futures.as_ref());
         let sides = futures.map_or(&[][..], |futures| futures.position_mode.sides());
         let key_of = |side: PositionSide| self.configuration.position_of_owner(account, symbol, side);
@@ -156,6 +162,6 @@ impl Trading {
 
         // `max_by_key` takes the last of equal ones, so the reversal lets the long side win a tie.
         let greatest = sides.iter().rev().copied().map(key_of).max_by_key(size_then_traded);
-        greatest.unwrap_or_else(|| key_of(PositionSide::Both))
+        Some(greatest.unwrap_or_else(|| key_of(PositionSide::Both)))
     }
 }

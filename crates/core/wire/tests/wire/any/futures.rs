@@ -257,7 +257,7 @@ fn position_difference() -> impl Strategy<Value = PositionDifference> {
         .prop_map(|(difference, entry_price)| PositionDifference { difference, entry_price })
 }
 
-fn income() -> BoxedStrategy<Income> {
+pub(super) fn income() -> BoxedStrategy<Income> {
     (any::<i64>(), name(), select(&IncomeKind::ALL), name(), total(), option::of(name()))
         .prop_map(|(venue_ms, id, kind, asset, amount, symbol)| Income {
             venue_ms,

@@ -620,6 +620,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
             failures(),
             super::bots::bots(),
             archived(),
+            super::journal::journal(),
         ),
     )
         .prop_map(
@@ -633,7 +634,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                 profits,
                 balances,
                 protection,
-                (futures, releases, failures, bots, archived),
+                (futures, releases, failures, bots, archived, journal),
             )| {
                 let (incidents, reserves, lease_losses, protection) = protection;
                 TradingRecords {
@@ -644,6 +645,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                     releases,
                     bots,
                     archived,
+                    journal,
                     protection,
                     profits,
                     balances,

@@ -2,8 +2,8 @@
 //!
 //! Trades are read from a cursor, which on Spot is the id of the last trade that the caller has. A failed
 //! read returns [`ReadError`] and loses nothing, because the caller starts again at the same cursor. A cursor
-//! must never skip a trade that the caller asked for, except one that cannot be parsed: its order then lacks
-//! a fill, and its assets get a finding.
+//! must never skip a trade that the caller asked for, except one that cannot be parsed. The page counts
+//! those, so that the caller can read their time again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
@@ -83,7 +83,12 @@ impl Queries for Account {
 
     /// Returns an empty page: only futures have a list of income.
     fn income(&self, from_ms: i64) -> Read<'_, IncomePage> {
-        Box::pin(ready(Ok(IncomePage { income: Vec::new(), read_to_ms: from_ms, next_ms: None })))
+        Box::pin(ready(Ok(IncomePage {
+            income: Vec::new(),
+            unreadable: 0,
+            read_to_ms: from_ms,
+            next_ms: None,
+        })))
     }
 
     fn settings(&self) -> Read<'_, Option<Settings>> {
@@ -145,8 +150,12 @@ impl Account {
             page = earlier;
         }
 
-        let mut trades = row::convert(&page, TRADES, |trade: TradeMessage| trade.trade());
-        trades.retain(|trade| trade.fill.venue_ms >= Some(since_ms));
+        // A row without a time can be of any.
+        let mut wanted = page.clone();
+        wanted
+            .retain(|row| *from != TradesFrom::Now && row.field("time").is_none_or(|ms: i64| ms >= since_ms));
+        let trades = row::convert(&wanted, TRADES, |trade: TradeMessage| trade.trade());
+        let unreadable = wanted.len() - trades.len();
 
         // An empty page leaves the start as it is, except "now", which must become a fixed cursor.
         let last_id = match row::last_id(&page, "id") {
@@ -158,7 +167,7 @@ impl Account {
 
         // Nothing follows the newest page, even if it is full.
         let has_more = start.is_some() && page.len() >= PAGE_ROWS && read_to.is_some();
-        Ok(Some(Trades { trades, read_to, has_more, lost: None }))
+        Ok(Some(Trades { trades, unreadable, read_to, has_more, lost: None }))
     }
 
     /// Returns the status of orders. An id that is left out of the result was not looked up, and the caller

@@ -90,7 +90,7 @@ impl Account {
         query: &OrderQuery,
         proof: AbsenceProof,
     ) -> Result<Resolution, ReadError> {
-        let mut search = Search::new(&self.session, query);
+        let mut search = Search::new(&self.session, query, proof);
         match search.in_orders(&PATHS).await? {
             Some(row) => self.report_order(&row, query).await,
             None => Ok(search.conclude(proof)),

@@ -105,6 +105,8 @@ struct Reward {
     asset: String,
     amount: String,
     div_time: Time,
+    /// −1 for a debit, whatever the sign of the amount.
+    direction: Option<i64>,
 }
 
 /// The conversion of the dust of several assets into one.
@@ -326,7 +328,9 @@ impl ConvertTrade {
 
 impl Reward {
     fn entries(self) -> Result<Vec<WalletEntry>, InvalidMessage> {
-        Ok(vec![entry(self.div_time.ms()?, &self.asset, parse(&self.amount)?, Total::ZERO)?])
+        let amount: Total = parse(&self.amount)?;
+        let amount = if self.direction == Some(-1) { amount.absolute().negated() } else { amount };
+        Ok(vec![entry(self.div_time.ms()?, &self.asset, amount, Total::ZERO)?])
     }
 }
 

@@ -310,7 +310,7 @@ impl Exchange for Account {
     }
 
     fn cost(&self, kind: ReadKind<'_>) -> u32 {
-        weight::cost(kind)
+        self.session.cost(kind, weight::cost)
     }
 
     fn is_fault_of_bot(&self, rejection: &Rejection) -> bool {

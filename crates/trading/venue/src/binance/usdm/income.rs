@@ -35,7 +35,7 @@ const ROUNDING_MS: i64 = 1_000;
 #[serde(rename_all = "camelCase")]
 struct IncomeMessage {
     income_type: String,
-    /// Unique within the type. A number or a text.
+    /// A number or a text. The funding of both legs of a hedge can have the same.
     tran_id: Value,
     income: String,
     asset: String,
@@ -62,12 +62,14 @@ impl Account {
             next_ms = Some(start_ms + 1);
         }
 
-        let income = row::convert(&rows, INCOME, IncomeMessage::income).into_iter().flatten().collect();
+        let converted = row::convert(&rows, INCOME, IncomeMessage::income);
+        let unreadable = rows.len() - converted.len();
+        let income = converted.into_iter().flatten().collect();
 
         // A row of the last seconds can still be missing from the list, so the caller must read that time
         // again.
         let complete_to_ms = next_ms.unwrap_or(now_ms).min(now_ms - READ_LAG_MS - ROUNDING_MS);
-        Ok(IncomePage { income, read_to_ms: complete_to_ms.max(from_ms), next_ms })
+        Ok(IncomePage { income, unreadable, read_to_ms: complete_to_ms.max(from_ms), next_ms })
     }
 
     /// Reads the funding, the liquidation fees and the transfers of one millisecond.

@@ -99,7 +99,7 @@ impl Account {
         query: &OrderQuery,
         proof: AbsenceProof,
     ) -> Result<Resolution, ReadError> {
-        let mut search = Search::new(&self.session, query);
+        let mut search = Search::new(&self.session, query, proof);
 
         if query.order.is_stop {
             let mut stops = search.open(OPEN_STOPS).await?;

@@ -99,7 +99,13 @@ impl Account {
 
         // "Now" must become a fixed cursor even without a trade.
         let read_to = (is_now || cursor != start).then(|| cursor.text());
-        Ok(Some(Trades { trades, read_to, has_more: page.next_ms.is_some(), lost }))
+        Ok(Some(Trades {
+            unreadable: page.rows.len() - trades.len(),
+            trades,
+            read_to,
+            has_more: page.next_ms.is_some(),
+            lost,
+        }))
     }
 
     /// Reads the recent trades of one order. Older ones, and those beyond a page, come with the cursor of its

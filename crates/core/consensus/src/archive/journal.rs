@@ -1,0 +1,187 @@
+//! Reads the journal by the exchange's time.
+//!
+//! The state knows which files have the entries of which time, so the journal needs no index, and a lost file
+//! fails only the periods that it concerns. A [`JournalReader`] gets the entries one by one, so a read needs
+//! the memory of one file, however long its period is.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use domain::trading::journal::Entry;
+use domain::trading::journal::spans::{Span, Spans};
+use domain::{AccountId, HistoryEvent, HistoryRecord, Serial, State};
+
+use super::{Archive, ArchiveError};
+use crate::limits::JOURNAL_SPANS_CACHED_MAX;
+
+/// The extent of the journal at one moment of the state.
+#[derive(Clone, Debug)]
+pub struct JournalExtent {
+    spans: Spans,
+    /// Number of the file that is not sealed yet, and its entries.
+    open_file: u64,
+    tail: Vec<(Serial, Arc<[Entry]>)>,
+}
+
+/// The place of an entry in the history.
+#[derive(Clone, Copy, Debug)]
+pub struct Place {
+    pub file: u64,
+    /// Serial of its record, which has all entries of one command.
+    pub serial: Serial,
+}
+
+/// Receiver of the entries of all accounts, in the order of their numbers.
+pub trait JournalReader: Send + 'static {
+    /// Returns whether it needs a file whose entries lie in this span. It is asked right before each file, so
+    /// its answer can depend on the earlier ones.
+    fn needs(&self, file: u64, span: Span) -> bool;
+
+    fn add(&mut self, place: Place, entry: &Entry);
+}
+
+impl JournalExtent {
+    pub fn of(state: &State) -> Self {
+        let tail = state.history().tail().iter().filter_map(entries_of);
+        Self {
+            spans: state.trading().journal.spans.clone(),
+            open_file: state.history().sealed_count() + 1,
+            tail: tail.map(|(serial, entries)| (serial, entries.clone())).collect(),
+        }
+    }
+
+    /// Returns the first file that can have an entry from this time on.
+    pub fn first_file_from(&self, from_ms: i64) -> u64 {
+        let later = self.spans.iter().filter(|(_, span)| span.last_ms >= from_ms);
+        later.map(|(first_file, _)| first_file).min().unwrap_or(self.open_file)
+    }
+
+    /// Returns the sealed files that a reader needs so far.
+    fn sealed_files_for(&self, reader: &impl JournalReader) -> BTreeSet<u64> {
+        let mut files = BTreeSet::new();
+        for (first_file, span) in self.spans.iter() {
+            let sealed = first_file..=span.last_file.min(self.open_file - 1);
+            files.extend(sealed.filter(|file| reader.needs(*file, span)));
+        }
+        files
+    }
+
+    fn is_needed(&self, file: u64, reader: &impl JournalReader) -> bool {
+        let has_file = |(first_file, span): &(u64, Span)| (*first_file..=span.last_file).contains(&file);
+        self.spans.iter().filter(has_file).any(|(_, span)| reader.needs(file, span))
+    }
+}
+
+impl Archive {
+    /// Passes a reader the entries of each file that it needs, and returns it. Fails if one of those files
+    /// cannot be read.
+    pub async fn read_journal<Reader: JournalReader>(
+        self: &Arc<Self>,
+        extent: &JournalExtent,
+        mut reader: Reader,
+    ) -> Result<Reader, ArchiveError> {
+        let files = extent.sealed_files_for(&reader);
+        if files.is_empty() {
+            add_tail(extent, &mut reader);
+            return Ok(reader);
+        }
+
+        let archive = self.clone();
+        let extent = extent.clone();
+        let read = move || {
+            for file in files {
+                if extent.is_needed(file, &reader) {
+                    archive.add_file_to(file, &mut reader)?;
+                }
+            }
+            add_tail(&extent, &mut reader);
+            Ok(reader)
+        };
+
+        let read = self.shared.environment.blocking("read journal", read).await;
+        read.unwrap_or(Err(store::Error::Stopped)).map_err(|error| {
+            self.report_damage(&error);
+            ArchiveError::Unreadable(error.to_string())
+        })
+    }
+
+    /// Returns the entries of an account in a period that `is_wanted` accepts, in the order of their numbers.
+    pub async fn entries(
+        self: &Arc<Self>,
+        extent: &JournalExtent,
+        account: &AccountId,
+        period: Range<i64>,
+        is_wanted: impl Fn(&Entry) -> bool + Send + 'static,
+    ) -> Result<Vec<(Place, Entry)>, ArchiveError> {
+        let collector = Collector { account: account.clone(), period, is_wanted, found: Vec::new() };
+        Ok(self.read_journal(extent, collector).await?.found)
+    }
+
+    fn add_file_to(&self, file: u64, reader: &mut impl JournalReader) -> Result<(), store::Error> {
+        let known_span = self.journal_spans.lock().get(&file).copied();
+        if known_span.is_some_and(|span| span.is_none_or(|span| !reader.needs(file, span))) {
+            return Ok(());
+        }
+
+        // In a statement of its own, so that the lock is not held: apply needs it to seal a file.
+        let in_memory = self.progress.lock().in_memory(file);
+        let records = match in_memory {
+            Some(records) => records,
+            None => {
+                self.write_sealed()?;
+                Arc::new(self.read_records(&self.describe_file(file)?)?)
+            }
+        };
+
+        for (serial, entries) in records.iter().filter_map(entries_of) {
+            entries.iter().for_each(|entry| reader.add(Place { file, serial }, entry));
+        }
+        self.note_span(file, &records);
+        Ok(())
+    }
+
+    fn note_span(&self, file: u64, records: &[HistoryRecord]) {
+        let entries = records.iter().filter_map(entries_of).flat_map(|(_, entries)| entries.iter());
+        let times = entries.map(Entry::at_ms);
+        let span = times.clone().min().zip(times.max());
+
+        let mut spans = self.journal_spans.lock();
+        if spans.len() >= JOURNAL_SPANS_CACHED_MAX {
+            spans.clear();
+        }
+        spans.insert(file, span.map(|(first_ms, last_ms)| Span { last_file: file, first_ms, last_ms }));
+    }
+}
+
+struct Collector<IsWanted> {
+    account: AccountId,
+    period: Range<i64>,
+    is_wanted: IsWanted,
+    found: Vec<(Place, Entry)>,
+}
+
+impl<IsWanted: Fn(&Entry) -> bool + Send + 'static> JournalReader for Collector<IsWanted> {
+    fn needs(&self, _: u64, span: Span) -> bool {
+        span.overlaps(self.period.start, self.period.end)
+    }
+
+    fn add(&mut self, place: Place, entry: &Entry) {
+        if entry.account == self.account && self.period.contains(&entry.at_ms()) && (self.is_wanted)(entry) {
+            self.found.push((place, entry.clone()));
+        }
+    }
+}
+
+fn add_tail(extent: &JournalExtent, reader: &mut impl JournalReader) {
+    for (serial, entries) in &extent.tail {
+        entries.iter().for_each(|entry| reader.add(Place { file: extent.open_file, serial: *serial }, entry));
+    }
+}
+
+fn entries_of(record: &HistoryRecord) -> Option<(Serial, &Arc<[Entry]>)> {
+    match &record.event {
+        HistoryEvent::Journal(entries) => Some((record.serial, entries)),
+        HistoryEvent::Audit(_) | HistoryEvent::Order(_) => None,
+    }
+}

@@ -1,0 +1,136 @@
+//! Gives the unassigned trades of a position to a strategy: their open quantity at its average cost, and the
+//! fees and the profit of those that are closed again.
+//!
+//! An adjustment moves only a quantity. A bot that has bought and sold after a backup has none, and its loss
+//! would belong to nobody.
+
+use crate::desk::journal::{self, Cause, Recount};
+use crate::desk::{DeskMut, order_store};
+use crate::trading::command::{Adjustment, TradingAnswer};
+use crate::trading::counters::NotionalKey;
+use crate::trading::journal::command::Assignment;
+use crate::trading::journal::entry::PositionChange;
+use crate::trading::journal::lot::Effect;
+use crate::trading::journal::{Kind, Movement};
+use crate::trading::profit::PositionSums;
+use crate::trading::venue::Instrument;
+use crate::trading::{Holder, Owner, PositionKey, SwitchResult, Total};
+use crate::{AccountId, Audit, Refusal};
+
+/// Applies an assignment. Answers [`TradingAnswer::Unknown`] if the desk lacks its names, and
+/// [`TradingAnswer::Stale`] if the position has no unassigned trades.
+pub(super) fn assign(
+    desk: &mut DeskMut<'_>,
+    account: &AccountId,
+    Assignment { symbol, position_side, from, to }: Assignment,
+    audit: Audit,
+) -> Result<TradingAnswer, Refusal> {
+    let configuration = desk.trading.configuration.clone();
+    let instrument = configuration.instrument_of(account, &symbol);
+    let Some(instrument) = instrument.filter(|_| configuration.strategy(&to).is_some()) else {
+        return Ok(TradingAnswer::Unknown);
+    };
+
+    let source = PositionKey { account: account.clone(), symbol, position_side, holder: from.into() };
+    let target = source.held_by(Holder::Strategy(to.clone()));
+    let books = &desk.trading.journal.books[account];
+    let Some(&traded_ms) = books.unassigned.get(&source) else { return Ok(TradingAnswer::Stale) };
+    let lot = books.lots.get(&source).copied().unwrap_or_default();
+
+    let at_ms = audit.wall_ms;
+    desk.audit(audit)?;
+    let profit_before = profit_of(desk, &target, instrument);
+
+    if let Some(price) = lot.average().and_then(|average| average.divided_by(instrument.contract_size)) {
+        let adjustment = Adjustment {
+            account: account.clone(),
+            symbol: source.symbol.clone(),
+            position_side,
+            from: Some(from),
+            to: Some(to),
+            quantity: lot.quantity.decimal(),
+            price: Some(price),
+        };
+        move_open_quantity(desk, &adjustment, at_ms);
+    }
+    move_closed_trades(desk, (&source, &target), instrument, at_ms);
+
+    // The account's limits have counted these trades already. A gain must not make room under the strategy's.
+    let gained = profit_of(desk, &target, instrument).minus(profit_before);
+    if gained < Total::ZERO && configuration.day_at(traded_ms) >= desk.trading.counters.day {
+        charge_day_of_strategy(desk, &target, instrument, gained);
+    }
+
+    for position in [&source, &target] {
+        order_store::follow_position(desk, position);
+    }
+    Ok(TradingAnswer::Switched(SwitchResult::Changed))
+}
+
+fn move_open_quantity(desk: &mut DeskMut<'_>, adjustment: &Adjustment, at_ms: i64) {
+    let cause = Cause { price: adjustment.price, ..Cause::new(Kind::Assignment, at_ms) };
+    let recount = Recount::begin(desk.view(), cause).expect("an account has books only with a journal");
+
+    let market_price = desk.trading.market_price(&adjustment.account, &adjustment.symbol, at_ms);
+    desk.trading.adjust(adjustment, market_price, desk.clock.level);
+    recount.end(desk);
+}
+
+/// Adds the sums of a flat position to those of another, and journals the profit that moves with them.
+fn move_closed_trades(
+    desk: &mut DeskMut<'_>,
+    (source, target): (&PositionKey, &PositionKey),
+    instrument: &Instrument,
+    at_ms: i64,
+) {
+    let profit = profit_of(desk, source, instrument);
+    let trading = &mut **desk.trading;
+    if let Some(books) = trading.journal.books.get_mut(&source.account) {
+        books.unassigned.remove(source);
+    }
+    let Some(moved) = trading.profits.sums.remove(source) else { return };
+
+    // The counters have a position before its fees, so a flat one still has those in its base asset.
+    let before_fees = trading.counters.position(source);
+    let first_sums = PositionSums::at(moved.price, trading.counters.position(target));
+    trading.counters.adjust(source.clone(), before_fees.negated());
+    trading.counters.adjust(target.clone(), before_fees);
+
+    let sums = trading.profits.sums.entry(target.clone()).or_insert(first_sums);
+    sums.cost = sums.cost.plus(moved.cost);
+    sums.income = sums.income.plus(moved.income);
+    for (asset, fee) in &moved.fees {
+        sums.add_fee(asset, *fee);
+    }
+
+    for (position, realized) in [(source, profit.negated()), (target, profit)] {
+        let change = PositionChange {
+            venue_ms: at_ms,
+            kind: Kind::Assignment,
+            position: position.clone(),
+            base: instrument.held_asset().cloned(),
+            price: moved.price,
+            effect: Effect { realized, ..Effect::default() },
+        };
+        journal::book(desk, &source.account, Movement::Position(change));
+    }
+}
+
+fn charge_day_of_strategy(
+    desk: &mut DeskMut<'_>,
+    position: &PositionKey,
+    instrument: &Instrument,
+    loss: Total,
+) {
+    let of_strategy = |key: &NotionalKey| matches!(key.limit.owner, Owner::Strategy(_));
+    for key in NotionalKey::all(position, &instrument.quote).filter(of_strategy) {
+        let day = desk.trading.profits.today.entry(key).or_default();
+        day.now = day.now.plus(loss);
+        day.lowest = day.lowest.min(day.now);
+    }
+}
+
+fn profit_of(desk: &DeskMut<'_>, position: &PositionKey, instrument: &Instrument) -> Total {
+    let sums = desk.trading.profits.sums.get(position);
+    sums.map_or(Total::ZERO, |sums| sums.profit(desk.trading.counters.position(position), instrument))
+}

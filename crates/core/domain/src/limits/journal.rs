@@ -1,0 +1,26 @@
+//! Limits of the journal and of its verification.
+
+/// Maximum number of trades or payments that one command corrects. Each can take several entries, and the
+/// rest waits for the next command.
+pub const CORRECTIONS_MAX: usize = 64;
+
+/// Number of days whose history files have a span each. Those of an earlier day share one, because only
+/// statements and exports still read them.
+pub const SPAN_DAYS_APART: i64 = 2;
+
+/// Maximum number of spans of one day. Further files widen its last span, which only makes reads slower.
+pub const SPANS_PER_DAY_MAX: usize = 256;
+
+/// Estimated memory of a journal entry, and of one balance, position or price in the sums of a day. They
+/// decide where history files end.
+pub const ENTRY_BYTES: usize = 512;
+pub const SUM_BYTES: usize = 256;
+
+/// Greatest difference between two times of one trade that leaves no doubt that they are the same trade.
+pub const SAME_TRADE_MS: u64 = 1_000;
+
+/// Age from which an entry that is still not verified is a problem: three times the objective of 20 minutes.
+pub const UNVERIFIED_MS_MAX: i64 = 3_600_000;
+
+/// Time for which a list without new entries may stay unverified. It is read once a day.
+pub const IDLE_UNVERIFIED_MS_MAX: i64 = 2 * 86_400_000;

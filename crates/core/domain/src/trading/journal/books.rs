@@ -1,0 +1,73 @@
+//! [`Journal`]: the part of the journal that stays in the state. The entries themselves are in the history,
+//! so its size does not depend on their number.
+
+use std::collections::BTreeMap;
+
+use super::lot::Lot;
+use super::progress::{Compared, List, Progress};
+use super::spans::Spans;
+use crate::trading::scope::PositionKey;
+use crate::trading::total::Total;
+use crate::{AccountId, Asset, Decimal, Serial};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Journal {
+    /// The last number that was given to a row.
+    pub last_number: u64,
+    pub spans: Spans,
+    /// Each account that has balances, from feature level 8 on.
+    pub books: BTreeMap<AccountId, Books>,
+}
+
+/// The *books* of an account: the sums that only the journal needs, and its verification.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Books {
+    /// Time of the opening rows. The journal has nothing of the time before.
+    pub opened_ms: i64,
+    /// The open positions.
+    pub lots: BTreeMap<PositionKey, Lot>,
+    /// Sum of the suspense rows of each asset. Never zero.
+    pub suspense: BTreeMap<Asset, Total>,
+    /// The last accepted finding of each balance and position.
+    pub accepted_balances: BTreeMap<Asset, Accepted>,
+    pub accepted_positions: BTreeMap<PositionKey, Accepted>,
+    /// Time of the last trade of each position that belongs to no strategy, until an operator assigns it.
+    pub unassigned: BTreeMap<PositionKey, i64>,
+    /// A list is missing until its verification has begun.
+    pub lists: BTreeMap<List, Progress>,
+    /// The latest time up to which all lists were ever verified.
+    pub final_ms: i64,
+    pub compared: Option<Compared>,
+    /// Id of the run that an operator has asked for, until it has ended.
+    pub run: Option<Serial>,
+}
+
+/// An accepted finding stands for every row up to `covers_ms` that the journal lacked then. So such a row
+/// replaces suspense when it arrives, and leaves the sum as it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Accepted {
+    /// Time of its suspense row.
+    pub at_ms: i64,
+    pub covers_ms: i64,
+    /// Price at which a position was booked; zero for a balance.
+    pub price: Decimal,
+}
+
+impl Books {
+    /// Returns the time before which every list is verified; `None` until the verification has begun.
+    pub fn verified_ms(&self) -> Option<i64> {
+        self.lists.values().map(Progress::verified_ms).min()
+    }
+
+    /// Returns the lists whose verification has fallen behind. The last comparison gives the present time, so
+    /// an exchange that cannot be reached is only that problem.
+    pub fn overdue_lists(&self) -> impl Iterator<Item = (&List, &Progress)> {
+        let now_ms = self.compared.as_ref().map_or(i64::MIN, |compared| compared.venue_ms);
+        self.lists.iter().filter(move |(_, progress)| progress.is_overdue(now_ms))
+    }
+
+    /// Returns the number of lists for which an operator's run still waits.
+    pub fn requested_lists(&self) -> usize {
+        self.lists.values().filter(|progress| progress.is_requested).count()
+    }
+}

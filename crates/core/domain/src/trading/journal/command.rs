@@ -1,0 +1,72 @@
+//! Commands on the journal of one account.
+
+use super::entry::{Payment, Trade};
+use super::progress::{Compared, Doubt, List};
+use crate::limits::{ENTRY_BYTES, NAME_BYTES_MAX};
+use crate::orders::PositionSide;
+use crate::trading::scope::Unassigned;
+use crate::{Audit, Serial, StrategyId, Symbol};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum JournalAction {
+    /// Records a comparison of the totals. Sent by the leader. It ends the operator's run `ends_run`, whose
+    /// lists were verified before it began.
+    Compared { compared: Compared, ends_run: Option<Serial> },
+    /// Begins the verification of the lists that have none, at this time. Sent by the leader.
+    Begin { from_ms: i64 },
+    /// Sent by the leader.
+    Verified(Box<Verified>),
+    /// Has the leader verify all lists up to now, and again from `from_ms` on.
+    Run { from_ms: Option<i64>, audit: Box<Audit> },
+    /// Gives the unassigned trades of a position to a strategy, with their cost, fees and profit.
+    Assign { assignment: Assignment, audit: Box<Audit> },
+}
+
+/// Result of comparing a period of a list with the journal.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Verified {
+    pub list: List,
+    /// The period, without its end.
+    pub from_ms: i64,
+    pub to_ms: i64,
+    /// Serial of the state whose entries were compared. The command is refused if the period has got another
+    /// entry since, because the corrections could then book a row twice.
+    pub read_at: Serial,
+    /// The corrections, which are booked all or not at all. Only a period without any is verified.
+    pub trades: Vec<Trade>,
+    pub payments: Vec<Payment>,
+    /// Its id is set when it is applied.
+    pub doubt: Option<Doubt>,
+    /// The operator's run for which the list is now verified.
+    pub run: Option<Serial>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Assignment {
+    pub symbol: Symbol,
+    pub position_side: PositionSide,
+    pub from: Unassigned,
+    pub to: StrategyId,
+}
+
+impl JournalAction {
+    /// Returns an upper bound of the encoded size, without the account.
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            Self::Compared { compared, .. } => {
+                let assets = compared.pending_assets.iter().map(|asset| asset.as_str());
+                let symbols = compared.pending_symbols.iter().map(|symbol| symbol.as_str());
+                NAME_BYTES_MAX + assets.chain(symbols).map(|name| name.len() + FRAMING_BYTES).sum::<usize>()
+            }
+            Self::Begin { .. } => NAME_BYTES_MAX,
+            Self::Verified(verified) => {
+                let correction_bytes = ENTRY_BYTES + 6 * NAME_BYTES_MAX;
+                4 * NAME_BYTES_MAX + (verified.trades.len() + verified.payments.len()) * correction_bytes
+            }
+            Self::Run { audit, .. } | Self::Assign { audit, .. } => 3 * NAME_BYTES_MAX + audit.bytes(),
+        }
+    }
+}
+
+/// Bytes that the encoding adds to a name.
+const FRAMING_BYTES: usize = 4;

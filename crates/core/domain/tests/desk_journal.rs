@@ -1,0 +1,100 @@
+//! Commands of the scripts in `tests/desk_log` on the journal of `main`.
+//!
+//! | command | meaning |
+//! |---|---|
+//! | `journal assign by_hand\|restored` | gives those trades in BTCUSDT to `mm` |
+//! | `journal verified MS` | records that BTCUSDT is verified up to this time |
+//! | `show journal` | prints its rows |
+//! | `show statement`, `show first_revision` | prints the statement of the time from 1000 to 5000 ms |
+
+use domain::desk::journal::present_sums;
+use domain::orders::PositionSide;
+use domain::trading::Unassigned;
+use domain::trading::command::TradingAction;
+use domain::trading::journal::command::Assignment;
+use domain::trading::journal::statement::{Base, Statement};
+use domain::trading::journal::{Entry, JournalAction, List, Verified};
+use domain::{Audit, HistoryEvent, Serial, State};
+use goldenscript::ArgumentConsumer;
+
+use crate::desk::name;
+use crate::desk_log::next;
+use crate::words::Result;
+
+pub(crate) fn action(args: &mut ArgumentConsumer<'_>, audit: Box<Audit>) -> Result<TradingAction> {
+    let action = match next(args)? {
+        "assign" => {
+            let from = if next(args)? == "restored" { Unassigned::Restored } else { Unassigned::ByHand };
+            let assignment = Assignment {
+                symbol: name("BTCUSDT"),
+                position_side: PositionSide::Both,
+                from,
+                to: name("mm"),
+            };
+            JournalAction::Assign { assignment, audit }
+        }
+        "verified" => JournalAction::Verified(Box::new(Verified {
+            list: List::Trades(name("BTCUSDT")),
+            from_ms: 0,
+            to_ms: next(args)?.parse()?,
+            read_at: Serial(u64::MAX),
+            trades: Vec::new(),
+            payments: Vec::new(),
+            doubt: None,
+            run: None,
+        })),
+        other => return Err(format!("unknown argument: {other}").into()),
+    };
+    Ok(TradingAction::Journal { account: name("main"), action })
+}
+
+pub(crate) fn rows(state: &State) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (_, entry) in entries(state) {
+        for (number, row) in (entry.number..).zip(entry.movement.rows()) {
+            let holder =
+                row.position.map(|position| format!(" of {:?}", position.holder)).unwrap_or_default();
+            let reversal = if entry.movement.is_reversal() { ", a reversal" } else { "" };
+            lines.push(format!(
+                "{number} at {}: {} {} {}{holder}{reversal}",
+                entry.at_ms(),
+                row.kind,
+                row.amount,
+                row.unit
+            ));
+        }
+    }
+    lines
+}
+
+pub(crate) fn statement(state: &State, revision: Option<u32>) -> Vec<String> {
+    let base = Base { number: u64::MAX, sums: present_sums(state.desk(), &name("main")) };
+    let mut statement = Statement::new(1_000, 5_000, base, revision);
+    entries(state).for_each(|(serial, entry)| statement.add(serial, entry));
+
+    let mut lines = vec![format!("revision {}", statement.revision)];
+    for (asset, closing) in &statement.closing.balances {
+        let suspense = statement.closing.suspense.get(asset).map(|sum| format!(", {sum} of it suspense"));
+        lines.push(format!(
+            "{asset}: from {} to {closing}{}",
+            statement.opening(asset),
+            suspense.unwrap_or_default()
+        ));
+    }
+    for (key, result) in &statement.results {
+        let lot = statement.closing.lots.get(key).copied().unwrap_or_default();
+        let (holder, fees) = (&key.holder, &result.fees);
+        lines.push(format!(
+            "{holder:?}: {} for {}, realised {}, fees {fees:?}",
+            lot.quantity, lot.cost, result.realized
+        ));
+    }
+    lines
+}
+
+fn entries(state: &State) -> impl Iterator<Item = (Serial, &Entry)> {
+    state.history().tail().iter().flat_map(|record| {
+        let entries = if let HistoryEvent::Journal(entries) = &record.event { &entries[..] } else { &[] };
+        entries.iter().map(|entry| (record.serial, entry))
+    })
+}

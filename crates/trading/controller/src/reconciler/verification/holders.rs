@@ -1,0 +1,181 @@
+//! Finds the order and the holder of a trade that the journal lacks.
+//!
+//! An id alone identifies no order: an exchange that was reset uses its ids again, and so can a recovered
+//! cluster. A trade that contradicts the order with its id belongs to no strategy.
+
+use std::collections::BTreeSet;
+
+use consensus::archive::HistoryExtent;
+use domain::desk::journal::time_of_fill;
+use domain::orders::booking::Booking;
+use domain::orders::id::ClientOrderId;
+use domain::orders::order::{Order, Sender};
+use domain::orders::report::OrderName;
+use domain::orders::table::Row;
+use domain::trading::Holder;
+use domain::trading::execution::ExecutionChange;
+use domain::trading::journal::Trade;
+use domain::trading::journal::comparison::Difference;
+use domain::{Symbol, VenueOrderId};
+use venue::{OrderLookup, ReadError};
+
+use crate::reconciler::{Reconciler, local_error};
+
+impl Reconciler<'_> {
+    /// Returns the rows that the journal lacks, without those that the fast path would join with the wrong
+    /// order.
+    pub(super) fn rows_for_fast_path(
+        &self,
+        differences: &[Difference],
+        rows: &[venue::Trade],
+    ) -> Vec<venue::Trade> {
+        let missing = differences.iter().filter_map(|difference| difference.missing.as_ref());
+        let fitting =
+            missing.filter(|trade| self.orders_with_id_of(trade).iter().all(|order| explains(order, trade)));
+        let keys = BTreeSet::from_iter(fitting.filter_map(|trade| trade.change.fill.as_ref()));
+        rows.iter().filter(|row| keys.contains(&row.key)).cloned().collect()
+    }
+
+    /// Returns the entries that remove these differences.
+    pub(super) async fn corrections(
+        &self,
+        symbol: &Symbol,
+        differences: Vec<Difference>,
+    ) -> Result<Vec<Trade>, ReadError> {
+        let missing = differences.iter().filter_map(|difference| difference.missing.as_ref());
+        let unexplained = missing.filter(|trade| self.order_in_memory(trade).is_none());
+        let found = self.look_up(symbol, unexplained.filter_map(venue_order_id).cloned().collect()).await?;
+
+        let mut corrections = Vec::new();
+        for Difference { missing, wrong } in differences {
+            corrections.extend(wrong.iter().map(Trade::reversed));
+            let Some(trade) = missing else { continue };
+
+            // An entry with the right side and a wrong amount was on the right order.
+            let side = trade.change.execution.side;
+            if let Some(entry) = wrong.iter().find(|entry| entry.change.execution.side == side) {
+                corrections
+                    .push(Trade { order: entry.order, ..held_by(trade, entry.position().holder.clone()) });
+                continue;
+            }
+
+            let client_id = client_order_id(&found, &trade);
+            match self.order_of(&trade, client_id).await? {
+                Some(order) => corrections.extend(entries_for_order(&order, trade)),
+                None => {
+                    let holder = self.holder_without_order(symbol, client_id);
+                    corrections.push(held_by(trade, holder));
+                }
+            }
+        }
+        Ok(corrections)
+    }
+
+    /// Returns the order that explains a trade, from the memory or from the history.
+    async fn order_of(
+        &self,
+        trade: &Trade,
+        client_id: Option<ClientOrderId>,
+    ) -> Result<Option<Row>, ReadError> {
+        if let Some(order) = self.order_in_memory(trade) {
+            return Ok(Some(order));
+        }
+        let Some(client_id) = client_id else { return Ok(None) };
+
+        let (in_memory, extent) = {
+            let state = self.state();
+            (state.orders().get(client_id.order).cloned(), HistoryExtent::of(&state))
+        };
+        let archive = self.controller.0.replica.archive();
+        let order = match in_memory {
+            Some(order) => Some(order),
+            None => archive
+                .find(&extent, client_id.order)
+                .await
+                .map_err(|error| local_error(error.to_string()))?,
+        };
+
+        let is_named = |order: &Row| self.state().desk().client_order_id(order) == Some(client_id);
+        Ok(order.filter(|order| is_named(order) && explains(order, trade)))
+    }
+
+    fn order_in_memory(&self, trade: &Trade) -> Option<Row> {
+        self.orders_with_id_of(trade).into_iter().find(|order| explains(order, trade))
+    }
+
+    fn orders_with_id_of(&self, trade: &Trade) -> Vec<Row> {
+        let Some(id) = venue_order_id(trade) else { return Vec::new() };
+        let name = (self.handle.account.clone(), trade.position().symbol.clone(), id.clone());
+        self.state().orders().claiming(&name).cloned().collect()
+    }
+
+    /// Returns the holder that an external order would have: on futures the owner of the symbol, and with
+    /// this cluster's tag the restored orders.
+    fn holder_without_order(&self, symbol: &Symbol, client_id: Option<ClientOrderId>) -> Holder {
+        let state = self.state();
+        let is_restored = client_id.is_some_and(|id| Some(id.tag) == state.desk().tag);
+        match state.trading().configuration.owner_of(&self.handle.account, symbol) {
+            Some(owner) => Holder::Strategy(owner.clone()),
+            None if is_restored => Holder::Restored,
+            None => Holder::ByHand,
+        }
+    }
+}
+
+/// Returns whether a trade can be one of an order: it has the order's side, and the order has it already or
+/// room for it.
+fn explains(order: &Order, trade: &Trade) -> bool {
+    let execution = &trade.change.execution;
+    let has_side = order.side().is_none_or(|side| side == execution.side)
+        && order.position_key().symbol == execution.key.symbol;
+
+    let evidence = order.evidence();
+    let has_room = order.end_at_venue().is_none()
+        || !evidence.is_alive()
+        || evidence.missing().is_positive()
+        || order.booking().is_some();
+    let fill = trade.change.fill.as_ref().and_then(|key| evidence.fills.get(key));
+
+    // A bot's report of the fill can have any quantity.
+    has_side
+        && fill.map_or(has_room, |fill| fill.quantity == execution.quantity || order.is_sent_by(Sender::Bot))
+}
+
+/// Returns the entries that book a trade of an order, and take back what the journal has in its place.
+fn entries_for_order(order: &Order, trade: Trade) -> Vec<Trade> {
+    let trade = Trade { order: Some(order.id), ..held_by(trade, order.position_key().holder) };
+    let key = trade.change.fill.as_ref();
+    let execution = &trade.change.execution;
+
+    let stand_in = match time_of_fill(order, key) {
+        // A bot has reported the fill with a false time, at which the journal has it.
+        Some(venue_ms) => {
+            Some(Trade { venue_ms, ..trade.clone() }).filter(|entry| !entry.is_same_trade(&trade))
+        }
+        // Its quantity was booked as suspense.
+        None => order.booking().map(|Booking { price, .. }| {
+            let booking = Booking { quantity: execution.quantity, price };
+            let change =
+                ExecutionChange::of_booking(execution.key.clone(), order.market, execution.side, booking);
+            Trade { change, ..trade.clone() }
+        }),
+    };
+    stand_in.iter().map(Trade::reversed).chain([trade]).collect()
+}
+
+fn held_by(mut trade: Trade, holder: Holder) -> Trade {
+    trade.change.execution.key.holder = holder;
+    trade
+}
+
+fn venue_order_id(trade: &Trade) -> Option<&VenueOrderId> {
+    trade.change.fill.as_ref().map(|key| &key.venue_order_id)
+}
+
+/// Returns the client order id under which the exchange has the order of a trade, if a cluster has made it.
+fn client_order_id(found: &OrderLookup, trade: &Trade) -> Option<ClientOrderId> {
+    match found.get(venue_order_id(trade)?)?.first()?.order {
+        OrderName::Client(id) => Some(id),
+        OrderName::Id(_) | OrderName::Venue(_) => None,
+    }
+}
