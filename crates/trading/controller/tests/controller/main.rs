@@ -6,6 +6,7 @@ mod archived;
 mod asset_names;
 mod balances;
 mod blocks;
+mod books;
 mod breaker;
 #[cfg(feature = "foreign-tools")]
 mod ccxt;

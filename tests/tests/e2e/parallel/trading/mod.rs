@@ -12,6 +12,7 @@ mod futures;
 pub(crate) mod gateway;
 mod gateway_clients;
 mod gateway_leader_killed;
+mod journal;
 mod keys;
 mod order_input;
 mod order_watch;

@@ -1,0 +1,188 @@
+//! The rules of the verification, one test each.
+
+use std::time::Duration;
+
+use controller::limits::VERIFY_INTERVAL_MS;
+use domain::trading::command::{TradingAction, TradingAnswer};
+use domain::trading::futures::settings::PositionMode;
+use domain::trading::journal::List;
+use domain::trading::journal::progress::Progress;
+use domain::trading::{Holder, Total};
+use domain::{Action, Serial};
+use serde_json::json;
+use testing::cluster::audit;
+use tokio::time::sleep;
+
+use super::{SYMBOL, corrections};
+use crate::harness::{Harness, parse};
+use crate::symbols::within;
+
+/// Returns a Spot desk whose bot has bought 1.
+async fn with_one_trade() -> Harness {
+    let mut harness = Harness::with_slow_heartbeat(json!({}), 5).await;
+    harness.buy_spot(SYMBOL, "1").await;
+    harness
+}
+
+impl Harness {
+    async fn progress(&self) -> Progress {
+        self.journal_books().await.lists[&List::Trades(parse(SYMBOL))].clone()
+    }
+
+    async fn accept(&self, id: Serial) {
+        let accept = TradingAction::AcceptFinding { id, audit: Box::new(audit()) };
+        self.propose(Action::Trading(Box::new(accept))).await;
+    }
+
+    async fn quantities_by_holder(&self) -> Vec<(Holder, Total)> {
+        self.journal_books().await.lots.into_iter().map(|(key, lot)| (key.holder, lot.quantity)).collect()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn fill_reported_twice_has_one_entry() {
+    let harness = with_one_trade().await;
+    harness.run_verification().await;
+
+    assert_eq!(harness.journaled_trades().await.len(), 1);
+    harness.judge_books("").await;
+}
+
+/// The two faults cancel each other, so no total differs, and nobody asks for a run.
+#[tokio::test(start_paused = true)]
+async fn routine_pass_finds_hidden_faults() {
+    let mut harness = with_one_trade().await;
+    harness.buy_spot(SYMBOL, "1").await;
+    let trades = harness.journaled_trades().await;
+    harness.misbook(vec![trades[0].reversed(), trades[1].clone()]).await;
+
+    sleep(Duration::from_millis(VERIFY_INTERVAL_MS as u64)).await;
+    within(60, "the pass", async || harness.progress().await.waiting_ms.is_none()).await;
+    harness.judge_books("").await;
+    assert_eq!(harness.quantities_by_holder().await, [(Holder::Strategy(parse("maker")), parse("1.998"))]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn difference_is_repaired_before_a_finding() {
+    let harness = with_one_trade().await;
+    harness.misbook(harness.journaled_trades().await).await;
+
+    within(60, "the correction", async || {
+        assert_eq!(harness.findings().await, [].into());
+        harness.journaled_trades().await.len() == 3
+    })
+    .await;
+    harness.judge_books("").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn correction_from_old_entries_is_refused() {
+    let mut harness = with_one_trade().await;
+    let trades = harness.journaled_trades().await;
+    let read_at = harness.leading().await.local().serial();
+    harness.buy_spot(SYMBOL, "1").await;
+
+    let answer = harness.command_journal(corrections(vec![trades[0].reversed()], read_at, i64::MAX)).await;
+    assert_eq!(answer, TradingAnswer::Stale);
+    assert_eq!(harness.journaled_trades().await.len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn reversed_loss_leaves_the_low() {
+    let harness = with_one_trade().await;
+    let greatest_loss = async || {
+        let state = harness.leading().await.local();
+        state.trading().profits.today.values().map(|day| day.loss()).max().unwrap_or_default()
+    };
+
+    // The constant wall clock of the nodes decides the trading day.
+    let mut costly = harness.journaled_trades().await.remove(0);
+    costly.venue_ms = testing::node::WALL_MS;
+    costly.change.execution.price = parse("600");
+    harness.misbook(vec![costly.clone()]).await;
+    assert!(greatest_loss().await > parse("400"));
+
+    harness.misbook(vec![costly.reversed()]).await;
+    assert!(greatest_loss().await < parse("5"), "{}", greatest_loss().await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn reset_exchange_reverses_nothing() {
+    let harness = with_one_trade().await;
+    sleep(Duration::from_secs(20)).await;
+    harness.call_simulator("POST", "/wipe", json!({"restart_ids": true})).await;
+    harness.lose_events().await;
+    harness.fill_by_hand("BUY", "2").await;
+    harness.run_verification().await;
+
+    let expected = [(Holder::ByHand, parse("1.998")), (Holder::Strategy(parse("maker")), parse("0.999"))];
+    assert_eq!(harness.quantities_by_holder().await, expected);
+
+    let doubt = harness.progress().await.doubt.expect("the first trade is not listed");
+    assert!(doubt.has_unlisted && harness.journal_books().await.verified_ms() == Some(doubt.from_ms));
+    harness.accept(doubt.id).await;
+    harness.run_verification().await;
+    assert_eq!(harness.progress().await.doubt, None);
+    assert_eq!(harness.quantities_by_holder().await, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn real_rows_replace_accepted_findings() {
+    let spot = Harness::with_slow_heartbeat(json!({}), 5).await;
+    let futures = Harness::futures(PositionMode::OneWay, json!({}), 5).await;
+    for harness in [spot, futures] {
+        harness.lose_events().await;
+        harness.damage_lists_of_trades(None).await;
+        harness.fill_by_hand("BUY", "2").await;
+
+        // The exchange's row stays unreadable, so the totals differ until an operator accepts that.
+        harness.run_verification().await;
+        assert!(harness.progress().await.doubt.is_some_and(|doubt| doubt.has_unreadable));
+        harness.accept_findings().await;
+        let futures = harness.leading().await.local().trading().futures.get(&parse("main")).cloned();
+        for id in futures.unwrap_or_default().findings.into_keys() {
+            harness.accept(id).await;
+        }
+        within(5, "the suspense", async || !harness.journal_books().await.suspense.is_empty()).await;
+
+        harness.clear_faults().await;
+        harness.run_verification().await;
+        harness.judge_books("").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn busy_symbol_is_verified_by_pages() {
+    let harness = Harness::with_slow_heartbeat(json!({"orders_per_10_seconds": 100_000}), 5).await;
+    for _ in 0..1_100 {
+        harness.fill_by_hand("BUY", "0.1").await;
+        sleep(Duration::from_millis(40)).await;
+    }
+    let trades = harness.journaled_trades().await;
+    harness.misbook(vec![trades[3].reversed(), trades[1_000].reversed(), trades[1_090].clone()]).await;
+
+    harness.run_verification().await;
+    harness.judge_books("").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn upgrade_opens_journal_with_the_sums() {
+    let mut harness = Harness::open_at_level(7).await;
+    let order = harness.place_resting().await;
+    harness.fill(order).await;
+    within(5, "the fill", async || harness.fills(order).await == 1).await;
+    let before = harness.balances().await;
+
+    for node in 1..=3 {
+        harness.cluster.kill(node).await;
+        harness.cluster.levels.remove(&node);
+        harness.restart(node).await;
+        harness.until_reconciled().await;
+    }
+    harness.propose(Action::RaiseLevel { level: domain::level::JOURNAL, audit: Box::new(audit()) }).await;
+    harness.run_verification().await;
+
+    assert_eq!(harness.journaled_trades().await, [], "the trade is in the opening rows");
+    assert_eq!(harness.quantities_by_holder().await, [(Holder::Strategy(parse("maker")), parse("0.00999"))]);
+    assert_eq!(harness.balances().await.of(&parse("BTC")).expected(), before.of(&parse("BTC")).expected());
+}

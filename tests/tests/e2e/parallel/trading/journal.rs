@@ -1,0 +1,69 @@
+//! The journal, its statement and its verification on the command line, held to the exchange's ledger.
+
+use anyhow::{Context, Result, ensure};
+use rust_decimal::Decimal;
+use serde_json::{Value, json};
+use tests::desk::{Desk, Setup};
+use tests::gateway::ACCOUNT;
+use tests::suite;
+use tests::trader::{MARKET, Trader};
+
+fn decimal(text: &Value) -> Result<Decimal> {
+    Ok(text.as_str().with_context(|| format!("{text} is no decimal"))?.parse()?)
+}
+
+fn sum<'a>(amounts: impl IntoIterator<Item = &'a Value>) -> Result<Decimal> {
+    amounts.into_iter().map(decimal).sum()
+}
+
+async fn trade_by_hand(trader: &Trader, side: &str) -> Result<()> {
+    let order =
+        json!({"account": ACCOUNT, "symbol": "ETHUSDT", "side": side, "type": "MARKET", "quantity": "0.1"});
+    trader.control("/orders", &order).await
+}
+
+async fn export(desk: &Desk, format: &str) -> Result<String> {
+    Ok(desk.cli().run(&["journal", "export", "--format", format]).await?.expect(0, "")?.stdout)
+}
+
+#[test]
+fn journal_and_statement_equal_the_ledger_after_lost_events() {
+    suite::parallel(async {
+        let desk = Desk::start(Setup::example()).await?;
+        let trader = desk.trader();
+        trader.place(MARKET, "FILLED").await?;
+        trader.control("/faults", &json!({"faults": [{"on": "event", "count": null, "do": "lose"}]})).await?;
+        trade_by_hand(&trader, "BUY").await?;
+        trade_by_hand(&trader, "SELL").await?;
+
+        // Trades by hand keep the account from agreeing, until they are assigned.
+        trader.attempt("reconcile run").await?.expect(8, "REFUSED")?;
+        let assign = "journal assign --account main --strategy manual --symbol ETHUSDT --from by-hand";
+        let preview = trader.run(&format!("{assign} --dry-run")).await?;
+        ensure!(decimal(&preview["profit"])? < Decimal::ZERO, "a round trip has cost no fees: {preview}");
+        ensure!(trader.run(&format!("{assign} --reason mine --yes")).await? == preview);
+        let report = trader.run("reconcile run").await?;
+        ensure!(report[0]["agrees"] == true && report[0]["verified_until"].is_string(), "{report}");
+
+        let ledger: Value = trader.exchange.get("/ledger").await?;
+        let statement = trader.run("statement --account main").await?;
+        let lines = export(&desk, "jsonl").await?;
+        let rows = lines.lines().map(serde_json::from_str).collect::<Result<Vec<Value>, _>>()?;
+        for asset in ["BTC", "ETH", "USDT"] {
+            let held = &ledger["accounts"][ACCOUNT]["balances"][asset];
+            let held = sum([&held["free"], &held["locked"]])?;
+            let amounts = rows.iter().filter(|row| row["asset"] == asset).map(|row| &row["amount"]);
+            ensure!(sum(amounts)? == held, "the exchange has {held} {asset}: {lines}");
+
+            let mut balances = statement["balances"].as_array().into_iter().flatten();
+            let stated = balances.find(|balance| balance["asset"] == asset).context("an asset is missing")?;
+            ensure!(decimal(&stated["closing"])? == held, "the exchange has {held}: {stated}");
+        }
+
+        let csv = export(&desk, "csv").await?;
+        ensure!(csv.lines().count() == rows.len() + 1, "{csv}");
+        let beancount = export(&desk, "beancount").await?;
+        ensure!(beancount.contains(" balance Assets:Main:USDT "), "{beancount}");
+        Ok(())
+    });
+}
