@@ -8,7 +8,7 @@ import { TIMEOUT_MS, eventually } from "./cluster.js";
 const { TENURE_CHROMIUM, TENURE_CONSOLE_MODULES } = process.env;
 const require = createRequire(`${TENURE_CONSOLE_MODULES}/`);
 
-export const VIEWS = ["overview", "orders", "positions", "leases", "history"];
+export const VIEWS = ["overview", "orders", "positions", "statement", "leases", "history"];
 
 export function launch() {
   return require("playwright-core").chromium.launch({ executablePath: TENURE_CHROMIUM, args: ["--disable-gpu", "--no-proxy-server"] });

@@ -123,6 +123,16 @@ test("positions equal the command line", async () => {
   });
 });
 
+test("statement equals the command line", async () => {
+  await show(page, "statement");
+  const stated = (list, ...fields) => async () => (await cluster.run("statement --account main"))[list].map((row) => fields.map((field) => plain(row[field])));
+  await agree(() => rows(page, "Profit of main", "Strategy", "Realised", "Fees"), stated("strategies", "strategy", "realized_profit", "fees"));
+  await agree(() => rows(page, "Positions of main", "Symbol", "Position"), stated("strategies", "symbol", "quantity"));
+  await agree(() => rows(page, "Balances of main", "Asset", "Opening", "Closing"), stated("balances", "asset", "opening", "closing"));
+  assert.deepEqual(await rows(page, "Profit of main", "Strategy"), [["manual"]]);
+  assert.equal(await fact(page, "State"), "not final");
+});
+
 test("leases equal the command line", async () => {
   await show(page, "leases");
   await agree(() => rows(page, "Leases", "Lease", "Holder", "Token"), listed("lease list", "name", "holder", "token"));

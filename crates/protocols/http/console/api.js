@@ -38,7 +38,7 @@ const ANSWERS_MAX = 40;
 export const NO_ANSWER = { reason: "NO_ANSWER", message: "the node does not answer", next: "open the console of another node" };
 
 /** Reads that need a quorum. While it is lost they are not sent: each would hold a connection for 3 s. */
-const LINEARIZABLE = /\/api\/v1\/(overview|orders|leases|positions|balances|margins|findings|audits|config|kill-switches)\b/;
+const LINEARIZABLE = /\/api\/v1\/(overview|orders|leases|positions|statement|balances|margins|findings|audits|config|kill-switches)\b/;
 
 /** @type {Refusal} */
 const NO_QUORUM = { reason: "NO_QUORUM", message: "this needs a quorum", next: "start the nodes that are down" };

@@ -12,7 +12,7 @@ import { h } from "./dom.js";
 import { counted } from "./format.js";
 import { address, badge, label } from "./parts.js";
 
-const TABS = ["overview", "orders", "positions", "leases", "history"];
+const TABS = ["overview", "orders", "positions", "statement", "leases", "history"];
 
 /**
  * Returns the page for a view. Without `isLoggedIn` it has nothing of the cluster.

@@ -17,9 +17,10 @@ import { orders } from "./views/orders.js";
 import { overview } from "./views/overview.js";
 import { positions } from "./views/positions.js";
 import { runbook } from "./views/runbook.js";
+import { statement } from "./views/statement.js";
 
 /** @type {Map<string, (query: URLSearchParams) => Child>} */
-const VIEWS = new Map(Object.entries({ overview, orders, order, positions, leases, history, runbook, login: loginForm }));
+const VIEWS = new Map(Object.entries({ overview, orders, order, positions, statement, leases, history, runbook, login: loginForm }));
 
 const root = /** @type {HTMLElement} */ (document.getElementById("console"));
 let isScheduled = false;

@@ -115,6 +115,7 @@
  *   unknown: Array<Outage>,
  *   unknown_ms: number,
  *   up_ms: number,
+ *   verification: Array<VerificationDelays>,
  * }} Availability
  */
 
@@ -766,6 +767,63 @@
 
 /**
  * @typedef {{
+ *   account: string,
+ *   balances: Array<StatementBalance>,
+ *   corrections: Array<number>,
+ *   cost_method: string,
+ *   final: boolean,
+ *   from: string | null,
+ *   opened_at: string | null,
+ *   revision: number,
+ *   strategies: Array<StatementPosition>,
+ *   to: string | null,
+ *   verified_until: string | null,
+ * }} Statement
+ */
+
+/**
+ * @typedef {{
+ *   asset: string,
+ *   assignments: string,
+ *   closing: string,
+ *   fees: string,
+ *   funding: string,
+ *   open_suspense: string,
+ *   opening: string,
+ *   suspense: string,
+ *   trades: string,
+ *   transfers: string,
+ * }} StatementBalance
+ */
+
+/**
+ * @typedef {{
+ *   amount: string,
+ *   asset: string,
+ *   value: string | null,
+ * }} StatementFee
+ */
+
+/**
+ * @typedef {{
+ *   average_price: string | null,
+ *   closing_price: string | null,
+ *   fees: string,
+ *   funding: string,
+ *   other_fees: Array<StatementFee>,
+ *   position_side: PositionSide | null,
+ *   quantity: string,
+ *   quote: string | null,
+ *   realized_profit: string,
+ *   source: string | null,
+ *   strategy: string | null,
+ *   symbol: string,
+ *   unrealized_profit: string | null,
+ * }} StatementPosition
+ */
+
+/**
+ * @typedef {{
  *   accounts?: Array<string>,
  *   cancel_after_lease_loss_ms?: number | null,
  *   keep_stops?: boolean,
@@ -874,6 +932,15 @@
  *   obstacles: Array<Obstacle>,
  *   state: string,
  * }} Verdict
+ */
+
+/**
+ * @typedef {{
+ *   account: string,
+ *   incomplete: boolean,
+ *   longest_ms: number,
+ *   uncertain_ms: number,
+ * }} VerificationDelays
  */
 
 /**

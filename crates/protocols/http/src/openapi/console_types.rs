@@ -17,7 +17,7 @@ const HEAD: &str = "\
 ";
 
 /// The schemas of the answers that the console reads. The schemas of their fields are added.
-const ANSWERS: [&str; 16] = [
+const ANSWERS: [&str; 17] = [
     "AccountMargin",
     "AuditRecord",
     "Availability",
@@ -34,6 +34,7 @@ const ANSWERS: [&str; 16] = [
     "Overview",
     "Position",
     "Series",
+    "Statement",
 ];
 
 /// Schemas that have another name in the console.
