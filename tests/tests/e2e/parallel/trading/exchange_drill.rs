@@ -100,6 +100,18 @@ fn each_deviation_fails_its_check() {
 }
 
 #[test]
+fn misdated_trades_fail_by_time() {
+    suite::parallel(async {
+        let desk = Desk::start(setup(1)).await?;
+        let ledger: Value = desk.exchange.control().get("/ledger").await?;
+        let in_an_hour = ledger["now_ms"].as_i64().context("the exchange's time")? + 3_600_000;
+        let misdate = json!({"rewrite": {"set": {"time": in_an_hour}}});
+        arm(&desk, json!({"match": {"path": "/api/v3/myTrades"}, "count": null, "do": misdate})).await?;
+        fails_at(&desk, "by_time").await
+    });
+}
+
+#[test]
 fn hidden_fee_fails_balances() {
     suite::parallel(async {
         let desk = Desk::start(setup(1)).await?;

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use cli_common::failure::Failure;
+use domain::limits::TRADE_TIME_SKEW_MS_MAX;
 use rust_decimal::Decimal;
 use tenure_client::Client;
 use tokio::time::sleep;
@@ -68,6 +69,42 @@ impl Trial {
 
         let assets = self.compare_balances(&opening).await?;
         Ok(Verdict::Holds(format!("{} equal the log after {after}", Vec::from_iter(assets).join(", "))))
+    }
+
+    /// The verification of the journal reads trades by time. It needs the list in order, from the millisecond
+    /// that it asks for, and with times near those of the answers and events. On Spot a short list is
+    /// read without a start, so only futures prove that.
+    pub(super) async fn check_by_time(&mut self) -> Result<Verdict, Failure> {
+        let fills = self.listed_fills().await?;
+        let Some((_, last)) = fills.iter().max_by_key(|(_, listed)| listed.time_ms) else {
+            return Ok(nothing_traded());
+        };
+
+        let mut skew_ms = 0;
+        for (logged, listed) in &fills {
+            skew_ms = skew_ms.max(logged.time_ms.map_or(0, |logged_ms| logged_ms.abs_diff(listed.time_ms())));
+            if skew_ms > TRADE_TIME_SKEW_MS_MAX.cast_unsigned() {
+                let id = &listed.trade_id;
+                return Err(deviation(format!("trade {id} is listed {skew_ms} ms from its time in the log")));
+            }
+        }
+
+        let mut starts = Vec::from_iter(fills.iter().map(|(_, listed)| listed.time_ms()).min());
+        starts.extend([last.time_ms(), last.time_ms() + 1]);
+        for from_ms in starts {
+            let trades = self.witness.ask(Probe::TradesFromMs(from_ms)).await?.trades;
+            let is_listed = trades.iter().any(|trade| has_same_ids(trade, last));
+            if is_listed != (from_ms <= last.time_ms()) || !trades.is_sorted_by_key(v1::Fill::time_ms) {
+                let id = &last.trade_id;
+                return Err(deviation(format!(
+                    "the list from {from_ms} ms is out of order, or does not begin there: trade {id} is at {} ms",
+                    last.time_ms()
+                )));
+            }
+        }
+        Ok(Verdict::Holds(format!(
+            "trades are listed in order, within {skew_ms} ms of their times in the log"
+        )))
     }
 
     /// The answer to an order, on futures its event, and the list of trades name the same fee with the same
