@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `journal assign by_hand\|restored` | gives those trades in BTCUSDT to `mm` |
 //! | `journal verified MS` | records that BTCUSDT is verified up to this time |
+//! | `journal compared MS [ASSET]` | records a comparison of the totals, in which this asset differs |
 //! | `show journal` | prints its rows |
 //! | `show statement`, `show first_revision` | prints the statement of the time from 1000 to 5000 ms |
 
@@ -12,6 +13,7 @@ use domain::orders::PositionSide;
 use domain::trading::Unassigned;
 use domain::trading::command::TradingAction;
 use domain::trading::journal::command::Assignment;
+use domain::trading::journal::progress::Compared;
 use domain::trading::journal::statement::{Base, Statement};
 use domain::trading::journal::{Entry, JournalAction, List, Verified};
 use domain::{Audit, HistoryEvent, Serial, State};
@@ -32,6 +34,17 @@ pub(crate) fn action(args: &mut ArgumentConsumer<'_>, audit: Box<Audit>) -> Resu
                 to: name("mm"),
             };
             JournalAction::Assign { assignment, audit }
+        }
+        "compared" => {
+            let venue_ms = next(args)?.parse()?;
+            let compared = Compared {
+                venue_ms,
+                wall_ms: venue_ms,
+                valid_ms: 60_000,
+                pending_assets: next(args).ok().map(name).into_iter().collect(),
+                pending_symbols: [].into(),
+            };
+            JournalAction::Compared { compared, ends_run: None }
         }
         "verified" => JournalAction::Verified(Box::new(Verified {
             list: List::Trades(name("BTCUSDT")),

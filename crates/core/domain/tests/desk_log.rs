@@ -73,6 +73,7 @@ use crate::{desk_accounting, desk_bots, desk_futures, orders, trading};
 scripts! { Script, "tests/desk_log",
     absent_then_shown
     acknowledged_stop_is_kept
+    adjustment_takes_restored_loss
     adopted_list_stays_whole
     adopted_orders_lose_their_lease
     adopted_stop_covers_its_strategy
@@ -170,6 +171,7 @@ scripts! { Script, "tests/desk_log",
     journal_opens_at_upgrade
     journal_rows
     journal_suspense
+    journal_waits_for_totals
     kept_stop_is_confirmed
     kept_stop_loss
     kept_stops

@@ -42,7 +42,7 @@ fn trade(id: u32, venue_ms: i64, quantity: u64) -> Trade {
 }
 
 fn funding(amount: &str) -> Income {
-    let amount = amount.parse().unwrap();
+    let amount = amount.parse().expect("a decimal");
     Income {
         venue_ms: 150_000,
         id: name("1"),

@@ -35,6 +35,21 @@ pub struct Availability {
     /// Further downtime that can lie in the period, because the period cuts a total.
     uncertain_ms: u64,
     lost: LostRecords,
+    verification: Vec<VerificationDelays>,
+}
+
+record! {
+    /// The waits of an account's rows for their verification.
+    #[derive(Serialize, ToSchema)]
+    pub struct VerificationDelays from v1::VerificationDelays {
+        pub account: String,
+        /// The longest that has ended in the period, or that still lasts.
+        pub longest_ms: u64,
+        /// The longest of a day that the period cuts, if it has ended outside the period.
+        pub uncertain_ms: u64,
+        /// The records begin after the start of the period, although the account is older.
+        pub incomplete: bool,
+    }
 }
 
 record! {
@@ -224,6 +239,7 @@ impl From<v1::AvailabilityResponse> for Availability {
             totals: list(reply.totals),
             uncertain_ms: reply.uncertain_ms,
             lost: reply.lost.unwrap_or_default().into(),
+            verification: list(reply.verification),
         }
     }
 }

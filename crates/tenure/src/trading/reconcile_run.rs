@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
-use cli_common::output::{Format, say};
+use cli_common::output::Format;
 use tenure_client::{Client, request_id};
 use tokio::time::{Instant, sleep};
 use wire::v1;
@@ -73,7 +73,8 @@ async fn wait(client: &Client, account: Option<String>) -> Result<(Vec<v1::Accou
             return Ok((reports, true));
         }
 
-        lines.iter().filter(|line| !shown.contains(*line)).for_each(|line| say(line));
+        // Standard output has only the report, which a program may read.
+        lines.iter().filter(|line| !shown.contains(*line)).for_each(|line| eprintln!("{line}"));
         shown = lines;
 
         // A long list moves only the time up to which it is verified.

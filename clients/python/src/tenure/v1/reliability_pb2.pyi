@@ -114,6 +114,7 @@ class AvailabilityResponse(google.protobuf.message.Message):
     TOTALS_FIELD_NUMBER: builtins.int
     UNCERTAIN_MS_FIELD_NUMBER: builtins.int
     LOST_FIELD_NUMBER: builtins.int
+    VERIFICATION_FIELD_NUMBER: builtins.int
     from_unix_ms: builtins.int
     to_unix_ms: builtins.int
     availability: builtins.float
@@ -158,6 +159,10 @@ class AvailabilityResponse(google.protobuf.message.Message):
     def lost(self) -> global___LostRecords:
         """Set by every node since 0.5.0."""
 
+    @property
+    def verification(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___VerificationDelays]:
+        """The accounts with a journal. Since 0.6.0."""
+
     def __init__(
         self,
         *,
@@ -180,12 +185,42 @@ class AvailabilityResponse(google.protobuf.message.Message):
         totals: collections.abc.Iterable[global___DayTotal] | None = ...,
         uncertain_ms: builtins.int = ...,
         lost: global___LostRecords | None = ...,
+        verification: collections.abc.Iterable[global___VerificationDelays] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_availability", b"_availability", "availability", b"availability", "header", b"header", "lost", b"lost"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_availability", b"_availability", "availability", b"availability", "downtime_ms", b"downtime_ms", "error_budget_left_ms", b"error_budget_left_ms", "error_budget_ms", b"error_budget_ms", "from_unix_ms", b"from_unix_ms", "header", b"header", "jobs", b"jobs", "lost", b"lost", "objective", b"objective", "outages", b"outages", "quorum", b"quorum", "strategies", b"strategies", "to_unix_ms", b"to_unix_ms", "totals", b"totals", "trading", b"trading", "uncertain_ms", b"uncertain_ms", "unknown", b"unknown", "unknown_ms", b"unknown_ms", "up_ms", b"up_ms"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_availability", b"_availability", "availability", b"availability", "downtime_ms", b"downtime_ms", "error_budget_left_ms", b"error_budget_left_ms", "error_budget_ms", b"error_budget_ms", "from_unix_ms", b"from_unix_ms", "header", b"header", "jobs", b"jobs", "lost", b"lost", "objective", b"objective", "outages", b"outages", "quorum", b"quorum", "strategies", b"strategies", "to_unix_ms", b"to_unix_ms", "totals", b"totals", "trading", b"trading", "uncertain_ms", b"uncertain_ms", "unknown", b"unknown", "unknown_ms", b"unknown_ms", "up_ms", b"up_ms", "verification", b"verification"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_availability", b"_availability"]) -> typing.Literal["availability"] | None: ...
 
 global___AvailabilityResponse = AvailabilityResponse
+
+@typing.final
+class VerificationDelays(google.protobuf.message.Message):
+    """The waits of an account's rows for their verification. The cluster keeps the longest of each trading day."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ACCOUNT_FIELD_NUMBER: builtins.int
+    LONGEST_MS_FIELD_NUMBER: builtins.int
+    UNCERTAIN_MS_FIELD_NUMBER: builtins.int
+    INCOMPLETE_FIELD_NUMBER: builtins.int
+    account: builtins.str
+    longest_ms: builtins.int
+    """The longest wait that has ended in the period, or that still lasts."""
+    uncertain_ms: builtins.int
+    """The longest wait of a day that the period cuts, if it has ended outside. It hides those of that day within the period."""
+    incomplete: builtins.bool
+    """The records begin after the start of the period, although the account is older."""
+    def __init__(
+        self,
+        *,
+        account: builtins.str = ...,
+        longest_ms: builtins.int = ...,
+        uncertain_ms: builtins.int = ...,
+        incomplete: builtins.bool = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "incomplete", b"incomplete", "longest_ms", b"longest_ms", "uncertain_ms", b"uncertain_ms"]) -> None: ...
+
+global___VerificationDelays = VerificationDelays
 
 @typing.final
 class DayTotal(google.protobuf.message.Message):

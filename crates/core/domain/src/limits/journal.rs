@@ -19,8 +19,14 @@ pub const SUM_BYTES: usize = 256;
 /// Greatest difference between two times of one trade that leaves no doubt that they are the same trade.
 pub const SAME_TRADE_MS: u64 = 1_000;
 
-/// Age from which an entry that is still not verified is a problem: three times the objective of 20 minutes.
-pub const UNVERIFIED_MS_MAX: i64 = 3_600_000;
+/// Objective for the time from a row to its verification: the 15 minutes between two passes, and some room.
+pub const VERIFICATION_GOAL_MS: i64 = 20 * 60_000;
+
+/// Age from which an entry that is still not verified is a problem.
+pub const UNVERIFIED_MS_MAX: i64 = 3 * VERIFICATION_GOAL_MS;
+
+/// Number of days whose longest wait for a verification is kept, so that a report can cover a year.
+pub const DELAY_DAYS_MAX: usize = 400;
 
 /// Time for which a list without new entries may stay unverified. It is read once a day.
 pub const IDLE_UNVERIFIED_MS_MAX: i64 = 2 * 86_400_000;

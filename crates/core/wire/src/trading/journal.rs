@@ -10,7 +10,7 @@ use domain::trading::journal::entry::{
     BalanceChange, BookedPayment, BookedTrade, Closing, PositionChange, Sums,
 };
 use domain::trading::journal::lot::{Effect, Lot};
-use domain::trading::journal::progress::{Compared, Doubt, Progress};
+use domain::trading::journal::progress::{Compared, Delay, Doubt, Progress};
 use domain::trading::journal::spans::{Span, Spans};
 use domain::trading::journal::{
     Books, Entry, Journal, JournalAction, Kind, List, Movement, Payment, Trade, Verified,
@@ -174,9 +174,11 @@ stored_map! {
     (Day, u64) => Span as row::Span { day, first_file => { last_file, first_ms, last_ms } }
     AccountId => Books as row::Books {
         account => {
-            opened_ms, lots, suspense, accepted_balances, accepted_positions, unassigned, lists, final_ms, compared, run
+            opened_ms, lots, suspense, accepted_balances, accepted_positions, unassigned, lists, final_ms, delays,
+            compared, run
         }
     }
+    Day => Delay as row::Delay { day => { from_ms, to_ms } }
     PositionKey => Lot as log::LotRow { position => { quantity, cost } }
     Asset => Accepted as row::AcceptedBalance { asset => { at_ms, covers_ms, price } }
     PositionKey => Accepted as row::AcceptedPosition { position => { at_ms, covers_ms, price } }

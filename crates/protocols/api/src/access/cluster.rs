@@ -46,7 +46,9 @@ guarded! {
         // Only a caller in this process can have set the read scope: the status page, which names no account.
         let read_scope = request.extensions().get().cloned().unwrap_or_else(|| self.gate.read_scope(&Caller::current()));
         let mut period = self.service.availability(request).await?;
-        period.get_mut().trading.retain(|row| row.account.parse().is_ok_and(|account| read_scope.has_account(&account)));
+        let sees = |account: &str| account.parse().is_ok_and(|account| read_scope.has_account(&account));
+        period.get_mut().trading.retain(|row| sees(&row.account));
+        period.get_mut().verification.retain(|row| sees(&row.account));
 
         // A strategy is shown only to a caller who may see all its accounts. Those of a removed strategy are
         // not known any more.

@@ -1,8 +1,8 @@
 //! `journal assign`: parses the request, and finds the trades that it would move.
 
 use domain::trading::journal::command::Assignment;
-use domain::trading::{PositionKey, Unassigned};
-use domain::{AccountId, State};
+use domain::trading::{Holder, Market, PositionKey, Total, Trading, Unassigned};
+use domain::{AccountId, State, StrategyId};
 use tonic::Status;
 use wire::v1;
 
@@ -40,15 +40,29 @@ pub(super) fn preview(
     assignment: &Assignment,
 ) -> Result<v1::AssignResponse, Status> {
     let books = books_of(state, account)?;
-    let Assignment { symbol, to, .. } = assignment;
+    let Assignment { symbol, position_side, to, .. } = assignment;
     let trading = state.trading();
     let instrument =
         trading.configuration.instrument_of(account, symbol).ok_or_else(|| unknown("symbol", symbol))?;
     trading.configuration.strategy(to).ok_or_else(|| unknown("strategy", to))?;
 
+    if !trading.configuration.account(account).is_some_and(|it| it.has_position_side(*position_side)) {
+        return Err(
+            Reason::Invalid.status("position_side: must be long or short in hedge mode, and else left out")
+        );
+    }
+
     let source = source_of(account, assignment);
     if !books.unassigned.contains_key(&source) {
         return Err(nothing_to_assign(assignment));
+    }
+    if is_sale_of_holdings(trading, &source, [to]) {
+        return Err(Reason::Refused.status(format!(
+            "these trades have sold more than strategy {to} has, which would leave it short; if they have sold \
+             holdings, run tenure position adjust {} --from by-hand --by {} --reason WHY",
+            position::options(&source),
+            trading.quantity(&source)
+        )));
     }
 
     let profit = trading
@@ -62,6 +76,20 @@ pub(super) fn preview(
         profit: profit.unwrap_or_default().to_string(),
         quote: instrument.quote.to_string(),
     })
+}
+
+/// Returns whether a position is one of Spot sales by hand that none of these strategies has the coins for.
+pub(super) fn is_sale_of_holdings<'a>(
+    trading: &Trading,
+    source: &PositionKey,
+    strategies: impl IntoIterator<Item = &'a StrategyId>,
+) -> bool {
+    let sold = trading.quantity(source).negated();
+    let has_coins = |id: &StrategyId| trading.quantity(&source.held_by(Holder::Strategy(id.clone()))) >= sold;
+    source.holder == Holder::ByHand
+        && trading.configuration.market_of(&source.account) == Market::Spot
+        && sold > Total::ZERO
+        && !strategies.into_iter().any(has_coins)
 }
 
 pub(super) fn nothing_to_assign(assignment: &Assignment) -> Status {

@@ -279,6 +279,10 @@ impl AccountService for Accounts {
         let v1::VerifyRequest { account, from_ms, reason, request_id: _ } = request.into_inner();
         let account = account_filter(&account)?.ok_or_else(|| Reason::Invalid.status("account: missing"))?;
 
+        if from_ms > Some((self.wall_ms)()) {
+            return Err(Reason::Invalid.status("from: must not be after now"));
+        }
+
         // A run changes nothing by the operator's word, so it needs no reason.
         let v1::Reason { actor, text } = reason.unwrap_or_default();
         let subject = format!("account {account}");

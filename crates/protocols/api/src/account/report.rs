@@ -15,11 +15,11 @@ use domain::orders::order::{Order, TermAndTime};
 use domain::trading::balance::{Balance, Balances};
 use domain::trading::journal::Books;
 use domain::trading::journal::progress::Compared;
-use domain::trading::{BlockCause, Holder, PositionKey};
+use domain::trading::{BlockCause, Holder, PositionKey, Trading};
 use domain::{AccountId, Asset, State, Symbol, level};
 use wire::v1;
 
-use super::{finding, position};
+use super::{assignment, finding, position};
 use crate::limits::REPORT_NAMES_MAX;
 use crate::risk::cancels;
 
@@ -241,13 +241,23 @@ fn unassigned_positions(state: &State, account: &AccountId) -> Vec<v1::Discrepan
         }
 
         let symbol = position::name(&key.symbol, key.position_side);
-        let options = position::options(key);
-        let next = format!(
-            "tenure position adjust {options} --from {from} --by {quantity} [--strategy S] --reason WHY"
-        );
+        let next = way_to_assign(trading, key, from);
         lines.push(line(code, format!("{quantity} in {symbol} from {source} belongs to no strategy"), &next));
     }
     lines
+}
+
+/// Returns the command that gives an unassigned position away. It offers no strategy that cannot take it.
+fn way_to_assign(trading: &Trading, key: &PositionKey, from: &str) -> String {
+    let options = position::options(key);
+    let adjust = format!("tenure position adjust {options} --from {from} --by {}", trading.quantity(key));
+
+    let strategies = trading.configuration.strategies().map(|strategy| &strategy.id);
+    let is_in_desk = trading.configuration.instrument_of(&key.account, &key.symbol).is_some();
+    if !is_in_desk || assignment::is_sale_of_holdings(trading, key, strategies) {
+        return format!("{adjust} --reason WHY");
+    }
+    format!("{adjust} [--strategy S] --reason WHY")
 }
 
 fn line(code: &str, what: String, next: &str) -> v1::Discrepancy {

@@ -34,6 +34,7 @@ pub(super) struct Request {
     extent: JournalExtent,
     opened_ms: i64,
     verified_ms: Option<i64>,
+    final_ms: i64,
     present: Start,
 }
 
@@ -78,6 +79,7 @@ impl Request {
             extent: JournalExtent::of(state),
             opened_ms: books.opened_ms,
             verified_ms: books.verified_ms(),
+            final_ms: books.final_ms,
             present: Start { base, file: u64::MAX, prices },
             account,
         })
@@ -97,8 +99,8 @@ impl Request {
         let statement = read.map_err(|error| from_archive(&error))?.statement;
 
         match self.revision {
-            Some(wanted) if wanted > statement.revision => Err(Reason::NotFound.status(format!(
-                "the statement has no revision {wanted}; its latest is {}",
+            Some(wanted) if wanted > statement.revision => Err(Reason::Invalid.status(format!(
+                "revision: must be at most {}, the latest of this statement",
                 statement.revision
             ))),
             _ => Ok(self.to_wire(&statement, &start.prices)),
@@ -129,7 +131,8 @@ impl Request {
             account: self.account.to_string(),
             from_ms: statement.from_ms,
             to_ms: statement.to_ms,
-            is_final: self.opened_ms < statement.to_ms && self.verified_ms >= Some(statement.to_ms),
+            is_final: self.opened_ms < statement.to_ms
+                && self.verified_ms.min(Some(self.final_ms)) >= Some(statement.to_ms),
             revision: statement.revision,
             corrections: statement.corrections.values().copied().collect(),
             opened_ms: self.opened_ms,
@@ -227,10 +230,13 @@ fn period_of(
         Some(day) => day,
         None if request.day.is_empty() => configuration.day_at(wall_ms),
         None => {
-            faults.add_error("day", "must be a date such as 2026-12-01");
+            faults.add_error("day", "must be a date of the calendar since 1970, such as 2026-12-01");
             Day::default()
         }
     };
+    if day > configuration.day_at(wall_ms) {
+        faults.add_error("day", "must not be after today");
+    }
     configuration.start_of(day)..configuration.start_of(Day(day.0 + 1))
 }
 

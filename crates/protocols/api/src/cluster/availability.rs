@@ -15,7 +15,7 @@ use tonic::Status;
 use wire::v1;
 
 use super::totals::{Planned, Sums, lost_to_wire};
-use super::{Cluster, job, take_overs, trading_availability};
+use super::{Cluster, job, take_overs, trading_availability, verification};
 use crate::call::{leader_wall_ms, local_header};
 use crate::limits::{AVAILABILITY_PERIOD_MS, AVAILABILITY_QUORUM_WAIT};
 use crate::refusal::Reason;
@@ -65,6 +65,7 @@ impl Cluster {
         let halts = state.monitor().halts();
         let gaps = state.monitor().bot_gaps().clone();
         let totals = state.monitor().totals().clone();
+        let verification = verification::delays(state.trading(), &(from_ms..to_ms), now_ms);
         drop(state);
 
         // The availability of leases is also the base for those of bots and accounts: it has the period and
@@ -85,7 +86,16 @@ impl Cluster {
             .into_iter()
             .filter_map(|id| take_overs::of(id, gaps.0.get(id), totals.strategies.get(id), &leases))
             .collect();
-        Ok(v1::AvailabilityResponse { header, quorum, jobs, lost, trading, strategies, ..leases })
+        Ok(v1::AvailabilityResponse {
+            header,
+            quorum,
+            jobs,
+            lost,
+            trading,
+            strategies,
+            verification,
+            ..leases
+        })
     }
 }
 

@@ -37,6 +37,7 @@ mod survey;
 mod take_overs;
 mod totals;
 mod trading_availability;
+mod verification;
 mod voters;
 
 /// Returns the wall-clock time in milliseconds since 1970, for audit records.

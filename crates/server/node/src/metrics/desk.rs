@@ -7,6 +7,7 @@ use consensus::{AccountCounts, ActivityCounts, Replica, Role, Status};
 use domain::desk::bots;
 use domain::desk::status::{self, GatewayAccount};
 use domain::orders::{self, Reason, TermAndTime};
+use domain::trading::journal::Books;
 use domain::{AccountId, StrategyId, VenueId};
 use wire::v1::{TradingState, Verdict};
 
@@ -22,6 +23,8 @@ pub(super) struct DeskData {
     gateways: Vec<GatewayAccount>,
     /// Number of findings of each account that the leader follows.
     findings: Vec<(AccountId, u64)>,
+    /// For each account with a journal, the age of its oldest row that is not verified, in seconds.
+    unverified: Vec<(AccountId, u64)>,
     /// For each exchange, 1 if its circuit breaker holds orders back.
     breakers: Vec<(VenueId, u64)>,
     /// For each strategy, 1 if its lease has a holder.
@@ -80,6 +83,10 @@ impl DeskData {
                     .all(|stop| stop.cause.is_planned())
         };
         let findings = |id| trading.balances.get(id).map_or(0, |balances| balances.findings.len() as u64);
+        let unverified = |books: &Books| {
+            let delay = books.compared.as_ref().and_then(|compared| books.present_delay(compared.venue_ms));
+            delay.map_or(0, |delay| delay.length_ms() / 1_000)
+        };
 
         let unclosed: BTreeSet<_> = trading.unclosed_breakers().map(|breaker| breaker.0).collect();
         let verdicts = diagnosis::verdict::of_state(&state, status.term);
@@ -117,6 +124,12 @@ impl DeskData {
                 .accounts()
                 .filter(|account| account.is_followed())
                 .map(|account| (account.id.clone(), findings(&account.id)))
+                .collect(),
+            unverified: trading
+                .journal
+                .books
+                .iter()
+                .map(|(id, books)| (id.clone(), unverified(books)))
                 .collect(),
             breakers: configuration
                 .venues()
@@ -260,6 +273,12 @@ pub(super) const ACCOUNTS: &[Instrument] = &[
         "Assets of this gateway or watched account whose balance at the exchange differs from the log. \
          `tenure reconcile findings` lists them.",
         |seen| labelled("account", seen.desk.findings.clone()),
+    ),
+    gauge(
+        "tenure_account_unverified_seconds",
+        "Age of the oldest row in this account's journal that is not verified, at the last comparison with \
+         the exchange. The objective is 1200.",
+        |seen| labelled("account", seen.desk.unverified.clone()),
     ),
     gauge(
         "tenure_account_events_connected",

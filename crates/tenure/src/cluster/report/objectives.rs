@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::limits::TAKE_OVER_GOAL_MS;
+use domain::limits::{TAKE_OVER_GOAL_MS, VERIFICATION_GOAL_MS};
 use serde::Serialize;
 use tenure_json::availability::TakeOver;
 use wire::v1;
@@ -66,6 +66,11 @@ pub(super) fn judge(records: &Records, outages: &[Outage]) -> Vec<Objective> {
         ("restore_time", "a restore within 15 minutes", restores),
         ("data_loss", "a restore loses at most 2 hours", backups),
         ("take_over_time", "a standby bot works within 30 s of a failure", take_over_time(period)),
+        (
+            "verification_time",
+            "each row of the books is verified within 20 minutes",
+            verification_time(period),
+        ),
     ];
     rows.map(|(name, objective, (met, measured))| Objective { name, objective, measured, met }).into()
 }
@@ -183,6 +188,26 @@ fn take_over_time(period: &v1::AvailabilityResponse) -> Verdict {
 
     let doubt = doubts::of_take_overs(period).or_else(|| doubts::of_cut_totals(totals()));
     doubted(failures.verdict("take-overs"), doubt)
+}
+
+fn verification_time(period: &v1::AvailabilityResponse) -> Verdict {
+    let accounts = || period.verification.iter();
+    let Some(worst) = accounts().max_by_key(|account| account.longest_ms) else {
+        return (None, "no account has a journal".into());
+    };
+
+    let goal_ms = VERIFICATION_GOAL_MS.cast_unsigned();
+    let measured = match worst.longest_ms {
+        0 => "no row has waited".into(),
+        longest_ms => format!("the longest wait was {}, on account {}", duration(longest_ms), worst.account),
+    };
+    let doubt = if accounts().any(|account| account.incomplete) {
+        Some("the records begin after the start of the period".into())
+    } else {
+        let is_uncertain = accounts().any(|account| account.uncertain_ms > goal_ms);
+        is_uncertain.then(|| "the period cuts a day with a longer wait".into())
+    };
+    doubted((Some(worst.longest_ms <= goal_ms), measured), doubt)
 }
 
 impl Failures {

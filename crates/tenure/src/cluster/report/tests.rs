@@ -146,6 +146,21 @@ fn take_over_objective_ends_at_30_seconds() {
 }
 
 #[test]
+fn verification_objective_ends_at_20_minutes() {
+    let verdict = |delays: v1::VerificationDelays| {
+        let mut records = day(&[], vec![]);
+        records.leases.verification = vec![v1::VerificationDelays::default(), delays];
+        met(&records, "verification_time")
+    };
+    let lasting = |longest_ms| v1::VerificationDelays { longest_ms, ..Default::default() };
+
+    assert_eq!([verdict(lasting(1_200_000)), verdict(lasting(1_200_001))], [Some(true), Some(false)]);
+    assert_eq!(verdict(v1::VerificationDelays { uncertain_ms: 1_200_001, ..lasting(1) }), None);
+    assert_eq!(verdict(v1::VerificationDelays { incomplete: true, ..lasting(1) }), None);
+    assert_eq!(verdict(v1::VerificationDelays { incomplete: true, ..lasting(1_200_001) }), Some(false));
+}
+
+#[test]
 fn objectives_without_records_have_no_verdict() {
     assert!(Reliability::new(&Records::default()).objectives.iter().all(|objective| objective.met.is_none()));
 }
@@ -249,7 +264,7 @@ fn html_marks_missed_objectives() {
     assert_eq!(marks(&html(700)), (0, 0));
     assert_eq!(marks(&html(30_000)), (2, 0), "the alert, and the availability of leases");
     assert_eq!(marks(&html(30_001)), (4, 1), "also the time of the failover, and its outage");
-    assert!(html(30_001).contains("<b>2 of 7 objectives missed</b>"));
+    assert!(html(30_001).contains("<b>2 of 8 objectives missed</b>"));
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod beancount;
 use std::io::{self, BufWriter};
 
 use anyhow::Result;
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Subcommand, ValueEnum};
 use cli_common::output::Format;
 use tenure_client::{Client, request_id};
@@ -33,7 +34,7 @@ pub enum JournalCommand {
 #[derive(clap::Args, Debug)]
 pub struct Export {
     /// Only rows of this account.
-    #[arg(long)]
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     account: Option<String>,
     /// At or after this time: 2026-12-01T08:00:00Z, or an age such as 24h.
     #[arg(long, value_parser = instant)]

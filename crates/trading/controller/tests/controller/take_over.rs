@@ -188,6 +188,24 @@ async fn unknown_order_counts_at_its_worst() {
     authorized_order(&harness.submit(&symbol(3), Side::Buy, "2").await);
 }
 
+/// The proofs share the lists of their symbol. With lists of their own they would need minutes of request
+/// weight.
+#[tokio::test(start_paused = true)]
+async fn unknown_orders_are_proven_absent_together() {
+    let mut harness = Harness::with_symbols(5).await;
+    let matched = json!({"method": "POST", "path": "/api/v3/order"});
+    let fault = json!({"on": "request", "match": matched, "count": null, "do": {"hang": {"ms": 5000, "executed": false}}});
+    harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
+    for _ in 0..150 {
+        authorized_order(&harness.submit(&symbol(3), Side::Buy, "0.2").await);
+    }
+
+    harness.kill_leader().await;
+    harness.call_simulator("DELETE", "/faults", json!(null)).await;
+    within(5, "the orders are unknown", async || harness.unresolved().await > 100).await;
+    within(45, "all are proven absent", async || harness.unresolved().await == 0).await;
+}
+
 /// An order arrives every 20 ms, at each node in turn, and the leader hands over in the middle. Each must be
 /// authorised, and be open without a wait for its resolution.
 #[tokio::test(start_paused = true)]

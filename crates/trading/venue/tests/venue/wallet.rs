@@ -79,6 +79,18 @@ async fn only_completed_movements_become_entries() {
     assert_eq!(history.failure, None);
 }
 
+#[tokio::test(start_paused = true)]
+async fn direction_makes_a_reward_a_debit() {
+    let (exchange, account) = Canned::start().await;
+    let row =
+        |amount, direction| json!({"asset": "BTC", "amount": amount, "divTime": 5, "direction": direction});
+    exchange.answer("assetDividend", 200, &json!({"rows": [row("1", -1), row("-2", -1), row("3", 1)]}));
+
+    let history = account.wallet_history(0).await;
+    let amounts = history.entries.iter().map(|entry| entry.transfer.amount.to_string());
+    assert_eq!(Vec::from_iter(amounts), ["-1", "-2", "3"]);
+}
+
 /// A history that the host or the key does not allow counts as empty. No refusal of the wallet makes trading
 /// change its host.
 #[tokio::test(start_paused = true)]

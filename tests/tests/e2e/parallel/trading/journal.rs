@@ -33,17 +33,25 @@ fn journal_and_statement_equal_the_ledger_after_lost_events() {
         let trader = desk.trader();
         trader.place(MARKET, "FILLED").await?;
         trader.control("/faults", &json!({"faults": [{"on": "event", "count": null, "do": "lose"}]})).await?;
-        trade_by_hand(&trader, "BUY").await?;
-        trade_by_hand(&trader, "SELL").await?;
+        for side in ["BUY", "BUY", "SELL"] {
+            trade_by_hand(&trader, side).await?;
+        }
 
         // Trades by hand keep the account from agreeing, until they are assigned.
         trader.attempt("reconcile run").await?.expect(8, "REFUSED")?;
         let assign = "journal assign --account main --strategy manual --symbol ETHUSDT --from by-hand";
         let preview = trader.run(&format!("{assign} --dry-run")).await?;
-        ensure!(decimal(&preview["profit"])? < Decimal::ZERO, "a round trip has cost no fees: {preview}");
-        ensure!(trader.run(&format!("{assign} --reason mine --yes")).await? == preview);
+        ensure!(preview["quantity"] == "0.0998", "{preview}");
+        trader.run(&format!("{assign} --reason mine --yes")).await?;
         let report = trader.run("reconcile run").await?;
         ensure!(report[0]["agrees"] == true && report[0]["verified_until"].is_string(), "{report}");
+
+        // A sale of holdings would leave a strategy short, so the report offers none.
+        trade_by_hand(&trader, "SELL").await?;
+        let refused = trader.attempt("reconcile run").await?.expect(8, "REFUSED")?.json()?;
+        let next = refused[0]["discrepancies"][0]["next"].as_str().context("no next step")?;
+        ensure!(!next.contains("--strategy"), "{refused}");
+        trader.attempt(&format!("{assign} --dry-run")).await?.expect(8, "REFUSED")?;
 
         let ledger: Value = trader.exchange.get("/ledger").await?;
         let statement = trader.run("statement --account main").await?;
@@ -59,6 +67,11 @@ fn journal_and_statement_equal_the_ledger_after_lost_events() {
             let stated = balances.find(|balance| balance["asset"] == asset).context("an asset is missing")?;
             ensure!(decimal(&stated["closing"])? == held, "the exchange has {held}: {stated}");
         }
+
+        let reliability = trader.run("report reliability").await?;
+        let mut objectives = reliability["objectives"].as_array().into_iter().flatten();
+        let objective = objectives.find(|it| it["name"] == "verification_time").context("no objective")?;
+        ensure!(objective["met"] == true && objective["measured"] != "no row has waited", "{objective}");
 
         let csv = export(&desk, "csv").await?;
         ensure!(csv.lines().count() == rows.len() + 1, "{csv}");

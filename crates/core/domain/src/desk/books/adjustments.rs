@@ -42,6 +42,7 @@ pub(crate) fn adjust_position(
     desk.audit(audit)?;
     let price = desk.trading.market_price(account, symbol, desk.clock.wall_ms().unwrap_or_default());
     desk.trading.adjust(adjustment, price, desk.clock.level);
+    super::assignment::follow_adjustment(desk, adjustment);
     for position in source.iter().chain(&target) {
         order_store::follow_position(desk, position);
     }

@@ -1,8 +1,9 @@
 //! Gives the unassigned trades of a position to a strategy: their open quantity at its average cost, and the
 //! fees and the profit of those that are closed again.
 //!
-//! An adjustment moves only a quantity. A bot that has bought and sold after a backup has none, and its loss
-//! would belong to nobody.
+//! A bot that has bought and sold after a backup has no quantity to adjust, and its loss would belong to
+//! nobody. For the same reason an adjustment that gives a strategy the last of a restored position takes the
+//! closed trades along.
 
 use crate::desk::journal::{self, Cause, Recount};
 use crate::desk::{DeskMut, order_store};
@@ -37,7 +38,8 @@ pub(super) fn assign(
     let Some(&traded_ms) = books.unassigned.get(&source) else { return Ok(TradingAnswer::Stale) };
     let lot = books.lots.get(&source).copied().unwrap_or_default();
 
-    let at_ms = audit.wall_ms;
+    // The owner of a trade is only a label, so the entries belong to the time of the last trade.
+    let at_ms = traded_ms.max(books.opened_ms);
     desk.audit(audit)?;
     let profit_before = profit_of(desk, &target, instrument);
 
@@ -54,12 +56,7 @@ pub(super) fn assign(
         move_open_quantity(desk, &adjustment, at_ms);
     }
     move_closed_trades(desk, (&source, &target), instrument, at_ms);
-
-    // The account's limits have counted these trades already. A gain must not make room under the strategy's.
-    let gained = profit_of(desk, &target, instrument).minus(profit_before);
-    if gained < Total::ZERO && configuration.day_at(traded_ms) >= desk.trading.counters.day {
-        charge_day_of_strategy(desk, &target, instrument, gained);
-    }
+    charge_loss(desk, &target, instrument, profit_before, traded_ms);
 
     for position in [&source, &target] {
         order_store::follow_position(desk, position);
@@ -67,11 +64,29 @@ pub(super) fn assign(
     Ok(TradingAnswer::Switched(SwitchResult::Changed))
 }
 
+/// Gives the strategy of an adjustment the closed trades of the restored position that it has emptied.
+pub(super) fn follow_adjustment(desk: &mut DeskMut<'_>, adjustment: &Adjustment) {
+    let Some((source, target)) = adjustment.source().zip(adjustment.target()) else { return };
+    let Some(books) = desk.trading.journal.books.get(&source.account) else { return };
+    let Some(&traded_ms) = books.unassigned.get(&source) else { return };
+    if source.holder != Holder::Restored || !desk.trading.quantity(&source).is_zero() {
+        return;
+    }
+
+    let at_ms = traded_ms.max(books.opened_ms);
+    let configuration = desk.trading.configuration.clone();
+    let Some(instrument) = configuration.instrument_of(&source.account, &source.symbol) else { return };
+    let profit_before = profit_of(desk, &target, instrument);
+    move_closed_trades(desk, (&source, &target), instrument, at_ms);
+    charge_loss(desk, &target, instrument, profit_before, traded_ms);
+}
+
 fn move_open_quantity(desk: &mut DeskMut<'_>, adjustment: &Adjustment, at_ms: i64) {
     let cause = Cause { price: adjustment.price, ..Cause::new(Kind::Assignment, at_ms) };
     let recount = Recount::begin(desk.view(), cause).expect("an account has books only with a journal");
 
-    let market_price = desk.trading.market_price(&adjustment.account, &adjustment.symbol, at_ms);
+    let now_ms = desk.clock.wall_ms().unwrap_or_default();
+    let market_price = desk.trading.market_price(&adjustment.account, &adjustment.symbol, now_ms);
     desk.trading.adjust(adjustment, market_price, desk.clock.level);
     recount.end(desk);
 }
@@ -116,12 +131,20 @@ fn move_closed_trades(
     }
 }
 
-fn charge_day_of_strategy(
+/// Counts what a strategy's position has lost since `profit_before` in its day, if the trades were today. The
+/// account's limits have counted them already. A gain must not make room under the strategy's.
+fn charge_loss(
     desk: &mut DeskMut<'_>,
     position: &PositionKey,
     instrument: &Instrument,
-    loss: Total,
+    profit_before: Total,
+    traded_ms: i64,
 ) {
+    let loss = profit_of(desk, position, instrument).minus(profit_before);
+    if loss >= Total::ZERO || desk.trading.configuration.day_at(traded_ms) < desk.trading.counters.day {
+        return;
+    }
+
     let of_strategy = |key: &NotionalKey| matches!(key.limit.owner, Owner::Strategy(_));
     for key in NotionalKey::all(position, &instrument.quote).filter(of_strategy) {
         let day = desk.trading.profits.today.entry(key).or_default();

@@ -11,7 +11,7 @@ use crate::history::HistoryEvent;
 use crate::limits::TRADE_TIME_SKEW_MS_MAX;
 use crate::trading::command::TradingAnswer;
 use crate::trading::journal::comparison::Period;
-use crate::trading::journal::progress::{Compared, Doubt, Progress};
+use crate::trading::journal::progress::{Compared, Delay, Doubt, Progress};
 use crate::trading::journal::{Books, JournalAction, List, Payment, Trade, Verified};
 use crate::trading::{Market, SwitchResult, Total, Trading};
 use crate::{AccountId, Audit, Refusal, Serial};
@@ -99,6 +99,7 @@ fn record_comparison(
     let books = books_of(desk, account);
     books.compared = Some(compared);
     books.run = books.run.filter(|run| Some(*run) != ends_run);
+    advance_final(desk, account);
     CHANGED
 }
 
@@ -137,8 +138,10 @@ fn record_verified(desk: &mut DeskMut<'_>, account: &AccountId, verified: Verifi
     }
 
     let serial = desk.clock.serial;
+    let configuration = desk.trading.configuration.clone();
     let books = books_of(desk, account);
     let progress = books.lists.get_mut(&list).expect("the list was just read");
+    let waiting_ms = progress.waiting_ms;
 
     // A late entry can have opened an earlier time again, and a period after a gap verifies nothing. The
     // comparison has also judged the rows of a while before its period.
@@ -152,8 +155,26 @@ fn record_verified(desk: &mut DeskMut<'_>, account: &AccountId, verified: Verifi
         progress.is_requested = false;
     }
 
-    books.final_ms = books.final_ms.max(books.verified_ms().unwrap_or_default());
+    // The last comparison gives the present time, which can be long after the period.
+    if let Some(from_ms) = waiting_ms.filter(|waiting_ms| *waiting_ms < progress.to_ms) {
+        let now_ms = books.compared.as_ref().map_or(to_ms, |compared| compared.venue_ms.max(to_ms));
+        books.note_delay(configuration.day_at(now_ms), Delay { from_ms, to_ms: now_ms });
+    }
+
+    advance_final(desk, account);
     CHANGED
+}
+
+/// Makes the verified time final, as far as the totals have agreed after it. A trade outside the desk's
+/// symbols or a transfer is on no list, and only they show that it is missing.
+fn advance_final(desk: &mut DeskMut<'_>, account: &AccountId) {
+    let has_findings = desk.trading.balances.get(account).is_some_and(|it| !it.findings.is_empty());
+    let books = books_of(desk, account);
+    let is_settled = |it: &&Compared| it.pending_assets.is_empty() && it.pending_symbols.is_empty();
+
+    if let Some(compared) = books.compared.as_ref().filter(is_settled).filter(|_| !has_findings) {
+        books.final_ms = books.final_ms.max(books.verified_ms().unwrap_or_default().min(compared.venue_ms));
+    }
 }
 
 /// Returns whether every correction belongs to the list that the command names.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::writing::book;
 use crate::desk::{DeskMut, DeskView};
+use crate::limits::MARKET_PRICE_AGE_MS_MAX;
 use crate::trading::Total;
 use crate::trading::journal::Movement;
 use crate::trading::journal::entry::{Closing, Sums};
@@ -30,7 +31,7 @@ pub fn present_sums(desk: DeskView<'_>, account: &AccountId) -> Sums {
 }
 
 /// Returns the market prices that a statement needs at this time: those of the symbols that the account has
-/// traded, and those that value its fees.
+/// traded, and those that value its fees. An old price is left out, such as that of a backup.
 pub fn closing_prices(desk: DeskView<'_>, account: &AccountId, wall_ms: i64) -> BTreeMap<Symbol, Decimal> {
     let trading = desk.trading;
     let Some(venue) = trading.configuration.venue_of(account) else { return BTreeMap::new() };
@@ -39,8 +40,11 @@ pub fn closing_prices(desk: DeskView<'_>, account: &AccountId, wall_ms: i64) -> 
     symbols
         .extend(trading.position_keys().filter(|key| key.account == *account).map(|key| key.symbol.clone()));
 
-    let with_price =
-        |symbol: Symbol| trading.market_price(account, &symbol, wall_ms).map(|price| (symbol, price));
+    let with_price = |symbol: Symbol| {
+        let age_ms = trading.account_price(account, &symbol, wall_ms)?.age_ms?;
+        let price = trading.market_price(account, &symbol, wall_ms)?;
+        (age_ms <= MARKET_PRICE_AGE_MS_MAX).then_some((symbol, price))
+    };
     symbols.into_iter().filter_map(with_price).collect()
 }
 

@@ -186,14 +186,20 @@ fn book_positions(desk: &mut DeskMut<'_>, account: &AccountId, cause: Cause) {
     }
 }
 
-/// Returns the price at which a position moves without a trade. A futures position that the account had
-/// before its first trade here keeps the exchange's entry price. Of an older position the log has no such
-/// price.
+/// Returns the price at which a position moves without a trade. A futures position opens at the exchange's
+/// entry price, because the exchange computes its profit from that. The cost of an untraded position gives it
+/// too.
 fn price_of(desk: DeskView<'_>, position: &PositionKey, kind: Kind) -> Option<Decimal> {
     let sums = desk.trading.profits.sums.get(position)?;
-    let is_untraded = kind == Kind::Opening && sums.fees.is_empty();
-    let entry_price = sums.cost.decimal().divided_by(desk.trading.counters.position(position).decimal());
-    entry_price.filter(|price| is_untraded && price.is_positive()).or(Some(sums.price))
+    if kind != Kind::Opening {
+        return Some(sums.price);
+    }
+
+    let name = (position.symbol.clone(), position.position_side);
+    let shown = desk.trading.futures.get(&position.account).and_then(|it| it.margins.positions.get(&name));
+    let by_cost = sums.cost.decimal().divided_by(desk.trading.counters.position(position).decimal());
+    let entry_price = shown.map(|shown| shown.entry_price).or(by_cost.filter(|_| sums.fees.is_empty()));
+    entry_price.filter(|price| price.is_positive()).or(Some(sums.price))
 }
 
 /// Returns the record of a finding that has differed since `at_ms`. Unless its amount is changing again, the

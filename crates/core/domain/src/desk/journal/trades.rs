@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::writing::book;
 use crate::desk::DeskMut;
 use crate::limits::SAME_TRADE_MS;
-use crate::orders::{FillKey, Order};
+use crate::orders::{FillKey, Order, PositionSide};
 use crate::trading::execution::ExecutionChange;
 use crate::trading::journal::entry::{BalanceChange, BookedPayment, BookedTrade, PositionChange};
 use crate::trading::journal::lot::{Effect, Lot};
@@ -103,13 +103,20 @@ pub(crate) fn book_trade(desk: &mut DeskMut<'_>, trade: Trade) {
     }
 }
 
-/// Journals a payment that has counted already, for the profit of `position`.
+/// Journals a payment that has counted already, for the profit of `position`. The exchange names no leg of a
+/// hedge, so while both are open the entry names none either.
 pub(crate) fn book_payment(
     desk: &mut DeskMut<'_>,
     account: &AccountId,
     payment: Payment,
     position: Option<PositionKey>,
 ) {
+    let position = position.map(|position| {
+        let leg = |position_side| PositionKey { position_side, ..position.clone() };
+        let is_open = |side| !desk.trading.quantity(&leg(side)).is_zero();
+        let is_hedged = is_open(PositionSide::Long) && is_open(PositionSide::Short);
+        leg(if is_hedged { PositionSide::Both } else { position.position_side })
+    });
     book_in_place_of_suspense(desk, account, Movement::Payment(BookedPayment { payment, position }));
 }
 

@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 
 use super::lot::Lot;
-use super::progress::{Compared, List, Progress};
+use super::progress::{Compared, Delay, List, Progress};
 use super::spans::Spans;
+use crate::limits::DELAY_DAYS_MAX;
+use crate::trading::configuration::Day;
 use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
 use crate::{AccountId, Asset, Decimal, Serial};
@@ -35,8 +37,10 @@ pub struct Books {
     pub unassigned: BTreeMap<PositionKey, i64>,
     /// A list is missing until its verification has begun.
     pub lists: BTreeMap<List, Progress>,
-    /// The latest time up to which all lists were ever verified.
+    /// The latest time up to which all lists were ever verified, and after which the totals have agreed.
     pub final_ms: i64,
+    /// The longest wait that has ended on each trading day.
+    pub delays: BTreeMap<Day, Delay>,
     pub compared: Option<Compared>,
     /// Id of the run that an operator has asked for, until it has ended.
     pub run: Option<Serial>,
@@ -64,6 +68,23 @@ impl Books {
     pub fn overdue_lists(&self) -> impl Iterator<Item = (&List, &Progress)> {
         let now_ms = self.compared.as_ref().map_or(i64::MIN, |compared| compared.venue_ms);
         self.lists.iter().filter(move |(_, progress)| progress.is_overdue(now_ms))
+    }
+
+    /// Returns the wait of the oldest entry that is not verified by `now_ms`.
+    pub fn present_delay(&self, now_ms: i64) -> Option<Delay> {
+        let from_ms = self.lists.values().filter_map(|progress| progress.waiting_ms).min()?;
+        Some(Delay { from_ms, to_ms: now_ms })
+    }
+
+    pub(crate) fn note_delay(&mut self, day: Day, delay: Delay) {
+        let longest = self.delays.entry(day).or_insert(delay);
+        if delay.length_ms() > longest.length_ms() {
+            *longest = delay;
+        }
+
+        if self.delays.len() > DELAY_DAYS_MAX {
+            self.delays.pop_first();
+        }
     }
 
     /// Returns the number of lists for which an operator's run still waits.

@@ -8,7 +8,7 @@ use super::entry::{
     BalanceChange, BookedPayment, BookedTrade, Closing, Entry, Movement, Payment, PositionChange, Sums, Trade,
 };
 use super::lot::{Effect, Lot};
-use super::progress::{Compared, Doubt, List, Progress};
+use super::progress::{Compared, Delay, Doubt, List, Progress};
 use super::spans::Span;
 use crate::digest::Hasher;
 use crate::orders::fill::Commission;
@@ -47,6 +47,7 @@ impl Books {
             unassigned,
             lists,
             final_ms,
+            delays,
             compared,
             run,
         } = self;
@@ -68,6 +69,10 @@ impl Books {
         for (list, progress) in lists {
             let symbol = if let List::Trades(symbol) = list { symbol.as_str() } else { "" };
             progress.feed(hasher.bytes(b"list").bytes(symbol.as_bytes()));
+        }
+
+        for (day, Delay { from_ms, to_ms }) in delays {
+            hasher.bytes(b"delay").i64(day.0).i64(*from_ms).i64(*to_ms);
         }
 
         if let Some(Compared { venue_ms, wall_ms, valid_ms, pending_assets, pending_symbols }) = compared {

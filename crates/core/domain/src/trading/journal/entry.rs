@@ -25,7 +25,7 @@ pub struct Entry {
     pub account: AccountId,
     /// The cluster's wall clock at the booking.
     pub booked_ms: i64,
-    /// Time up to which the account had been verified by then. An entry before it revises a final statement.
+    /// Time up to which the account had been final by then. An entry before it revises a final statement.
     pub final_ms: i64,
     pub movement: Movement,
 }

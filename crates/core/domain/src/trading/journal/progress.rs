@@ -48,6 +48,13 @@ pub struct Doubt {
     pub has_unreadable: bool,
 }
 
+/// The wait of an entry for its verification, from the exchange's time of the entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Delay {
+    pub from_ms: i64,
+    pub to_ms: i64,
+}
+
 /// Result of one comparison of an account's balances and positions with the exchange.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Compared {
@@ -152,6 +159,12 @@ impl Doubt {
             has_unlisted: self.has_unlisted || other.has_unlisted,
             has_unreadable: self.has_unreadable || other.has_unreadable,
         }
+    }
+}
+
+impl Delay {
+    pub fn length_ms(self) -> u64 {
+        self.to_ms.saturating_sub(self.from_ms).max(0).cast_unsigned()
     }
 }
 

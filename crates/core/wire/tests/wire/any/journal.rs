@@ -10,7 +10,7 @@ use domain::trading::journal::entry::{
     BalanceChange, BookedPayment, BookedTrade, Closing, PositionChange, Sums,
 };
 use domain::trading::journal::lot::{Effect, Lot};
-use domain::trading::journal::progress::{Compared, Doubt, Progress};
+use domain::trading::journal::progress::{Compared, Delay, Doubt, Progress};
 use domain::trading::journal::spans::{Span, Spans};
 use domain::trading::journal::{
     Books, Entry, Journal, JournalAction, Kind, List, Movement, Payment, Trade, Verified,
@@ -130,10 +130,18 @@ fn books() -> BoxedStrategy<Books> {
 
     let sums = (btree_map(position_key(), lot(), 0..3), btree_map(name(), total(), 0..3));
     let findings = (btree_map(name(), accepted(), 0..3), btree_map(position_key(), accepted(), 0..3));
-    let evidence = (btree_map(list(), progress, 0..3), option::of(compared()), option::of(serial()));
+    let delay = any::<[i64; 2]>().prop_map(|[from_ms, to_ms]| Delay { from_ms, to_ms });
+    let delays = btree_map(any::<i64>().prop_map(Day), delay, 0..3);
+    let evidence = (btree_map(list(), progress, 0..3), delays, option::of(compared()), option::of(serial()));
     (any::<[i64; 2]>(), sums, findings, btree_map(position_key(), any::<i64>(), 0..3), evidence)
         .prop_map(
-            |([opened_ms, final_ms], (lots, suspense), findings, unassigned, (lists, compared, run))| {
+            |(
+                [opened_ms, final_ms],
+                (lots, suspense),
+                findings,
+                unassigned,
+                (lists, delays, compared, run),
+            )| {
                 let (accepted_balances, accepted_positions) = findings;
                 Books {
                     opened_ms,
@@ -144,6 +152,7 @@ fn books() -> BoxedStrategy<Books> {
                     unassigned,
                     lists,
                     final_ms,
+                    delays,
                     compared,
                     run,
                 }

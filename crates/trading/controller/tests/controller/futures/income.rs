@@ -35,6 +35,24 @@ async fn event_prompts_read_of_funding() {
     harness.assert_log_equals_ledger().await;
 }
 
+/// The funding of both legs of a hedge has one id.
+#[tokio::test(start_paused = true)]
+async fn rows_with_one_id_count_once_each() {
+    let harness = Harness::one_way_futures().await;
+    sleep(Duration::from_secs(2)).await;
+    let one_id = json!({"rewrite": {"set": {"tranId": 7}}});
+    let fault = json!({"on": "request", "match": {"path": "/fapi/v1/income"}, "count": null, "do": one_id});
+    harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
+    for amount in ["-100", "30"] {
+        let leg = json!({"type": "FUNDING_FEE", "amount": amount, "symbol": SYMBOL});
+        harness.call_simulator("POST", "/futures/income", leg).await;
+    }
+
+    within(15, "both rows", async || income(&harness).await == parse("-70")).await;
+    sleep(Duration::from_secs(70)).await;
+    harness.assert_log_equals_ledger().await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn special_funding_counts_in_the_profit() {
     let mut harness = Harness::one_way_futures().await;
