@@ -19,7 +19,7 @@ export function statement(query) {
 
   return [
     filters("statement", query, [["account", "Account", followed], ["day", "Day (YYYY-MM-DD)"]]),
-    chosen.map((account) => panels(account, query.get("day"))),
+    ...chosen.map((account) => panels(account, query.get("day"))),
     chosen.length === 0 && desk().body && h("p.faint", {}, "The desk has no gateway or watched account."),
   ];
 }
