@@ -51,7 +51,7 @@ fn journal_and_statement_equal_the_ledger_after_lost_events() {
         let refused = trader.attempt("reconcile run").await?.expect(8, "REFUSED")?.json()?;
         let next = refused[0]["discrepancies"][0]["next"].as_str().context("no next step")?;
         ensure!(!next.contains("--strategy"), "{refused}");
-        trader.attempt(&format!("{assign} --dry-run")).await?.expect(8, "REFUSED")?;
+        trader.attempt(&format!("{assign} --dry-run")).await?.expect(6, "REFUSED")?;
 
         let ledger: Value = trader.exchange.get("/ledger").await?;
         let statement = trader.run("statement --account main").await?;
