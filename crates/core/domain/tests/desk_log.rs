@@ -73,6 +73,7 @@ use crate::{desk_accounting, desk_bots, desk_futures, orders, trading};
 scripts! { Script, "tests/desk_log",
     absent_then_shown
     acknowledged_stop_is_kept
+    adjustment_states_restored_loss
     adjustment_takes_restored_loss
     adopted_list_stays_whole
     adopted_orders_lose_their_lease

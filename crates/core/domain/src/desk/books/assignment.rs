@@ -76,19 +76,25 @@ pub(super) fn follow_adjustment(desk: &mut DeskMut<'_>, adjustment: &Adjustment)
     let at_ms = traded_ms.max(books.opened_ms);
     let configuration = desk.trading.configuration.clone();
     let Some(instrument) = configuration.instrument_of(&source.account, &source.symbol) else { return };
+
+    // The quantity gets its entries first, while the source still has the price at which it has moved.
+    journal_quantity(desk, adjustment, at_ms);
     let profit_before = profit_of(desk, &target, instrument);
     move_closed_trades(desk, (&source, &target), instrument, at_ms);
     charge_loss(desk, &target, instrument, profit_before, traded_ms);
 }
 
 fn move_open_quantity(desk: &mut DeskMut<'_>, adjustment: &Adjustment, at_ms: i64) {
-    let cause = Cause { price: adjustment.price, ..Cause::new(Kind::Assignment, at_ms) };
-    let recount = Recount::begin(desk.view(), cause).expect("an account has books only with a journal");
-
     let now_ms = desk.clock.wall_ms().unwrap_or_default();
     let market_price = desk.trading.market_price(&adjustment.account, &adjustment.symbol, now_ms);
     desk.trading.adjust(adjustment, market_price, desk.clock.level);
-    recount.end(desk);
+    journal_quantity(desk, adjustment, at_ms);
+}
+
+/// Journals the quantity that an adjustment has just moved.
+fn journal_quantity(desk: &mut DeskMut<'_>, adjustment: &Adjustment, at_ms: i64) {
+    let cause = Cause { price: adjustment.price, ..Cause::new(Kind::Assignment, at_ms) };
+    Recount::begin(desk.view(), cause).expect("an account has books only with a journal").end(desk);
 }
 
 /// Adds the sums of a flat position to those of another, and journals the profit that moves with them.
