@@ -203,7 +203,9 @@ async fn unknown_orders_are_proven_absent_together() {
     harness.kill_leader().await;
     harness.call_simulator("DELETE", "/faults", json!(null)).await;
     within(5, "the orders are unknown", async || harness.unresolved().await > 100).await;
-    within(45, "all are proven absent", async || harness.unresolved().await == 0).await;
+
+    // The queries of the single orders can use up the weight of one minute, and the rest waits for the next.
+    within(65, "all are proven absent", async || harness.unresolved().await == 0).await;
 }
 
 /// An order arrives every 20 ms, at each node in turn, and the leader hands over in the middle. Each must be
