@@ -20,7 +20,7 @@ export function statement(query) {
   return [
     filters("statement", query, [["account", "Account", followed], ["day", "Day (YYYY-MM-DD)"]]),
     ...chosen.map((account) => panels(account, query.get("day"))),
-    chosen.length === 0 && desk().body && h("p.faint", {}, "The desk has no gateway or watched account."),
+    chosen.length === 0 && panel("Statement", desk(), () => h("p.faint", {}, "No gateway or watched account is in sight.")),
   ];
 }
 
