@@ -12,7 +12,7 @@ mod content;
 mod mount;
 
 use crate::disk::Disk;
-use content::Content;
+use content::{Content, SECTOR};
 use mount::Mount;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -60,6 +60,7 @@ impl FaultyDisk {
                 boot: 0,
                 powered: true,
                 power_lost_in: None,
+                tears_long_write: false,
                 fail_write_in: None,
                 fail_sync_in: None,
                 capacity: u64::MAX,
@@ -100,7 +101,13 @@ impl FaultyDisk {
         self.state.lock().power_lost_in = Some(operations);
     }
 
-    /// Returns whether the power loss of [`FaultyDisk::lose_power_in`] has happened.
+    /// Schedules a power loss during the next write of several sectors, of which only the first few reach the
+    /// disk. A power loss at a random moment rarely leaves that, because most writes have one sector.
+    pub fn tear_next_long_write(&self) {
+        self.state.lock().tears_long_write = true;
+    }
+
+    /// Returns whether a scheduled power loss has happened.
     pub fn has_lost_power(&self) -> bool {
         !self.state.lock().powered
     }
@@ -203,6 +210,7 @@ struct DiskState {
     power_lost_in: Option<u64>,
     fail_write_in: Option<u64>,
     fail_sync_in: Option<u64>,
+    tears_long_write: bool,
     capacity: u64,
     /// Overwrites need new space too.
     is_copy_on_write: bool,
@@ -314,9 +322,22 @@ impl DiskState {
         if write_fails || sync_fails { OperationResult::Fails } else { OperationResult::Works }
     }
 
+    /// Cuts the power if this write is to be torn, and returns the part of it that reaches the disk.
+    fn torn_part<'a>(&mut self, bytes: &'a [u8]) -> Option<&'a [u8]> {
+        let sectors = (bytes.len() / SECTOR) as u64;
+        if !self.tears_long_write || sectors < 2 {
+            return None;
+        }
+
+        self.powered = false;
+        let kept = 1 + self.random.below(sectors - 1);
+        Some(&bytes[..kept as usize * SECTOR])
+    }
+
     fn forget_faults(&mut self) {
         self.powered = true;
         self.power_lost_in = None;
+        self.tears_long_write = false;
         self.fail_write_in = None;
         self.fail_sync_in = None;
         self.hook = None;
@@ -393,7 +414,6 @@ impl Random {
 
 #[cfg(test)]
 mod tests {
-    use super::content::SECTOR;
     use super::*;
     use crate::disk::OpenMode;
     use std::io;
@@ -415,6 +435,22 @@ mod tests {
 
         // Each of the two sectors has its old or its new content, in every combination.
         assert_eq!(seen.into_iter().collect::<Vec<_>>(), [(1, 1), (1, 2), (2, 1), (2, 2)]);
+    }
+
+    #[test]
+    fn long_write_keeps_its_beginning() {
+        let disk = FaultyDisk::new(1);
+        let file = disk.mount().open("a", OpenMode::Create).unwrap();
+        disk.mount().sync_dir("").unwrap();
+        file.write_durable_at(&[1; 2 * SECTOR], 0).unwrap();
+
+        disk.tear_next_long_write();
+        file.write_durable_at(&[2; SECTOR], 0).unwrap();
+        assert!(file.write_durable_at(&[3; 2 * SECTOR], 0).is_err());
+        disk.crash();
+
+        let bytes = disk.bytes("a").unwrap();
+        assert_eq!((bytes[0], bytes[SECTOR]), (3, 1));
     }
 
     #[test]

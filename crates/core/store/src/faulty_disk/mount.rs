@@ -140,10 +140,16 @@ impl DiskFile for OpenFile {
     fn write_durable_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let mut state = enter(&self.state, self.boot, Operation::WriteDurable)?;
         self.check_room(&state, offset + bytes.len() as u64, bytes.len())?;
-        let result = state.next_result(Operation::WriteDurable);
+
+        let mut content = self.content.lock();
+        if let Some(part) = state.torn_part(bytes) {
+            content.write(part, offset);
+            content.persist_range(offset, part.len());
+            return Err(power_lost());
+        }
 
         // After a fault the bytes are written but not synced, so the next crash decides which sectors stay.
-        let mut content = self.content.lock();
+        let result = state.next_result(Operation::WriteDurable);
         content.write(bytes, offset);
         if matches!(result, OperationResult::Works) {
             content.persist_range(offset, bytes.len());

@@ -42,7 +42,11 @@ impl Nemesis {
                 !victims.is_empty()
             }
             Fault::TornWrite => self.with_living(|node, random| {
-                node.directory.disk.lose_power_in(random.random_range(0..8));
+                if random.random() {
+                    node.directory.disk.lose_power_in(random.random_range(0..8));
+                } else {
+                    node.directory.disk.tear_next_long_write();
+                }
             }),
             Fault::DiskError => self.with_living(|node, random| {
                 if random.random() {
